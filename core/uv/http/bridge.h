@@ -42,6 +42,7 @@ struct http_context {
   struct http_events *events;
   struct http_queue *to_member;
   char address[WIRE_ADDRESS_MAX]; /* this member's advertised address */
+  char cluster[17];               /* the id, as the status shows it */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -28,7 +28,8 @@ static const struct {
   KNOWN ("Host", host), KNOWN ("Origin", origin),
   KNOWN ("Idempotency-Key", key), KNOWN ("Content-Length", length),
   KNOWN ("Transfer-Encoding", transfer), KNOWN ("Content-Type", type),
-  KNOWN ("Content-Encoding", encoding), KNOWN ("Last-Event-ID", last_event)
+  KNOWN ("Content-Encoding", encoding), KNOWN ("Last-Event-ID", last_event),
+  KNOWN ("Luaraft-Cluster", cluster)
 };
 
 struct header_survey {

@@ -88,6 +88,9 @@ local list = {
     to = { "follower" }, add(1), get(1), get(1, "follower") },
   { "follows the leadership there and back", to = { "leader" },
     add(1), "transfer", add(2), "transfer", get(2), add(3) },
+  { "avoids another cluster at a former leader's address", to = { "host" },
+    "guest_leads", add(1), "guest_leaves", "stranger_moves_in",
+    get(1), add(2) },
 
   -- ---- sessions, keys, restore ----
   { "applies a key once, also at the next leader", to = { "leader" },

@@ -25,8 +25,8 @@ local CLUSTERS = {
 
 --- The server "front" shows the certificate in DIR/front.
 function Servers.new(dir)
-  return setmetatable({ dir = dir, clusters = {}, listeners = {}, keys = 0 },
-    Servers)
+  return setmetatable({ dir = dir, clusters = {}, listeners = {}, keys = 0,
+    nodes = {} }, Servers)
 end
 
 local function cluster_of(self, name)
@@ -63,6 +63,23 @@ local function front_of(self)
   return self.front
 end
 
+-- Runs a member in this process, until it votes. It joins, or founds a cluster.
+local function start_node(self, name, listen, join)
+  local dir = self.dir .. "/" .. name
+  if self.nodes[name] then
+    self.nodes[name]:close()
+  end
+  rig.sh("rm -rf %s", dir)
+  local node = assert(raft.node { dir = dir, machine = "raft.kv", admit = true,
+    listen = listen or Cluster.host() .. ":7101", join = join,
+    create = not join, name = not join and name or nil })
+  self.nodes[name] = node
+  repeat
+    assert(node:step "10ms")
+  until not os.rename(dir .. "/joining", dir .. "/joining")
+  return node
+end
+
 --- Returns HOST:PORT. All servers but the follower, "trio 2" and "trio 3" have
 -- the port 7101.
 function Servers:address(name)
@@ -70,6 +87,8 @@ function Servers:address(name)
     return cluster_of(self, "trio").addresses[tonumber(name:sub(-1))]
   elseif name == "follower" then
     return cluster_of(self, "leader").addresses[2]
+  elseif name == "host" then
+    return start_node(self, "host"):address()
   elseif name == "front" then
     return front_of(self).host .. ":7101"
   elseif CLUSTERS[name] then
@@ -100,6 +119,34 @@ end
 function Servers:transfer()
   local cluster = cluster_of(self, "leader")
   cluster:transfer(3 - cluster:ready())
+end
+
+--- A member with a new address joins the server "host", and becomes its leader.
+function Servers:guest_leads()
+  local node = start_node(self, "guest", nil, self.nodes.host:address())
+  self.guest_address = node:address()
+  for _ = 1, 100 do
+    local _, status = assert(node:status())
+    if status.role == "leader" then
+      return
+    end
+    raft.admin(self.dir .. "/host"):transfer(status.id)
+    node:step "20ms"
+  end
+  error "the guest does not lead"
+end
+
+function Servers:guest_leaves()
+  assert(self.nodes.guest:leave { timeout = Cluster.WAIT .. "s" })
+  self.nodes.guest:close()
+end
+
+--- Founds another cluster at the last guest's address.
+function Servers:stranger_moves_in()
+  local node = start_node(self, "stranger", self.guest_address)
+  local client = assert(node:client { timeout = Cluster.WAIT .. "s" })
+  assert(client:propose { "set", "ready", true })
+  client:close()
 end
 
 --- Sends a command with another client than those under test.
@@ -158,6 +205,9 @@ function Servers:reset()
 end
 
 function Servers:close()
+  for _, node in pairs(self.nodes) do
+    node:close()
+  end
   for _, listener in ipairs(self.listeners) do
     probe.socket_close(listener)
   end
