@@ -29,6 +29,7 @@ struct real_attempt {
   char address[WIRE_ADDRESS_MAX];
   uint32_t tried; /* IP addresses that have just refused a connection */
   struct real_lookup lookup;
+  uint64_t began_ms; /* when the lookup began */
   uv_connect_t connecting;
   struct real_stream stream;
   int refused; /* a libuv error that is not reported yet */
@@ -62,6 +63,10 @@ struct real_dialer {
   struct raft_buffer greeting; /* the encoded greeting */
   /* The current attempt of each endpoint, or NULL. */
   struct real_attempt *attempts[CLIENT_ENDPOINTS_MAX];
+  /* For each endpoint, an attempt that the client gave up during its lookup, or
+  ** NULL. A lookup can take longer than any attempt may, so it goes on, and one
+  ** later attempt uses its result. */
+  struct real_attempt *overdue[CLIENT_ENDPOINTS_MAX];
   /* For each endpoint, the index of the IP address to try next, among those
   ** that its host name resolves to. The index advances when connecting fails,
   ** and with port_dial.skip_address. */

@@ -154,3 +154,19 @@ describe("a name that is being looked up", function ()
     assert.matches("closed in.*still asked by [12]\nwent on", out)
   end)
 end)
+
+describe("a lookup that takes longer than a dial may #slow", function ()
+  it("still lets a client connect", function ()
+    local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+    finally(function () cluster:close() end)
+    cluster:start(1)
+    local file = cluster.dir .. "/addresses"
+    whole_file.write(file, cluster.host)
+    cluster:preload("one_name", "SPEC_SLOW_NAME=1 SPEC_ADDRESSES=" .. file)
+    local code, out = Cluster.sh(
+      ([[%s %s propose --to raft.test:%s --timeout 30s '["set","x",1]']])
+        :format(cluster.environment, Cluster.COMMAND,
+          cluster.addresses[1]:match "%d+$"))
+    assert.equal(0, code, out)
+  end)
+end)
