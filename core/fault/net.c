@@ -68,12 +68,29 @@ static struct fault_peer *find (struct fault_net *fault, raft_id id) {
   return NULL;
 }
 
+/* Returns a free slot, or that of a peer without faults and without delayed
+** messages, such as a former member. Returns NULL if there is neither. */
+static struct fault_peer *take_slot (struct fault_net *fault) {
+  if (fault->peer_count < FAULT_NET_PEERS_MAX) {
+    return &fault->peers[fault->peer_count++];
+  }
+  for (size_t i = 0; i < fault->peer_count; i++) {
+    struct fault_peer *peer = &fault->peers[i];
+    if (!peer->is_cut && !peer->is_deaf && peer->slow_us == 0
+        && peer->arrived <= fault->clock->now (fault->clock)) {
+      return peer;
+    }
+  }
+  return NULL;
+}
+
 static struct fault_peer *find_or_add (struct fault_net *fault, raft_id id) {
   struct fault_peer *peer = find (fault, id);
-  if (peer == NULL && fault->peer_count < FAULT_NET_PEERS_MAX) {
-    peer = &fault->peers[fault->peer_count++];
-    memset (peer, 0, sizeof *peer);
-    peer->id = id;
+  if (peer == NULL) {
+    peer = take_slot (fault);
+    if (peer != NULL) {
+      *peer = (struct fault_peer){ .id = id };
+    }
   }
   return peer;
 }

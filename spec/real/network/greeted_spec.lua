@@ -62,6 +62,18 @@ describe("a connection that greets as a member", function ()
     assert.equal(0, cluster:status(1).messages_refused)
   end)
 
+  it("is not replaced by one that was meant for another member", function ()
+    local to_3 = cluster:greeting(1, 2)
+      :gsub("hello\145\138", "hello\145\139\162to\3")
+    local other = assert(probe.socket_connect(cluster.host,
+      tonumber(cluster.addresses[1]:match "%d+$")))
+    finally(function () probe.socket_close(other) end)
+    assert(probe.socket_send(other, to_3))
+    assert.matches("hello", probe.socket_receive(other, Cluster.WAIT * 1000))
+    await_acceptance()
+    assert.is_nil(probe.socket_receive(socket, 0))
+  end)
+
   it("is closed after an invalid message", function ()
     is_dropped("\193", "malformed")
   end)

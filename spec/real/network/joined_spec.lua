@@ -3,6 +3,7 @@
 -- Tests joining a cluster whose initial configuration has outdated addresses.
 
 local Cluster = require "spec.real.cluster"
+local Site = require "spec.real.membership.site"
 local raft = require "raft"
 
 describe("a member that joins a cluster", function ()
@@ -23,6 +24,31 @@ describe("a member that joins a cluster", function ()
     nodes[name] = assert(raft.node { dir = dir .. "/" .. name,
       machine = "raft.kv", listen = listen, on_log = on_log })
   end
+
+  it("catches up with a leader that has moved", function ()
+    local site = Site.new()
+    finally(function () site:close() end)
+    local function set(voters)
+      assert(raft.admin(site:dir_of(2)):set { voters = voters,
+        timeout = "60s" })
+    end
+    site:grow(2)
+    assert(site.nodes[1]:leave())
+    site:stop(1)
+    -- The old address must reach the joiner long before the new one.
+    local client = site:client_of(2)
+    for _ = 1, 24 do
+      assert(client:propose { "set", "x", ("x"):rep(500000) })
+    end
+    set { { 2, site:at(4) } }
+    site:stop(2)
+    assert(site:start(2, { tls = false }))
+    assert(site:client_of(2):propose { "set", "x", 1 })
+    assert(raft.join { id = 3, dir = site:dir_of(3), to = { site:at(4) } })
+    assert(site:start(3, { tls = false, listen = site:at(3) }))
+    set { 2, { 3, site:at(3) } }
+    assert.equal("2 3", site:members(2))
+  end)
 
   it("finds it although another cluster has its old address", function ()
     local host = Cluster.host()

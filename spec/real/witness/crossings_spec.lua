@@ -6,6 +6,7 @@ local Runs = require "spec.real.chaos_runs"
 local Site = require "spec.real.membership.site"
 local Trio = require "spec.real.witness.trio"
 local earlier = require "spec.support.earlier"
+local probe = require "raft.probe"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
@@ -231,6 +232,18 @@ describe("real: a witness #long #all", function ()
     assert.matches("gets no copy", trio:trouble(3, "snapshot_failed"))
     local _, params = assert(raft.core.encode { GET, "stale" })
     assert.is_nil((raft.core.ask(trio.addresses[3], "query", params, 60e6)))
+    -- A client without a greeting gets 'overloaded', which counts as a failure.
+    local socket = assert(probe.socket_connect(trio.host,
+      tonumber(trio.addresses[3]:match "%d+$")))
+    local _, request = assert(raft.core.encode { 0, 1, "propose", { ADD } })
+    trio:wait("refused commands", function ()
+      assert(probe.socket_send(socket, request))
+      return trio:status(3).recent_commands.failed >= 3
+    end)
+    probe.socket_close(socket)
+    for _, trouble in ipairs(trio:status(3).troubles) do
+      assert.not_matches("commands_fail", trouble.name)
+    end
     trio:stop(3)
     trio:server(3)
     assert.equal(2, trio:call("query", GET))

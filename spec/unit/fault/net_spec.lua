@@ -46,6 +46,16 @@ describe("fault_net", function ()
     assert.is_true(net:reaches(2))
   end)
 
+  it("cuts a peer however many came before it", function ()
+    local net = new()
+    net:cut(1, true)
+    for id = 2, 100 do
+      net:send(id, "a")
+    end
+    net:cut(100, true)
+    assert.same({ false, false }, { net:reaches(1), net:reaches(100) })
+  end)
+
   it("sends to a peer that it does not hear, but does not greet it",
   function ()
     local net = new()

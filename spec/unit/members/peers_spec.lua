@@ -25,6 +25,7 @@ describe("replica: peers", function ()
     local state, code, text = made:state(wiped)
     assert.same({ "stopped", "wiped" }, { state, code })
     assert.matches("this directory was made anew", text, 1, true)
+    assert.matches("^member %d at .*discarded cluster.*stop it$", text)
     assert.equal("up", (made:state(leader)))
   end)
 

@@ -7,6 +7,7 @@
 local canonical = require "spec.support.canonical"
 local core = require "raft.core"
 local harness = require "spec.support.harness"
+local members_harness = require "spec.support.members_harness"
 local probe = require "raft.probe"
 
 local FORMAT_2 = require("spec.support.harness").FORMAT_2
@@ -116,6 +117,16 @@ describe("replica: a refusal", function ()
       hear(greeting { member = id })
     end
     assert.equal(1, count_of(made:traces(), "replica.refused "))
+  end)
+
+  it("is logged however many former members had one", function ()
+    local lone, _, operator = members_harness.new(1, 1)
+    for id = 2, 100 do
+      assert(members_harness.set(lone, operator, { voters = { 1 },
+        learners = members_harness.members({ id }, 1) }).result)
+      lone:hear(1, greeting { member = id })
+      assert.matches("replica.refused peer=" .. id, lone:traces())
+    end
   end)
 
   it("by a peer is logged, and stops a member that all peers refuse",

@@ -1,0 +1,61 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests a member that has met more peers than its tables hold.
+
+local harness = require "spec.support.harness"
+local members_harness = require "spec.support.members_harness"
+local probe = require "raft.probe"
+
+describe("replica: the table of peers", function ()
+  local made
+
+  before_each(function ()
+    made = members_harness.new(1, 1)
+  end)
+
+  local function status()
+    return harness.client(made, 1):ask("status", {}).result
+  end
+
+  -- Returns the error code, if the greeting is refused.
+  local function greet(id, incarnation)
+    local own = status()
+    local _, _, code = made:hear(1, probe.greeting_encode { role = "member",
+      protocol = 1, features = own.features, group = 0, machine_hash = 0,
+      vm = "C", bulk = false, member = id, incarnation = incarnation,
+      cluster = own.cluster })
+    made:settle()
+    return code
+  end
+
+  local function restart()
+    made:crash(1, 0)
+    made:start(1)
+    made:run(3e6)
+  end
+
+  it("forgets former members, and no others", function ()
+    for id = 3, 60 do
+      assert(members_harness.set(made, harness.client(made, 1, 100), {
+        voters = { 1 }, learners = members_harness.members({ 2, id }, 1),
+      }).result)
+      assert.is_nil(greet(2, 7))
+      assert.is_nil(greet(id, 7))
+    end
+    restart()
+    assert.equal(3, status().known_peers) -- those of two configurations
+    assert.equal("wiped", greet(2, 8))
+    assert.equal("wiped", greet(60, 8))
+    assert.equal("removed", greet(3, 8))
+  end)
+
+  it("is a trouble if joiners fill it that nobody adds", function ()
+    for id = 2, 50 do
+      greet(id, 7)
+    end
+    assert.equal("this member knows 45 peers, and ignores any beyond 45",
+      status().troubles[1].text)
+    restart()
+    assert.same({}, status().troubles)
+  end)
+end)
