@@ -10,6 +10,7 @@
 ---@class raft.core.Client
 ---@field propose fun(self, value: any, ...): integer?, string?, string?
 ---@field query fun(self, value: any, ...): integer?, string?, string?
+---@field next_address fun(self, endpoint: integer)
 ---@field ask fun(self, endpoint: integer, ...): integer?, string?, string?
 ---@field cancel fun(self, number: integer): boolean
 ---@field turn fun(self, wait_us: number): boolean

@@ -32,6 +32,7 @@ enum event_kind {
   EVENT_QUERY,
   EVENT_INVOKE,
   EVENT_CANCEL,
+  EVENT_NEXT_ADDRESS,
   EVENT_CONNECTED,
   EVENT_DISCONNECTED,
   EVENT_DENIED,
@@ -64,6 +65,9 @@ static int perform (struct client *client, const struct event *event) {
                             event->bytes);
     case EVENT_CANCEL:
       client_cancel (client, event->call);
+      break;
+    case EVENT_NEXT_ADDRESS:
+      client_next_address (client, event->endpoint);
       break;
     case EVENT_CONNECTED:
       client_on_connected (client, event->endpoint);
@@ -450,6 +454,12 @@ bool real_client_cancel (struct real_client *caller, uint64_t number) {
   event.call = &call->call;
   (void)guarded (caller, &event);
   return true;
+}
+
+void real_client_next_address (struct real_client *caller, unsigned endpoint) {
+  struct event event = { .kind = EVENT_NEXT_ADDRESS, .endpoint = endpoint };
+  (void)follow_fork (caller);
+  (void)guarded (caller, &event);
 }
 
 /* ---- creation and release ----------------------------------------------- */

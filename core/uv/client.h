@@ -117,6 +117,8 @@ int real_client_invoke (struct real_client *caller, unsigned endpoint,
                         raft_time deadline_us, uint64_t *number);
 /* Cancels a call. Returns false if it is not pending. */
 bool real_client_cancel (struct real_client *caller, uint64_t number);
+/* See client_next_address. */
+void real_client_next_address (struct real_client *caller, unsigned endpoint);
 
 /* Runs one iteration of the event loop. Waits at most 'wait_us' for an
 ** event. */

@@ -16,6 +16,10 @@ function ending.reason(self)
     self.failure = message and { message = message, code = code }
   end
   local failure = self.failure or {}
+  if failure.code == "removed" then
+    return failure.message .. "; its host can join again with an empty"
+      .. " directory and a new id", failure.code
+  end
   return failure.message, failure.code
 end
 

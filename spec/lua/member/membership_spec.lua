@@ -8,7 +8,7 @@ local join = require "raft.node.membership.join"
 local leave = require "raft.node.membership.leave"
 
 local ask = Job.ask
-local node, status, requests, codes
+local node, own, status, requests, codes
 
 -- Runs the node's job up to its next pause.
 local function step()
@@ -34,9 +34,8 @@ describe("a member", function()
     end
     node = { jobs = {}, fd = function() return 3 end,
       options = { join = { "leader" }, listen = "new", join_timeout = 0 },
-      handle = { status = function()
-        return { id = 2, cluster = "c", members = {} }
-      end } }
+      handle = { status = function() return own end }, warnings = {} }
+    own = { id = 2, cluster = "c", members = {}, applied = 9, term = 1 }
     requests, codes = {}, {}
     function Job.ask(_, at, method, params)
       if method == "set_self" then
@@ -76,6 +75,7 @@ describe("a member", function()
 
   for name, hinder in pairs {
     ["while it is behind"] = function() status.members[2].match = 8 end,
+    ["while its machine is behind"] = function() own.applied = 8 end,
     ["while it is silent"] = function() status.members[2].silent = true end,
     ["during another change"] = function() status.configuration = 10 end,
     ["as an unknown witness"] = function() node.options.witness = true end,
@@ -87,6 +87,47 @@ describe("a member", function()
       assert.is_nil(first_request(join.become_voter))
     end)
   end
+
+  it("asks for promotion although its machine always lags", function()
+    status.members[2].voter, own.applied = nil, 6
+    assert.is_nil(first_request(join.become_voter))
+    for commit = 10, 12 do
+      status.commit, status.members[2].match = commit, commit
+      own.applied = commit - 3
+      step()
+    end
+    assert.same({ { 2, "voter" } }, requests)
+  end)
+
+  it("announces only an advertised address that is new", function()
+    assert.is_nil(first_request(join.announce))
+    node.options.advertise = "at2"
+    assert.is_nil(first_request(join.announce))
+    node.options.advertise, codes = "new", { "malformed" }
+    assert.same({ 2, "at", "new" }, first_request(join.announce))
+    assert.matches("before 1.5", node.warnings[1].text)
+  end)
+
+  it("finds the leader while eight addresses stay silent", function()
+    local answer, now = Job.ask, 0
+    local clock = stub(require "raft.core", "now").invokes(function()
+      return now
+    end)
+    finally(function() clock:revert() end)
+    function Job.ask(job, at, ...)
+      while at ~= "leader" do
+        job:sleep()
+      end
+      return answer(job, at, ...)
+    end
+    node.options.join = { "a", "b", "c", "d", "e", "f", "g", "h", "leader" }
+    assert.is_nil(first_request(join.make_log))
+    for _ = 1, 8 do
+      now = now + 100 * 1000
+      step()
+    end
+    assert.equal("learner", requests[1][2])
+  end)
 
   local function outcome_of_leave(timeout_us, ...)
     local outcome

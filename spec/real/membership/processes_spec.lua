@@ -24,7 +24,7 @@ local raft, uv = require "raft", require "luv"
 local mute, node = uv.new_tcp(), nil
 assert(mute:bind(arg[2], 7101))
 mute:listen(1, function ()
-  print("in flight", node.jobs[1].client:outstanding())
+  print("in flight", select(2, next(node.jobs[1].clients)):outstanding())
   mute:close()
   node:close()
 end)
