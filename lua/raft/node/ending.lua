@@ -15,8 +15,8 @@ function ending.reason(self)
     local _, message, code = self.handle:phase()
     self.failure = message and { message = message, code = code }
   end
-  local failure = self.failure or {}
-  if failure.code == "removed" then
+  local failure, o = self.failure or {}, self.options
+  if failure.code == "removed" and (o.join or o.replace_after) then
     return failure.message .. "; its host can join again with an empty"
       .. " directory and a new id", failure.code
   end
