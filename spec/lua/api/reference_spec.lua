@@ -43,6 +43,7 @@ local plain = local_of(raft.plain.new, "Client")
 local unit = local_of(raft.unit, "Unit")
 local grant = require("raft.client.lease").grant
 local lock = require("raft.client.lock").start
+local mirror = local_of(require("raft.client.freshness").extend, "Mirror")
 
 local FUNCTIONS = {
   ["admin:"] = admin,
@@ -51,6 +52,7 @@ local FUNCTIONS = {
   ["directory:"] = local_of(raft.inspect, "Directory"),
   ["lease:"] = local_of(grant, "Lease"),
   ["lock:"] = local_of(lock, "Lock"),
+  ["mirror:"] = mirror,
   ["node:"] = local_of(raft.node, "Node"),
   ["plain:"] = plain,
   ["plain_call:"] = local_of(plain.prepare, "Call"),
@@ -74,6 +76,7 @@ local OPTIONS = {
   ["client:query"] = methods.by_name.query.schema,
   ["client:status"] = methods.by_name.status.schema,
   ["client:watch"] = local_of(require("raft.client.steps").of_watch, "WATCH"),
+  ["mirror:sync"] = local_of(mirror.sync, "SYNC"),
   ["raft.admin"] = either(local_of(raft.admin, "LOCAL"),
     local_of(raft.admin, "REMOTE")),
   ["raft.backup.restore"] = local_of(raft.backup.restore, "RESTORE"),

@@ -95,6 +95,7 @@ describe("a call that follows a reported failure", function()
           { on_contact = on_contact or function(has) note(has) end }, error)
         report(body { client = client, is_over = function() end,
           copy = function(_, value) return value end,
+          now = function() return 0 end,
           send = function()
             answers = answers - 1
             if answers < 0 then

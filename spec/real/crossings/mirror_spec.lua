@@ -48,6 +48,36 @@ describe("a real client", function()
         end)
       assert.equal("cancelled", (select(3, call:wait())))
     end)
+
+    it("reads its own writes after mirror:sync with " .. module, function()
+      local copy
+      local function poll()
+        require("raft.core").poll({}, {}, 1000)
+        coroutine.yield()
+      end
+      local reader = cluster:client({ timeout = "60s", poll = poll }, module)
+      finally(function() reader:close() end)
+      local call = reader:mirror({ collection = "open" },
+        function(all) copy = all end)
+      assert.equal(math.huge, call:age())
+      assert.error_matches(function() call.age() end, "a colon")
+      assert.error_matches(function() call:sync { timeuot = "1s" } end,
+        "timeuot")
+      local follower = coroutine.create(function() call:wait() end)
+      local thread = coroutine.create(function()
+        for n = 1, 3 do
+          assert(reader:propose { "put", n })
+          assert(call:sync())
+          assert.equal(n, copy[#copy].n)
+        end
+        call:cancel()
+      end)
+      while coroutine.status(thread) ~= "dead" do
+        assert(coroutine.resume(follower))
+        assert(coroutine.resume(thread))
+      end
+      assert.is_true(call:age() < math.huge)
+    end)
   end
 
   for _, case in ipairs { { "mirror", { collection = "closed" } },

@@ -125,6 +125,8 @@ as in client:propose(command, callback).]],
   { "client/lock", "Lock:", as = "lock:" },
   object("A lease", "raft.Lease", "client:lease returns it.", "id"),
   { "client/lease", "Lease:", as = "lease:" },
+  object("A mirror", "raft.Mirror", "client:mirror returns this kind of call."),
+  { "client/freshness", "Mirror:", as = "mirror:" },
 }
 
 local plain = {
@@ -143,6 +145,8 @@ docs/clients/lua.md.]],
 plain:prepare, plain:watch and plain:mirror return a call. It runs only inside
 its method 'wait'. Other coroutines can cancel it.]]),
   { "plain", "Call:", as = "plain_call:" },
+  object("A mirror of a plain client", "raft.plain.Mirror",
+    "This call also has mirror:age and mirror:sync."),
 }
 
 local admin = {

@@ -58,6 +58,8 @@ luaraft's own members. They run
   object("Call", "Methods of a started call",
     "cluster_client:start returns a call, which is named cluster_call here."),
   { "scenario/client/calls", "Call:", as = "cluster_call:" },
+  object("ScenarioMirror", "A mirror in a scenario",
+    "This call also has mirror:age and mirror:sync."),
 }
 
 local workload = {
