@@ -4,6 +4,7 @@
 
 #include "sim/member/admin_request.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/checksum.h"
@@ -21,8 +22,10 @@ static struct raft_buffer begin (void) {
   return bytes;
 }
 
-static void request_admin (struct sim_member *member, const char *method,
-                           struct raft_buffer *params) {
+/* The caller has the certificate of member 'sender', or else of an operator. */
+static void request_as (struct sim_member *member, raft_id sender,
+                        const char *method, struct raft_buffer *params) {
+  struct raft_client client = { .access = RAFT_ACCESS_ADMIN, .member = sender };
   struct wire_view view = { params->data, params->size };
   struct raft_buffer request = begin ();
   uint32_t id = strcmp (method, "upgrade") == 0 ? member->machine.upgrade_id
@@ -30,12 +33,17 @@ static void request_admin (struct sim_member *member, const char *method,
   if (sim_member_is_up (member) && !member->is_paused
       && wire_rpc_request (&request, id, method, view) == RAFT_OK) {
     member->sim->counters.orders++;
-    (void)replica_on_admin (member->replica, SIM_OPERATOR, request.data,
-                            request.size);
+    (void)replica_on_client (member->replica, SIM_OPERATOR, &client,
+                             request.data, request.size);
     sim_member_settle (member);
   }
   raft_buffer_free (&request);
   raft_buffer_free (params);
+}
+
+static void request_admin (struct sim_member *member, const char *method,
+                           struct raft_buffer *params) {
+  request_as (member, RAFT_ID_NONE, method, params);
 }
 
 static int put_members (struct simulation *sim, struct raft_buffer *out,
@@ -109,6 +117,31 @@ void sim_admin_set_members (struct sim_member *member, uint32_t voters,
     request_with_wrong_index (member, voters, learners);
   }
   request_members (member, voters, learners, 0);
+}
+
+const char *const sim_self_words[] = { "learner", "voter", "at", NULL };
+
+void sim_admin_set_self (struct sim_member *member, raft_id id, unsigned how) {
+  const char *word = sim_self_words[how];
+  struct raft_buffer params = begin ();
+  char address[SIM_ADDRESS_MAX];
+  unsigned port = 7000;
+  int status;
+  if (id > member->sim->member_count) {
+    return;
+  }
+  if (how == SIM_SELF_AT) {
+    port += 1 + (unsigned)(member->sim->counters.orders % 1000);
+  }
+  (void)snprintf (address, sizeof address, "10.0.0.%u:%u", (unsigned)id, port);
+  status = wire_value_array (&params, how == SIM_SELF_VOTER ? 2 : 3);
+  status |= wire_value_unsigned (&params, id);
+  status |= wire_value_string (&params, word, strlen (word));
+  if (how != SIM_SELF_VOTER) {
+    status |= wire_value_string (&params, address, strlen (address));
+  }
+  raft_assert (status == RAFT_OK);
+  request_as (member, id, "set_self", &params);
 }
 
 void sim_admin_transfer (struct sim_member *member, raft_id to) {

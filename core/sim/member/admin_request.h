@@ -18,6 +18,9 @@ RAFT_HIDDEN_BEGIN
 ** bit i is member i. */
 void sim_admin_set_members (struct sim_member *member, uint32_t voters,
                             uint32_t learners);
+/* Sends the request 'how', an enum sim_self, for member 'id'. A move changes
+** only the port, and the simulated network ignores ports. */
+void sim_admin_set_self (struct sim_member *member, raft_id id, unsigned how);
 /* Asks for a leadership transfer to 'to'; RAFT_ID_NONE: the leader selects the
 ** member. */
 void sim_admin_transfer (struct sim_member *member, raft_id to);

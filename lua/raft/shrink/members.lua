@@ -42,7 +42,7 @@ local function action_without(row, gone)
     return copy
   end
   copy[2] = without_member(row[2], gone)
-  if row[1] == "transfer" and row[3] then
+  if (row[1] == "transfer" or row[1] == "set_self") and row[3] then
     copy[3] = without_member(row[3], gone)
     return copy[2] and copy[3] and copy or nil
   elseif row[1] == "set_members" then

@@ -85,7 +85,8 @@ local KEEP = {
 -- Redirects an admin request to whichever member leads in the new run, since
 -- that may not be the leader of the recorded run.
 local function to_leader(row)
-  if row[1] == "set_members" or row[1] == "transfer" then
+  if row[1] == "set_members" or row[1] == "transfer"
+     or row[1] == "set_self" then
     row[2] = 0
   end
   return row

@@ -59,6 +59,10 @@ function ACTIONS.set_members(_, action)
       and (", and %s learners"):format(side(action.to)) or "")
 end
 
+function ACTIONS.set_self(_, action)
+  return ("%d asks the leader to change its membership"):format(action.value)
+end
+
 function ACTIONS.transfer(_, action)
   return ("The leader is asked to hand over to %s"):format(
     action.value > 0 and action.value or "another member")

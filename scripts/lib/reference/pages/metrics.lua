@@ -18,7 +18,8 @@ local SUBJECTS = {
       .. " `cluster` and `member` if no member\nthat answered knows the"
       .. " address." },
   { title = "Leaders and elections",
-    prefixes = "role witness term leader elections configuration features" },
+    prefixes = "role witness term leader elections configuration features"
+      .. " spares replacements" },
   { title = "Replication lag", prefixes = "peer",
     note = "Only the leader has these metrics, with one series for each other"
       .. " member." },
