@@ -24,8 +24,8 @@ local address = require "raft.support.address"
 ---@field is_answered boolean? one of those has answered
 ---@field position integer among the learned addresses
 ---@field chosen raft.plain.Endpoint? the latest choice
----@field alive raft.plain.Endpoint? a learned address that has answered. It gets
---- every second attempt, since it may be the first to hear of a leader.
+---@field alive raft.plain.Endpoint? a learned address that has answered. It
+--- gets every second attempt, since it may be the first to hear of a leader.
 
 ---@class raft.plain.Members
 ---@field list raft.plain.Endpoint[] the given addresses, and then the learned

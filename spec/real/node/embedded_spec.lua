@@ -88,6 +88,13 @@ describe("the program of a member", function ()
     assert.same({ true, "3" }, { client:propose "who" })
   end)
 
+  it("knows its cluster although its member stops before any call", function ()
+    start_all()
+    local client = client_of(3)
+    site:stop(3)
+    assert.same({ true, "3" }, { client:propose "who" })
+  end)
+
   it("reads from its own member, again after a failure", function ()
     start_all()
     local client = client_of(3)
