@@ -60,8 +60,8 @@ raft_time raft_silence_us (const struct raft *raft,
   return raft->now > since ? raft->now - since : 0;
 }
 
-static bool responds (const struct raft *raft,
-                      const struct raft_progress *progress) {
+bool raft_responds (const struct raft *raft,
+                    const struct raft_progress *progress) {
   return raft_silence_us (raft, progress) < raft_check_quorum_us (raft);
 }
 
@@ -81,14 +81,14 @@ static void maybe_pause (struct raft *raft) {
   raft_time until = raft->round_began[raft->round % RAFT_ROUNDS] + PAUSE_US;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
     const struct raft_progress *progress = &raft->progress[i];
-    if (responds (raft, progress)
+    if (raft_responds (raft, progress)
         && (progress->round < raft->idle.first_round
             || raft->now - progress->heard >= repeat_us (raft))) {
       return;
     }
   }
   for (uint32_t i = 0; i < raft->progress_count; i++) {
-    if (responds (raft, &raft->progress[i])) {
+    if (raft_responds (raft, &raft->progress[i])) {
       raft->progress[i].paused_until = until;
     }
   }
@@ -136,7 +136,7 @@ static void on_result (struct raft *raft,
 static bool has_work (const struct raft *raft) {
   return raft->applied < raft->log.last || raft->read_count > 0
          || raft->transferee != RAFT_ID_NONE || raft->stalled
-         || raft->disk_full;
+         || raft->disk_full || raft->aside_at != 0;
 }
 
 static bool is_message (const struct raft_event *event,
@@ -192,8 +192,7 @@ static void wake_voters (struct raft *raft) {
     struct raft_message m
       = { .kind = RAFT_MESSAGE_APPEND_RESULT, .to = voters->ids[i] };
     m.as.append_result.round = raft->round_seen;
-    m.as.append_result.stalled = raft->stalled || raft->awaits_snapshot
-                                 || raft->deference >= RAFT_DEFERS_WHOLLY;
+    m.as.append_result.stalled = raft_is_unfit (raft);
     m.as.append_result.disk_full = raft->disk_full;
     if (m.to != raft->options.id) {
       raft_outbox_send (raft, &m, RAFT_NEED_TERM);

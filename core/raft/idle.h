@@ -59,6 +59,9 @@ static inline uint64_t raft_silent_since (
 ** future. */
 raft_time raft_silence_us (const struct raft *raft,
                            const struct raft_progress *progress);
+/* Returns whether the follower was silent for less than check_quorum_us. */
+bool raft_responds (const struct raft *raft,
+                    const struct raft_progress *progress);
 
 RAFT_HIDDEN_END
 

@@ -68,8 +68,7 @@ static const struct field engine_fields[] = {
   /* These two fields are used only within one step. */
   RAFT (written_from, OTHER), RAFT (hard_changed, OTHER),
   RAFT (role, NUMBER), RAFT (leader, NUMBER), RAFT (term_leader, NUMBER),
-  /* These two fields influence only the status. */
-  RAFT (stuck_since, OTHER), RAFT (stuck_at, OTHER),
+  RAFT (stuck_since, NUMBER), RAFT (stuck_at, NUMBER), RAFT (aside_at, NUMBER),
   RAFT (last_leader_contact, NUMBER),
   RAFT (leader_has_ended, NUMBER), RAFT (no_vote_until, NUMBER),
   RAFT (read_context, NUMBER), RAFT (read_requested, NUMBER),
@@ -133,6 +132,7 @@ static const struct field progress_fields[] = {
   ROW (raft_progress, leased, NUMBER),
   ROW (raft_progress, healthy_since, NUMBER),
   ROW (raft_progress, paused_until, NUMBER),
+  ROW (raft_progress, muted_until, NUMBER),
   ROW (raft_progress, load_ticket, NUMBER),
   ROW (raft_progress, load_is_outdated, NUMBER),
   ROW (raft_progress, window_count, COUNT),

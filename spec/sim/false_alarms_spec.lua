@@ -20,6 +20,11 @@ describe("sim: the checks", function()
     assert.is_true(result.wiped_refused > 0)
   end)
 
+  it("let a link that is still slow depose the leader", function()
+    assert.is_nil(
+      sim.run(sim.mix(sim.profiles.wide, { seed = 364052346 })).violation)
+  end)
+
   it("give a client time to notice a reset that it has missed", function()
     local result = replay(1,
       { clients = 1, timeout = "400ms", duration = "120ms" }, {

@@ -17,7 +17,7 @@ local function run(name, seed, heal, more)
 end
 
 describe("sim: when a majority is healed, and the rest is #long", function ()
-  for at = 2, #core.sim_heals - 1 do
+  for at = 2, #core.sim_heals - 2 do -- without "some" and "unfit"
     local heal = core.sim_heals[at]
     it(heal .. ", clients are served", function ()
       local partial = 0

@@ -47,6 +47,7 @@ local COUNTS = {
   tiny = { 60, 10000 },
   wide = { 30, 3000 },
   witnesses = { 10, 3000 },
+  unfit = { 10, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
@@ -56,6 +57,7 @@ local MUST = {
   tiny = { "refusals", "unknowns", "snapshots_installed" },
   wide = { "forged", "slow_networks", "snapshots_installed" },
   witnesses = { "crashes", "versions", "snapshots_installed" },
+  unfit = { "partial_heals", "acknowledged" },
   quiet = { "acknowledged", "reads_done", "agreements", "versions" },
   replays = { "crashes", "versions", "snapshots_installed" },
   resumes = { "crashes", "versions", "snapshots_installed" },

@@ -11,6 +11,7 @@
 /* This number is hashed into the random numbers of this file. nemesis.c uses 0
 ** instead, so the two files get independent sequences. */
 #define SCOPE_PARTIAL_HEAL 1
+#define REDRAWS 4
 #define FLAP_ONE_IN 8
 /* A flapping member is disconnected and reconnected repeatedly. This is the
 ** mean time between two such changes: run.c calls sim_partial_heal_step every
@@ -114,6 +115,19 @@ static uint32_t draw_members (struct simulation *sim) {
   return unhealed;
 }
 
+/* Like draw_members, but heals a server, and usually not the leader. */
+static uint32_t draw_unfit_members (struct simulation *sim) {
+  const struct sim_member *leader = simulation_leader (sim);
+  uint64_t servers = sim->partial_heal.voters & ~sim->options.witnesses;
+  uint32_t unhealed = draw_members (sim);
+  for (unsigned i = 0; i < REDRAWS && leader != NULL; i++) {
+    if ((unhealed >> leader->id & 1) == 0) {
+      unhealed = draw_members (sim);
+    }
+  }
+  return (servers & ~unhealed) != 0 ? unhealed : 0;
+}
+
 /* ---- links ------------------------------------------------------------- */
 
 static void set_blocked (struct simulation *sim, raft_id from, raft_id to,
@@ -171,6 +185,23 @@ static void isolate_but_neighbours (struct simulation *sim, raft_id one) {
 
 /* ---- beginning and continuing ------------------------------------------ */
 
+/* A hung machine also never finishes restoring a snapshot. */
+static void make_unfit (struct simulation *sim, struct sim_member *member) {
+  struct sim_disk *disk = member->storage.disk;
+  if (draw (sim, 2) == 0) {
+    sim_disk_set_capacity (disk, sim_disk_used (disk) + 1);
+  }
+  member->machine.is_stalled = draw (sim, 2) == 0;
+  for (raft_id other = 1; other <= sim->member_count; other++) {
+    if (other != member->id
+        && draw (sim, sim_is_unhealed (sim, other) ? 8 : 2) == 0) {
+      uint64_t way = draw (sim, 4);
+      set_blocked (sim, member->id, other, way != 0);
+      set_blocked (sim, other, member->id, way != 1);
+    }
+  }
+}
+
 static void apply_fault (struct simulation *sim, raft_id id) {
   switch (sim->partial_heal.heal) {
     case SIM_HEAL_DEAD:
@@ -193,6 +224,9 @@ static void apply_fault (struct simulation *sim, raft_id id) {
       break;
     case SIM_HEAL_RINGED:
       isolate_but_neighbours (sim, id);
+      break;
+    case SIM_HEAL_UNFIT:
+      make_unfit (sim, sim->members[id]);
       break;
     default: /* sim_partial_heal_step starts the flapping */
       break;
@@ -235,7 +269,8 @@ void sim_partial_heal_begin (struct simulation *sim) {
     state->heal = SIM_HEAL_ALL;
     return;
   }
-  state->members = draw_members (sim);
+  state->members = state->heal == SIM_HEAL_UNFIT ? draw_unfit_members (sim)
+                                                 : draw_members (sim);
   state->cut_off = 0;
   sim->counters.partial_heals += state->members != 0;
   for (unsigned id = 1; id <= sim->member_count; id++) {

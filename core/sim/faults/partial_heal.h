@@ -30,7 +30,8 @@ struct simulation;
   X(BRIDGED, "bridged", "connected to one healed member only") \
   X(RINGED, "ringed", "connected to its neighbours only")      \
   X(FLAPPING, "flapping", "reachable and unreachable in turn") \
-  X(SOME, "some", "by the seed: all in half of the runs, otherwise any other")
+  X(SOME, "some", "by the seed: all in half of the runs, or one of the above") \
+  X(UNFIT, "unfit", "with cut links, full disks and hung machines")
 
 enum sim_heal {
 #define X(symbol, word, meaning) SIM_HEAL_##symbol,

@@ -1,0 +1,119 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A leader that cannot serve stands aside, and loses nothing if that is in
+-- vain.
+
+local raft = require "raft"
+local sim = require "raft.sim"
+
+-- Runs a story in which member 1 leads at first.
+local function passes(members, options, story)
+  local result = raft.scenario { members = members,
+    sim_options = sim.mix({ settings = 4, keep_traces = 100000,
+      limits = { segment_bytes = 8192, batch_bytes = 1024,
+        retained_entries = 1 } }, options),
+    run = function (cluster)
+      local client = cluster:client { timeout = "4s" }
+      client:propose { "set", "x", 1 }
+      cluster:sleep "1s"
+      if cluster:leader() ~= 1 then
+        cluster:transfer(1)
+        cluster:sleep "1s"
+      end
+      assert.equal(1, cluster:leader())
+      story(cluster, client)
+    end }:run { seed = 1 }
+  assert(result.ok,
+    result.traceback or (result.failure or result.violation or {}).text)
+end
+
+local function write(client)
+  return client:try("propose", { "set", "y", ("y"):rep(500) })
+end
+
+local function fill_leader(cluster, client)
+  cluster:disk(1, { full = true })
+  repeat until not write(client)
+end
+
+local function hang_in_restore(cluster, client, id)
+  cluster:partition({ id }, cluster:others(id))
+  for _ = 1, 5 do
+    assert(write(client))
+  end
+  cluster:snapshot(1)
+  cluster:sleep "1s"
+  cluster:machine(id, { stalls = true })
+  cluster:join({ id }, cluster:others(id))
+  assert(cluster:wait_until(function ()
+    return cluster:events "raft.install"[1]
+  end, "10s"))
+end
+
+describe("sim: a leader that cannot serve", function ()
+  for _, lease_us in ipairs { 0, 3000000 } do
+    it("gives way to a server and a witness, lease " .. lease_us, function ()
+      passes(3, { witnesses = { 3 }, lease_us = lease_us },
+        function (cluster, client)
+          cluster:partition({ 1 }, { 2 })
+          fill_leader(cluster, client)
+          cluster:sleep "12s"
+          assert.equal(2, cluster:leader())
+          assert(write(client))
+        end)
+    end)
+  end
+
+  it("gives way if it needs a follower that restores", function ()
+    passes(5, {}, function (cluster, client)
+      hang_in_restore(cluster, client, 2)
+      cluster:partition({ 1 }, { 4, 5 })
+      assert.falsy((write(client)))
+      cluster:sleep "6s"
+      assert(write(client))
+    end)
+  end)
+
+  it("keeps its term and answers reads if the voter is dead", function ()
+    passes(3, { witnesses = { 3 } }, function (cluster, client)
+      local term = cluster:status(1).term
+      cluster:crash(2)
+      fill_leader(cluster, client)
+      for _ = 1, 45 do
+        assert.equal(1, (client:query { "get", "x" }))
+        cluster:sleep "1s"
+      end
+      assert.equal(2, #cluster:events "stands_aside")
+      assert.equal(term, cluster:status(1).term)
+    end)
+  end)
+
+  it("waits for its only follower to restore", function ()
+    passes(3, {}, function (cluster, client)
+      local term = cluster:status(1).term
+      hang_in_restore(cluster, client, 2)
+      cluster:crash(3)
+      assert.falsy((write(client)))
+      cluster:sleep "20s"
+      cluster:machine(2, { stalls = false })
+      assert(write(client))
+      assert.same({}, cluster:events "stands_aside")
+      assert.equal(term, cluster:status(1).term)
+    end)
+  end)
+end)
+
+describe("sim: the profile unfit", function ()
+  for _, row in ipairs {
+    { "a full leader beside a witness", { members = 3, seed = 64 } },
+    { "a witness that prefers a hung server", { members = 3, seed = 87 } },
+    { "a follower that restores", { seed = 52 } },
+  } do
+    it("finds " .. row[1] .. " #slow", function ()
+      local options = sim.mix(sim.profiles.unfit, row[2])
+      assert.is_nil(sim.run(options).violation)
+      options.settings = 3
+      assert.matches("^unfit healed", sim.run(options).violation.text)
+    end)
+  end
+end)
