@@ -23,7 +23,6 @@ struct replica_trouble {
 struct replica_counts {
   uint64_t elections;      /* started by this member */
   uint64_t leaderships;    /* times that this member became leader */
-  uint64_t replacements;   /* of a voter by a spare, begun as leader */
   uint64_t leader_changes; /* changes to another leader, as seen here */
   raft_time leader_since;  /* time of the latest of these changes */
 };
