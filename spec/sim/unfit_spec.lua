@@ -106,8 +106,10 @@ end)
 describe("sim: the profile unfit", function ()
   for _, row in ipairs {
     { "a full leader beside a witness", { members = 3, seed = 64 } },
-    { "a witness that prefers a hung server", { members = 3, seed = 87 } },
-    { "a follower that restores", { seed = 52 } },
+    { "a witness that prefers a hung server", { members = 3, seed = 87,
+      crash = 2, isolate = 1, transfer = 1,
+      limits = sim.profiles.small.limits } },
+    { "a follower that restores", { seed = 14 } },
   } do
     it("finds " .. row[1] .. " #slow", function ()
       local options = sim.mix(sim.profiles.unfit, row[2])
