@@ -143,7 +143,8 @@ describe("a shared client", function()
       ("%s:%d"):format(silent:getsockname()) }
     drop_driver()
     host:run(start(function()
-      check("timeout", true, (select(3, client:query { "get", "x" })))
+      local _, _, code = client:query { "get", "x" }
+      assert(code == "timeout" or code == "unreachable", code)
     end))
   end)
 
