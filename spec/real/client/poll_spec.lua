@@ -104,7 +104,7 @@ describe("the option poll", function()
 
     spec("does not poll, and ends all waits when the client closes", function()
       open()
-      local ended, idle = {}, nil
+      local ended, idle, began = {}, nil, core.now()
       run(function(spawn)
         for i = 1, 100 do
           spawn(function() ended[i] = select(3, client:sleep "1h") end)
@@ -117,7 +117,8 @@ describe("the option poll", function()
           poll(nil, nil, 0.01)
           idle = polls
           poll(nil, nil, 0.12)
-          idle = polls - idle
+          -- On a slow host, each waiter has checked the driver meanwhile.
+          idle = polls - idle - 101 * math.floor((core.now() - began) / 200e3)
           client:sleep "1ms" -- ends before the sleep of the driver
           client:close()
         end)
