@@ -4,14 +4,13 @@
 **
 ** preempt_every (thread, n) makes the coroutine yield after each n
 ** instructions, where Lua allows it. So do the coroutines that inherit its
-** hook. With n = 0 it removes the hook. LuaJIT has one hook for all coroutines,
-** and PUC Lua 5.1 lacks this function. */
+** hook. With n = 0 it removes the hook. It needs Lua 5.3 or later. */
 
 #include "bindings/compat.h"
 
 void raft_probe_preempt (lua_State *L);
 
-#if LUA_VERSION_NUM >= 503 || defined(LUA_JITLIBNAME)
+#if LUA_VERSION_NUM >= 503
 
 static void on_count (lua_State *L, lua_Debug *ar) {
   (void)ar;
