@@ -55,6 +55,8 @@ describe("a member", function()
         learner = true, silent = true }
     end
     assert.same({ 4, "none" }, first_request(join.make_log))
+    status.voters_wanted, status.members[5].spare = 3, true
+    assert.same({ 5, "none" }, first_request(join.make_log))
   end)
 
   it("takes an address only from a silent member, without TLS", function()
@@ -97,6 +99,14 @@ describe("a member", function()
       step()
     end
     assert.same({ { 2, "voter" } }, requests)
+  end)
+
+  it("stays a spare beside a leader that lacks the option voters", function()
+    status.members[2].voter, node.options.voters = nil, status.used - 1
+    assert.is_nil(first_request(join.become_voter))
+    assert.matches("replaces nobody", node.warnings[1].text)
+    status.voters_wanted = node.options.voters
+    assert.same({ 2, "voter" }, first_request(join.become_voter))
   end)
 
   it("announces only an advertised address that is new", function()
