@@ -14,6 +14,8 @@ local shell = require "raft.support.shell"
 local Hosts = { NAME = "raft.test:7100", LUA = Cluster.COMMAND:match "%S+" }
 Hosts.__index = Hosts
 
+local REPLACE_AFTER = "2s" -- the leader drops a spare that starts more slowly
+
 --- Returns a new directory, and what to put before a command that needs NAME.
 function Hosts.prepare()
   local place = { dir = Cluster.folder() }
@@ -24,7 +26,7 @@ end
 --- 'list' has the present hosts, the oldest first.
 function Hosts.new(dir, environment, is_secure)
   local self = setmetatable({ dir = dir, environment = environment, list = {},
-    count = 0, replace_after = "500ms", machine = "raft.kv",
+    count = 0, machine = "raft.kv",
     tls = is_secure and dir .. "/tls" or nil }, Hosts)
   if is_secure then
     assert(raft.cert.authority { tls = self.tls, name = "spec" })
@@ -46,7 +48,7 @@ function Hosts:start(host, is_founder)
   publish(self)
   local options = { dir = host.dir, machine = self.machine, name = "spec",
     create = is_founder, join = Hosts.NAME, advertise = host.at, admit = true,
-    voters = 3, replace_after = self.replace_after, tls = self.tls,
+    voters = 3, replace_after = REPLACE_AFTER, tls = self.tls,
     id = self.tls and host.id, is_controlled = true, hold_unsynced = true,
     limits = { segment_bytes = 65536, snapshot_bytes = 65536 } }
   local file = host.dir .. ".pid"

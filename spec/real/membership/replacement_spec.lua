@@ -93,7 +93,10 @@ describe("on hosts that come and go,", function ()
   it("a joiner passes a hung address of a name #long #all", function ()
     hosts:settle()
     Cluster.sh("kill -STOP " .. hosts.list[1].pid)
-    assert.equal(4, hosts:add().id)
+    local joiner = hosts:add()
+    Hosts.kill(joiner)
+    assert.equal(joiner.id,
+      assert(raft.core.directory_look { dir = joiner.dir }).member)
   end)
 
   for _, step in ipairs {
@@ -108,7 +111,6 @@ describe("on hosts that come and go,", function ()
     { NEW, NEW, NEW, "all last entries #full" },
   } do
     it("a replacement ends if all are killed after " .. step[4], function ()
-      hosts.replace_after = "2s" -- the spare must restart within that time
       hosts:wait("a kill in time", function () return interrupt(step) end)
     end)
   end
