@@ -120,7 +120,8 @@ void real_server_expire_moved (struct real_server *server) {
 }
 
 int real_server_start (struct real_server **made,
-                       const struct real_server_options *options) {
+                       const struct real_server_options *options,
+                       struct raft_detail *detail) {
   struct real_server *server = calloc (1, sizeof *server);
   int status = RAFT_ENOMEM;
   if (server == NULL) {
@@ -135,6 +136,7 @@ int real_server_start (struct real_server **made,
     if (status == RAFT_OK) {
       status = real_thread_start (&server->thread, real_loop_run, server);
       if (status != RAFT_OK) {
+        status = real_thread_fail (detail);
         discard_loop (server);
       }
     }

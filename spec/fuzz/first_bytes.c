@@ -211,7 +211,7 @@ static void start_member (void) {
   options.limits.greeting_bytes = 3000; /* the longest inputs exceed it */
   options.limits.address_failures = UINT32_MAX;
   if (real_directory_create (path, 1, &alone, &options.limits, &why) != RAFT_OK
-      || real_server_start (&member, &options) != RAFT_OK
+      || real_server_start (&member, &options, &why) != RAFT_OK
       || real_server_await (member, &why) != RAFT_OK) {
     (void)fprintf (stderr, "the member does not start: %s\n", why.text);
     abort ();

@@ -9,7 +9,8 @@ local Cluster = require "spec.real.cluster"
 local PROGRAM = [[
 local raft = require "raft"
 local function descriptors_after_failure()
-  assert(not raft.node { dir = "%s", machine = "raft.kv" })
+  local _, message = raft.node { dir = "%s", machine = "raft.kv" }
+  assert(message:find "^cannot start a thread: ", message)
   local count = 0
   for number = 0, 255 do
     local file = io.open("/proc/self/fdinfo/" .. number)
@@ -26,7 +27,7 @@ describe("a node whose thread cannot start", function ()
   local has_no_limit = select(2, Cluster.sh "ulimit -H -s") == "unlimited\n"
   local case = has_no_limit and it or pending
 
-  case("leaves no descriptor open", function ()
+  case("says so, and leaves no descriptor open", function ()
     local cluster = Cluster.new { count = 1 }
     local code, out = Cluster.sh(("%s -e '%s'"):format(
       Cluster.COMMAND:match "%S+", PROGRAM:format(cluster:dir_of(1))))
