@@ -11,6 +11,7 @@ files["scripts/luarocks-offline.lua"] = {
   read_globals = { "os_getenv" },
 }
 files["docs/examples/*_nvim.lua"] = { globals = { "vim" } }
+files["docs/examples/quota"] = { read_globals = { "core" } }
 files["docs/examples/**/*_spec.lua"] = { std = "min+busted" }
 files["scripts/bugs"] = { std = "lua54" }
 files["scripts/luaraft"] = { globals = { "_" } } -- its lines for a shell

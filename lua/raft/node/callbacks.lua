@@ -3,6 +3,7 @@
 -- callbacks.lua - calls a node's on_log and on_leadership.
 
 local log_record = require "raft.support.member.log_record"
+local shield = require "raft.client.shield"
 
 -- Maps each log level to the bit mask of the levels that it includes.
 local LEVELS = {
@@ -28,7 +29,7 @@ function callbacks.take_records(self, handle)
   self.has_news = self.has_news or record ~= nil
   while record do
     if self.on_log and LEVELS[record.level] <= self.levels then
-      self.on_log(record)
+      shield.outside(self.on_log, record)
       if not self.handle then
         break -- on_log closed the node
       end
@@ -46,11 +47,11 @@ function callbacks.tell_leadership(self, status)
   local lost = self.led_term ~= term and self.led_term
   if lost then
     self.led_term = nil
-    self.on_leadership(false, lost)
+    shield.outside(self.on_leadership, false, lost)
   end
   if term and not self.led_term and self.handle then
     self.led_term = term
-    self.on_leadership(true, term)
+    shield.outside(self.on_leadership, true, term)
   end
 end
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the examples of docs/clients/lua.md, which embed a member in another
--- event loop. Each example must exit and print the expected output.
+-- Runs the examples of docs/clients/hosts.md, which embed a member in
+-- another event loop. Each example must exit and print the expected output.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

@@ -4,6 +4,7 @@
 
 local Job = require "raft.node.membership.job"
 local pending = require "raft.node.membership.pending"
+local shield = require "raft.client.shield"
 
 local leave = {}
 
@@ -31,9 +32,10 @@ function leave.start(node, timeout_us, callback)
     return job:persist(attempt, timeout_us)
   end, function (ok, message, code)
     if ok or code == "removed" then
-      callback(true)
+      shield.outside(callback, true)
     else
-      callback(nil, message, unanswered > 0 and "unknown" or code)
+      shield.outside(callback, nil, message,
+        unanswered > 0 and "unknown" or code)
     end
   end)
 end

@@ -71,7 +71,7 @@ local node = {
   summary = "`raft.init`, `raft.join` and `raft.node` make and run a member.",
   text = [[
 These functions make a member's directory, and run the member inside your own
-program. For an introduction, see docs/clients/lua.md.]],
+program. For an introduction, see docs/clients/hosts.md.]],
   { "node", "node.init", as = "raft.init" },
   { "admin/join", "join.join", as = "raft.join" },
   { "node", "node.start", as = "raft.node" },
