@@ -4,6 +4,7 @@
 -- docs/examples has for them.
 
 local Cluster = require "spec.real.cluster"
+local constants = require "spec.support.constants"
 local core = require "raft.core"
 local cqueues = require "cqueues"
 local uv = require "luv"
@@ -103,8 +104,11 @@ describe("the option poll", function()
     end
 
     spec("does not poll, and ends all waits when the client closes", function()
+      -- On a slow host, the waiters would check the driver meanwhile.
+      finally(constants.lower("raft.client.scheduler", "LOOK_MAX_US", 250000,
+        60000000))
       open()
-      local ended, idle, began = {}, nil, core.now()
+      local ended, idle = {}, nil
       run(function(spawn)
         for i = 1, 100 do
           spawn(function() ended[i] = select(3, client:sleep "1h") end)
@@ -117,8 +121,7 @@ describe("the option poll", function()
           poll(nil, nil, 0.01)
           idle = polls
           poll(nil, nil, 0.12)
-          -- On a slow host, each waiter has checked the driver meanwhile.
-          idle = polls - idle - 101 * math.floor((core.now() - began) / 200e3)
+          idle = polls - idle
           client:sleep "1ms" -- ends before the sleep of the driver
           client:close()
         end)
