@@ -68,6 +68,7 @@ describe("a user's editor #once #all", function ()
     write(dir .. "/p/slips.lua", SLIPS)
     local _, output = Cluster.sh((SERVER .. "d=%s;"
       .. " cp -r docs/examples scripts/chaos $d/p; rm $d/p/examples/*_nvim.lua;"
+      .. " rm -r $d/p/examples/quota;" -- it uses the globals of HAProxy
       .. " NO_COLOR=1 lua-language-server --check $d/p --checklevel Warning"
       .. " --logpath $d/log --metapath $d/meta"):format(dir))
     local expected, found, number = {}, {}, 0
