@@ -74,6 +74,16 @@ describe("a connection that greets as a member", function ()
     assert.is_nil(probe.socket_receive(socket, 0))
   end)
 
+  it("names the member that it is meant for", function ()
+    local listener = assert(probe.socket_listen(cluster.host,
+      tonumber(cluster.addresses[2]:match "%d+$")))
+    finally(function () probe.socket_close(listener) end)
+    local dialled = assert(probe.socket_accept(listener, Cluster.WAIT * 1000))
+    local greeting = probe.socket_receive(dialled, Cluster.WAIT * 1000)
+    probe.socket_close(dialled)
+    assert.matches("\162to\2", greeting)
+  end)
+
   it("is closed after an invalid message", function ()
     is_dropped("\193", "malformed")
   end)

@@ -49,6 +49,25 @@ describe("replica: the table of peers", function ()
     assert.equal("removed", greet(3, 8))
   end)
 
+  it("leaves former members out of new segments", function ()
+    made = members_harness.new(1, 1,
+      { segment_bytes = 8192, batch_bytes = 1024 })
+    for id = 2, 20 do
+      assert(members_harness.set(made, harness.client(made, 1, 100), {
+        voters = { 1 }, learners = members_harness.members({ id }, 1),
+      }).result)
+      assert.is_nil(greet(id, id * 0x01010101))
+    end
+    harness.fill(made, 1, 20, ("x"):rep(500))
+    harness.fill(made, 1, 1, "newest")
+    local newest
+    for name in made:files(1):gmatch "log%-%d+" do
+      newest = made:read(1, name):match "^.*newest" or newest
+    end
+    assert.truthy(newest:find "\20\20\20\20")
+    assert.falsy(newest:find "\3\3\3\3")
+  end)
+
   it("is a trouble if joiners fill it that nobody adds", function ()
     for id = 2, 50 do
       greet(id, 7)
