@@ -146,15 +146,20 @@ static void take_members (struct client *client, struct wire_view status) {
   }
 }
 
-/* A member that denies the status denies each call too, and tells it why. */
+/* A member that denies the status denies each call too. A call gets that denial
+** only from the probable leader, since a search also meets other clusters. */
 void client_on_status (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   struct wire_view id = string_at (rpc->result, "cluster");
+  bool is_denied = rpc->error == RAFT_EDENIED;
   if (id.size == sizeof at->cluster - 1) {
     memcpy (at->cluster, id.data, id.size);
+  } else if (rpc->error != RAFT_OK) {
+    at->status_due = is_denied ? RAFT_TIME_MAX : 0;
   }
-  if (at->state == ENDPOINT_DIALLING && rpc->error != RAFT_EDENIED
+  if (at->state == ENDPOINT_DIALLING
+      && !(is_denied && endpoint == client->target)
       && strcmp (at->cluster, client->cluster) != 0) {
     client_hang_up (client, endpoint,
                     rpc->error != RAFT_OK ? raft_error_text (rpc->error)

@@ -32,9 +32,10 @@ local function rig(answer, given)
     end
   end
   function sockets.connect(_, at)
-    return { to = at.host, close = function() end }, false
+    return { to = at.host, close = function() end }, seen.is_new
   end
   function sockets.send(_, connection, bytes)
+    bytes = bytes:sub((bytes:find("\148\0", 1, true))) -- skips a greeting
     local message = select(2, assert(core.decode(bytes)))
     connection.id, connection.method = message[2], message[3]
     connection.params = message[4]
@@ -419,6 +420,19 @@ describe("raft.plain", function()
     local client, seen = rig(script(refusal "overloaded", 7))
     assert.same({ true, 7 }, { client:query("x", { read = "follower" }) })
     assert.equal("b", seen[2].to)
+  end)
+
+  it("takes a learned address's denial only after a redirect", function()
+    local hint = { leader = 4, address = "x:1" }
+    local ours = script(refusal("not_leader", hint))
+    local client, seen = rig(function(request)
+      return request.to == "x" and refusal "denied" or ours(request)
+    end)
+    seen.is_new = true
+    assert.equal("denied", code_of(client:query "x"))
+    hint.address = nil
+    client.members:leave("leader", client.members:choose "leader")
+    assert.equal("not_leader", code_of(client:query "x"))
   end)
 
   it("reports misuse at the caller's line", function()

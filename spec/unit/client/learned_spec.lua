@@ -8,28 +8,38 @@ local OURS, OTHER = ("a"):rep(16), ("b"):rep(16)
 
 -- Returns a function that sends a command, and gives the address that applied
 -- it, the simulated seconds, and the addresses dialled. 'hosts' has { leader,
--- cluster, members } by address. Any other address is silent.
+-- cluster, members, refusal } by address. Any other address is silent. Given a
+-- kind of read, the function sends a query, for which followers are too stale.
 local function client_of(hosts, options)
   options.hosts_change, options.no_session = true, true
   options.starts_at_first = true
   local runtime, addresses = Runtime.new(options), {}
 
   local function serve(endpoint, request, host)
-    if request.method == "status" then
+    local refusal = host.refusal and host.refusal(request.method)
+    if refusal then
+      runtime:refuse(endpoint, request.id, refusal)
+    elseif request.method == "status" then
       runtime:answer(endpoint, 0,
         { cluster = host.cluster or OURS, members = host.members })
     elseif host.leader == addresses[endpoint] then
       runtime:answer(endpoint, request.id, host.leader)
+    elseif request.method == "query" then
+      runtime:refuse(endpoint, request.id, "too_stale")
     else
       runtime:refuse(endpoint, request.id, "not_leader",
         host.leader and { leader = 1, address = host.leader })
     end
   end
 
-  return function()
+  return function(read)
     local dialled = {}
     runtime.client:advance(2e6)
-    runtime.client:propose(Runtime.encode "x", 5e6)
+    if read then
+      runtime.client:query(Runtime.encode "x", read, 5e6)
+    else
+      runtime.client:propose(Runtime.encode "x", 5e6)
+    end
     for tick = 0, math.huge do
       for _, row in ipairs(runtime:did()) do
         local what, endpoint = row[1], row[2]
@@ -45,7 +55,8 @@ local function client_of(hosts, options)
       end
       local call = runtime:completed()[1]
       if call then
-        return call.result or call.code, tick / 200, dialled
+        return call.code == "ok" and call.result or call.code,
+          tick / 200, dialled
       end
       runtime.client:advance(5000)
     end
@@ -92,6 +103,42 @@ describe("client: learned addresses", function()
     assert.equal("not_leader", (propose()))
     hosts["a:1"].leader = "x:1"
     assert.equal("not_leader", (propose()))
+  end)
+
+  it("answer a read for which the given ones are too stale", function()
+    local call, hosts = aged(1)
+    hosts["x:1"] = { leader = "x:1" }
+    assert.equal("x:1", (call "stale"))
+    hosts["x:1"] = nil
+    assert.equal("too_stale", (call "stale"))
+  end)
+
+  it("can deny a call only after a redirect", function()
+    local propose, hosts = aged(2)
+    hosts["x:1"] = { refusal = function() return "denied" end }
+    assert.equal("not_leader", (propose()))
+    hosts["a:1"].leader = "x:1"
+    assert.equal("denied", (propose()))
+  end)
+
+  it("are used soon although the first status has failed", function()
+    local refusals = { "overloaded" }
+    local all = { leader = "x:1",
+      refusal = function() return table.remove(refusals) end }
+    local at, seconds = client_of({ ["a:1"] = all, ["x:1"] = all },
+      { addresses = { "a:1" } })()
+    assert.same({ "x:1", true }, { at, seconds < 0.2 })
+  end)
+
+  it("cost a client without rights only one more denial", function()
+    local denied = {}
+    local propose = client_of({ ["a:1"] = { refusal = function(method)
+      denied[#denied + 1] = method
+      return "denied"
+    end } }, { addresses = { "a:1" } })
+    propose()
+    propose()
+    assert.same({ "status", "propose", "propose" }, denied)
   end)
 
   it("belong to the cluster last met at a given address", function()
