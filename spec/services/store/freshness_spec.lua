@@ -67,6 +67,52 @@ describe("a mirror in a scenario #slow", function()
   end)
 end)
 
+describe("a mirror that is behind", function()
+  -- Returns how many queries fail until it has caught up with 6,000 writes.
+  local function failures(source)
+    local rig = assert(Rig.new([[S = require "raft.services.store"
+      function S.command:fill(n)
+        for i = n, n + 19 do self.command.set(self, "k" .. i, i) end
+      end ]] .. source))
+    local count, last = 0, nil
+    local task = { client = { deadline = 5e6 }, now = function() return 0 end,
+      is_over = function() return last end }
+    function task.send(_, _, question)
+      if last then
+        return nil, "", "cancelled"
+      end
+      local answer = rig:ask("mirror", "k", question[3], question[4])
+      if not answer then
+        count = count + 1
+        return nil, "", "apply_failed"
+      end
+      return true, answer
+    end
+    mirrors.steps("k", function(all)
+      last = all.k6000
+      if not last then
+        for n = 1, 6000, 20 do
+          rig:run("fill", n)
+        end
+      end
+    end)(task)
+    assert.is_table(last)
+    return count
+  end
+
+  it("works within a step limit that was enough in 1.4.0", function()
+    assert.equal(1, failures 'require("raft.atomic").limit(88000)')
+  end)
+
+  it("gives a scale only once to a wrapper that rejects it", function()
+    assert.equal(1, failures [[local ask = S.question.mirror
+      function S.question:mirror(prefix, cursor, more)
+        assert(more == nil)
+        return ask(self, prefix, cursor)
+      end]])
+  end)
+end)
+
 describe("a mirror's warning", function()
   -- Each request takes a second, in which writes(second) large values are set.
   -- The scale is dropped, as by the library of 1.4.0.
