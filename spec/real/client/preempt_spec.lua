@@ -4,6 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Host = require "spec.real.client.preempting"
+local core = require "raft.core"
 local helper = require "spec.support.helper"
 local methods = require "raft.client.methods"
 local shield = require "raft.client.shield"
@@ -148,6 +149,24 @@ describe("a shared client", function()
     end))
   end)
 
+  it("lets many long waiters take turns to check the driver", function()
+    local now, real_now, pauses = core.now(), core.now, {}
+    open("raft.client", function(_, _, seconds) coroutine.yield(seconds) end)
+    finally(function() core.now = real_now end)
+    function core.now() return now end
+    local waiters = {}
+    for i = 0, 100 do -- the first one drives
+      waiters[i] = coroutine.wrap(function() client:sleep "1h" end)
+      waiters[i]()
+    end
+    now = now + 8e6
+    for i = 1, 100 do
+      pauses[i] = waiters[i]()
+    end
+    table.sort(pauses)
+    assert.same({ 0.25, 0.26, 1 }, { pauses[1], pauses[2], pauses[90] })
+  end)
+
   it("lets the lock of a dropped waiter expire", function()
     open("raft.client", Host.poll)
     local held = assert(client:lock("dropped", { ttl = "1h" }))
@@ -193,6 +212,20 @@ describe("a shared client", function()
         end)
       end
     end
+
+    it("syncs a mirror at every instruction: " .. module .. " #slow", function()
+      open(module, Host.poll)
+      local copy
+      local mirror = client:mirror("m", function(all) copy = all end)
+      start(function() mirror:wait() end, function() return 23 end)
+      local function call(_, n)
+        check(true, true, (client:propose { "set", "m" .. n, n }))
+        check(true, true, mirror:sync())
+        check(n, mirror:age() >= 0, copy["m" .. n].value)
+      end
+      sweep(call, helper.stride(61), false)
+      sweep(call, helper.stride(61), true)
+    end)
 
     it("lets the host preempt a blocking wait: " .. module, function()
       open(module)
