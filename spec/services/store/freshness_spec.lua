@@ -3,6 +3,7 @@
 -- How a program learns that its mirror is old: age, sync and the warning.
 
 local Rig = require "spec.services.rig"
+local freshness = require "raft.client.freshness"
 local mirrors = require "raft.client.mirror"
 local raft = require "raft"
 
@@ -65,6 +66,43 @@ describe("a mirror in a scenario #slow", function()
       assert(mirror:sync { timeout = "20s" })
     end)
   end)
+end)
+
+describe("a mirror that stands still after its first copy", function()
+  -- The next query gets the answer 'present'.
+  local function open(given, present)
+    local now, answers = 0, { { cursor = { position = "1-1", epoch = 1 },
+      rows = {}, key = { "id" } } }
+    local task = { client = { deadline = 1e4 }, is_over = function() end,
+      now = function() return now end,
+      sleep = function(_, us) now = now + us end }
+    function task.run(_, body) return body(task) end
+    function task.send()
+      return answers[1] and true, table.remove(answers), "cancelled"
+    end
+    local body, _, copy = mirrors.steps({ collection = "c" }, given, type)
+    body(task)
+    answers[1] = present
+    return freshness.extend({ is_done = task.is_over }, copy, nil, task)
+  end
+
+  it("has no age after a stale read, until sync confirms it", function()
+    local mirror = open({ read = "stale" },
+      { cursor = { position = "1-1", epoch = 1 } })
+    assert.equal(math.huge, mirror:age())
+    assert.is_true(mirror:sync())
+    assert.equal(0, mirror:age())
+  end)
+
+  for name, present in pairs {
+    epoch = { cursor = { position = "1-1", epoch = 2 } },
+    removal = { cursor = { position = "1-1", epoch = 1, removal = "2" } },
+    answer = { cursor = { position = "1-1", epoch = 1 }, more = true },
+  } do
+    it("is not in sync if there is another " .. name, function()
+      assert.equal("timeout", (select(3, open(nil, present):sync())))
+    end)
+  end
 end)
 
 describe("a mirror that is behind", function()
