@@ -159,12 +159,12 @@ describe("a shared client", function()
       waiters[i] = coroutine.wrap(function() client:sleep "1h" end)
       waiters[i]()
     end
-    now = now + 8e6
+    now = now + 9e6 - now % 1e6
     for i = 1, 100 do
       pauses[i] = waiters[i]()
     end
-    table.sort(pauses)
-    assert.same({ 0.25, 0.26, 1 }, { pauses[1], pauses[2], pauses[90] })
+    table.sort(pauses) -- the last is that of a new driver
+    assert.same({ 0.25, 0.5, 1 }, { pauses[25], pauses[26], pauses[99] })
   end)
 
   it("lets the lock of a dropped waiter expire", function()
