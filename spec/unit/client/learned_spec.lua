@@ -44,7 +44,10 @@ local function client_of(hosts, options)
       for _, row in ipairs(runtime:did()) do
         local what, endpoint = row[1], row[2]
         if what == "connect" then
+          assert.is_nil(addresses[endpoint], "the old connection is open")
           addresses[endpoint], dialled[#dialled + 1] = row[3], row[3]
+        elseif what == "disconnect" then
+          addresses[endpoint] = nil
         end
         local host = hosts[addresses[endpoint]]
         if host and what == "connect" then
@@ -79,7 +82,9 @@ end
 
 describe("client: learned addresses", function()
   it("never fill its table", function()
-    aged(200)
+    local propose, hosts = aged(200)
+    hosts["b:1"] = { leader = "b:1" }
+    assert.equal("b:1", (propose()))
   end)
 
   it("are not dialled if the round finds a leader", function()
@@ -162,5 +167,13 @@ describe("client: learned addresses", function()
     assert.equal("not_leader", (propose()))
     own.members = { { address = "a:1" }, { address = "c:1" } }
     assert.equal("c:1", (propose()))
+  end)
+
+  it("leave an own client's round with their members", function()
+    local own = { members = { { address = "a:1" }, { address = "c:1" } } }
+    local propose = client_of({ ["a:1"] = own, ["c:1"] = { leader = "c:1" } },
+      { addresses = { "a:1", "b:1" }, is_own = true })
+    local at, _, dialled = propose()
+    assert.same({ "c:1", { "a:1", "c:1" } }, { at, dialled })
   end)
 end)

@@ -52,7 +52,7 @@ describe("replica: the table of peers", function ()
   it("leaves former members out of new segments", function ()
     made = members_harness.new(1, 1,
       { segment_bytes = 8192, batch_bytes = 1024 })
-    for id = 2, 20 do
+    for id = 2, 18 do
       assert(members_harness.set(made, harness.client(made, 1, 100), {
         voters = { 1 }, learners = members_harness.members({ id }, 1),
       }).result)
@@ -64,8 +64,18 @@ describe("replica: the table of peers", function ()
     for name in made:files(1):gmatch "log%-%d+" do
       newest = made:read(1, name):match "^.*newest" or newest
     end
-    assert.truthy(newest:find "\20\20\20\20")
+    assert.truthy(newest:find "\17\17\17\17") -- of the last but one change
     assert.falsy(newest:find "\3\3\3\3")
+  end)
+
+  it("forgets joiners whose ids were passed over", function ()
+    for id = 2, 30 do
+      greet(id, 7)
+    end
+    assert(members_harness.set(made, harness.client(made, 1, 100), {
+      voters = { 1 }, learners = members_harness.members({ 30 }, 1),
+    }).result)
+    assert.equal(1, status().known_peers)
   end)
 
   it("is a trouble if joiners fill it that nobody adds", function ()
