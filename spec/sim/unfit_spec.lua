@@ -14,6 +14,7 @@ local function passes(members, options, story)
         retained_entries = 1 } }, options),
     run = function (cluster)
       local client = cluster:client { timeout = "4s" }
+      assert(cluster:wait_until(function () return cluster:leader() end, "30s"))
       client:propose { "set", "x", 1 }
       cluster:sleep "1s"
       if cluster:leader() ~= 1 then
@@ -86,6 +87,22 @@ describe("sim: a leader that cannot serve", function ()
       assert.equal(2, #cluster:events "stands_aside")
       assert.equal(term, cluster:status(1).term)
     end)
+  end)
+
+  it("resumes as soon as it can serve", function ()
+    passes(3, { witnesses = { 3 }, lease_us = 20000000 },
+      function (cluster, client)
+        cluster:crash(2)
+        fill_leader(cluster, client)
+        cluster:sleep "10s"
+        assert.equal(1, #cluster:events "stands_aside")
+        cluster:disk(1, { full = false })
+        cluster:sleep "2s"
+        assert(write(client))
+        cluster:crash(3)
+        cluster:sleep "4s"
+        assert.not_equal("leader", cluster:status(1).role)
+      end)
   end)
 
   it("waits for its only follower to restore", function ()
