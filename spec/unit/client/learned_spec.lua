@@ -126,6 +126,13 @@ describe("client: learned addresses", function()
     assert.equal("denied", (propose()))
   end)
 
+  it("report a leader that takes no more connections", function()
+    local propose = client_of({ ["a:1"] = { leader = "x:1" },
+      ["x:1"] = { refusal = function() return "overloaded" end } },
+      { addresses = { "a:1" } })
+    assert.equal("overloaded", (propose()))
+  end)
+
   it("are used soon although the first status has failed", function()
     local refusals = { "overloaded" }
     local all = { leader = "x:1",
