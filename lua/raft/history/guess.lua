@@ -27,8 +27,7 @@ local function has_version(value)
 end
 
 local TRANSACTIONS = 'expected operations on one object each, got'
-  .. ' transactions ("%s"): those on lists have the model list-append; for'
-  .. " others, use Elle or elle-cli"
+  .. ' transactions ("%s"): give --model list-append or --model rw-register'
 
 --- Guesses the model of a history from the names and values of its operations.
 --- For example, "enqueue" suggests a queue.

@@ -143,12 +143,12 @@ describe("a lock of Jepsen", function ()
 end)
 
 describe("transactions over several objects", function ()
-  it("are refused unless they work on lists", function ()
+  it("are refused unless they work on lists or registers", function ()
     expect(2, "luaraft check: FILE:1: expected operations on one object each,"
-      .. ' got transactions ("read"): those on lists have the model',
+      .. ' got transactions ("read"): give --model list-append or',
       edn_of { { "read", "[[:r 0 nil] [:r 1 nil]]" } })
     expect(2, 'luaraft check: FILE:1: expected a step ["append", KEY, ',
-      (edn_of { { "txn", "[[:w :x 2]]" } }:gsub(":f :txn,", "")))
+      (edn_of { { "txn", "[[:w :x [2]]]" } }:gsub(":f :txn,", "")))
   end)
 end)
 
