@@ -14,8 +14,7 @@
 -- a query ('question') for the machine. For an operation whose field 'f' is
 -- "read", say, the table's function seen.read converts the machine's result to
 -- the value recorded in the history. Without such a function, no value is
--- recorded. A workload with 'has_transactions' has no model; its isolation is
--- checked. For 'independent', see the class Workload in scenario.lua.
+-- recorded. For 'independent', see the class Workload in scenario.lua.
 -- custom.lua makes such a table from a user's options.
 
 local kinds = {}
@@ -192,7 +191,7 @@ local function with_reads(lists, steps)
 end
 
 kinds.list_append = {
-  machine = "raft.machines.lists", per_key = 32,
+  machine = "raft.machines.lists", model = "list-append", per_key = 32,
   words = { "txn" }, mix = { txn = 1 }, seen = { txn = with_reads },
   operations = {
     txn = function (draw, run, o)

@@ -2,16 +2,12 @@
 --
 -- promises.lua - luaraft check --promises.
 
-local exit_code = require "raft.support.exit_code"
-local json = require "raft.support.json"
 local list = require "raft.support.list"
 local objects = require "raft.check.promises.objects"
 local promises = require "raft.check.promises"
-local ties = require "raft.check.ties"
 
 local cli_promises = {}
 
-local CODES = { kept = 0, broken = 1, unknown = 3 }
 local NAMES = { noun = "promises", example = "no-lost-writes,replicas-agree" }
 
 --- Gives each workload of a file, as its field 'promises', those of the option
@@ -40,44 +36,34 @@ function cli_promises.assign(parts, given)
   end
 end
 
-local function check(h, names)
-  local is_foreign = true
+--- Returns whether a history lacks the final reads of a workload.
+---@param h History
+---@return boolean
+function cli_promises.is_foreign(h)
   for _, operation in h:each() do
-    is_foreign = is_foreign and not objects.is_final(operation.process)
-  end
-  return ties.decide(h, function (ordered)
-    return promises.check(ordered.operations, h.model, names, is_foreign)
-  end)
-end
-
---- Checks one history and prints the result.
----@param io { out: function, err: function }
----@param path string
----@param part { history: History, name: string?, promises: string[] }
----@param given table the parsed command line
----@return integer exit_code
-function cli_promises.report(io, path, part, given)
-  local h = part.history
-  local place = part.name and path .. ": " .. part.name or path
-  local result, message = check(h, part.promises)
-  if not result then
-    io.err(("luaraft check: %s: %s, in the model %s\n"):format(place, message,
-      h.model))
-    return exit_code.USAGE
-  elseif given.json then
-    io.out(json.encode { file = path, workload = part.name, model = h.model,
-      verdict = result.verdict, operations = h:count(), notes = h.notes,
-      promises = result.promises } .. "\n")
-    return CODES[result.verdict]
-  end
-  io.out(("%s: %s (%s, %d operations)\n%s"):format(place, result.verdict,
-    h.model, h:count(), promises.text(result)))
-  for _, row in ipairs(result.promises) do
-    if row.explanation then
-      io.out("\n" .. row.explanation:gsub("[^\n]+", "  %0") .. "\n")
+    if objects.is_final(operation.process) then
+      return false
     end
   end
-  return CODES[result.verdict]
+  return true
+end
+
+---@param checked Checked
+function cli_promises.json(checked)
+  return { model = checked.history.model, promises = checked.result.promises }
+end
+
+---@param checked Checked
+function cli_promises.text(checked)
+  local h, result = checked.history, checked.result
+  local text = ("%s (%s, %d operations)\n%s"):format(result.verdict, h.model,
+    h:count(), promises.text(result))
+  for _, row in ipairs(result.promises) do
+    if row.explanation then
+      text = text .. "\n" .. row.explanation:gsub("[^\n]+", "  %0") .. "\n"
+    end
+  end
+  return text
 end
 
 return cli_promises

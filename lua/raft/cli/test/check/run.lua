@@ -7,6 +7,7 @@
 local check = require("raft.check")
 local check_evidence = require("raft.check.evidence")
 local check_report = require("raft.check.report")
+local checkers = require("raft.check.checkers")
 local cli_promises = require("raft.cli.test.check.promises")
 local cli_transactions = require("raft.cli.test.check.transactions")
 local history = require("raft.history")
@@ -20,7 +21,7 @@ local cli_check = {}
 
 local USAGE = exit_code.USAGE
 local PROGRESS = 0.2 -- seconds of processor time between progress lines
-local CODES = { linearizable = 0, ["not"] = 1, unknown = 3 }
+local CODES = { [true] = exit_code.OK, [false] = exit_code.FAILED }
 
 local REASONS = {
   states = "the search reached its limit of states, see --limit-states",
@@ -32,46 +33,32 @@ local function name_of(model)
   return type(model) == "table" and model.name or model
 end
 
--- Returns the model's name for display, followed by the initial state if one is
--- set: "register from 0".
-local function shown_model(checked)
-  local initial = checked.initial
-  return name_of(checked.model)
-    .. (initial ~= nil and " from " .. json.encode(initial) or "")
+---@alias Checked { history: History, result: table, ms: number, place: string,
+--- untested: string? } 'place' names the file and the workload
+
+local function as_json(checked)
+  local h, result = checked.history, checked.result
+  return { model = name_of(h.model), initial = h.initial, ms = checked.ms,
+    linearizable = result.linearizable, reason = result.reason,
+    states = result.states, peak_kib = math.ceil(result.peak_bytes / 1024),
+    key = result.key, counterexample = result.counterexample }
+end
+
+local function as_text(checked)
+  local h, result = checked.history, checked.result
+  local verdict = result.verdict == "not" and "not linearizable"
+    or result.verdict
+  local initial = h.initial ~= nil and " from " .. json.encode(h.initial) or ""
+  local text = ("%s (%s%s, %d operations, %.0f states, %.1f ms, %d KiB)\n")
+    :format(verdict, name_of(h.model), initial, h:count(), result.states,
+      checked.ms, math.ceil(result.peak_bytes / 1024))
+  if result.reason then
+    text = text .. "  " .. (checked.untested or REASONS[result.reason]) .. "\n"
+  end
+  return text, result.counterexample and check_report.text(result)
 end
 
 -- 'io' has the functions out(text) and err(text) in all functions below.
-
-local function as_json(io, path, checked)
-  local result = checked.result
-  io.out(json.encode {
-    file = path, workload = checked.workload,
-    model = name_of(checked.model), verdict = result.verdict,
-    linearizable = result.linearizable,
-    reason = result.reason, operations = checked.operations,
-    initial = checked.initial, notes = checked.notes,
-    states = result.states, ms = checked.ms,
-    peak_kib = math.ceil(result.peak_bytes / 1024), key = result.key,
-    counterexample = result.counterexample,
-  } .. "\n")
-end
-
-local function as_text(io, path, checked)
-  local result = checked.result
-  local verdict = result.verdict == "not" and "not linearizable"
-    or result.verdict
-  io.out(("%s%s: %s (%s, %d operations, %.0f states, %.1f ms, %d KiB)\n")
-    :format(path, checked.workload and ": " .. checked.workload or "", verdict,
-      shown_model(checked), checked.operations, result.states, checked.ms,
-      math.ceil(result.peak_bytes / 1024)))
-  if result.reason then
-    io.out("  " .. (checked.untested or REASONS[result.reason]) .. "\n")
-  end
-  if result.counterexample then
-    io.out("\n" .. check_report.text(result):gsub("[^\n]+", "  %0")
-      .. "\n\n")
-  end
-end
 
 -- Returns a function that shows the progress a few times per second.
 local function progress_of(io, path)
@@ -86,40 +73,20 @@ local function progress_of(io, path)
   end
 end
 
--- Checks a history as check.try does, but runs a model from a user's Lua file
--- under instruction and time limits, to stop endless loops.
-local function try(h, options)
+-- Runs a checker. A model from a user's Lua file runs under instruction and
+-- time limits, to stop endless loops.
+local function try(checker, h, claim)
   if type(h.model) ~= "string" or not h.model:find "%.lua$" then
-    return check.try(h, options)
+    return checker.check(h, claim)
   end
   local result, message, culprit
   local ok, problem = limits.call(limits.LIMITS.search, nil, function()
-    result, message, culprit = check.try(h, options)
+    result, message, culprit = checker.check(h, claim)
   end)
   if not ok then
     return nil, problem
   end
   return result, message, culprit
-end
-
--- Checks a history for linearizability. Returns the result with statistics, or
--- nil and a message if the check cannot run, for example because an operation
--- does not fit the model.
-local function check_history(h, path, given, progress)
-  local started = os.clock()
-  local result, message, culprit
-  result, message, culprit = try(h, {
-    partition = not given.no_partition, counterexample = true,
-    states = given.limit_states, bytes = given.limit_memory,
-    time = given.limit_time, progress = progress,
-  })
-  if not result then
-    return nil, culprit and ("%s:%s: %s"):format(path,
-      tostring(culprit.line), message) or message
-  end
-  return { result = result, model = h.model, initial = h.initial,
-           notes = h.notes, operations = h:count(),
-           ms = (os.clock() - started) * 1000 }
 end
 
 -- Reads a file and returns a list of histories: one for each workload that has
@@ -166,13 +133,13 @@ local function report_unread(io, path, given)
   else
     io.out(("%s: unknown\n  %s\n"):format(path, REASONS.memory))
   end
-  return CODES.unknown
+  return exit_code.UNKNOWN
 end
 
 -- Takes the verdict from a linearizable history that has tested nothing, and
--- warns of what makes a verdict doubtful.
-local function weigh(io, path, h, checked)
-  local result, why, warning = checked.result, nil, nil
+-- returns a warning of what makes a verdict doubtful.
+local function weigh(checked)
+  local h, result, why, warning = checked.history, checked.result, nil, nil
   if result.verdict == "linearizable" then
     local is_built_in = check.known(h.model) ~= nil
     why, warning = check_evidence.missing(h, is_built_in)
@@ -193,32 +160,70 @@ local function weigh(io, path, h, checked)
     result.verdict, result.linearizable = "unknown", nil
     result.reason = "untested"
     checked.untested = why .. ", so nothing was tested"
-  elseif warning then
-    io.err(("luaraft check: %s: %s\n"):format(path, warning))
+    return nil
   end
+  return warning
 end
+
+-- How each checker's result is printed. The functions receive a Checked.
+-- 'text' may return an explanation as well.
+local PRINTERS = {
+  [checkers.linearizability] = { weigh = weigh, json = as_json,
+    text = as_text },
+  [checkers.promises] = cli_promises,
+  [checkers.transactions] = cli_transactions,
+}
 
 -- Checks one history and prints the result. Returns the exit code.
 local function report(io, path, part, given)
-  if part.promises then
-    return cli_promises.report(io, path, part, given)
-  elseif cli_transactions.applies(part.history, given) then
-    return cli_transactions.report(io, path, part.history, given)
+  local h, checker = part.history, checkers.find(given.model, part.promises)
+  if not (given.model or part.promises)
+     and (given.isolation or h:operation(1).f == "txn") then
+    checker = checkers.transactions
   end
-  local checked, message = check_history(part.history, path, given,
-    progress_of(io, path))
+  local printer, started = PRINTERS[checker], os.clock()
+  local result, message, culprit = try(checker, h, {
+    model = h.model, isolation = given.isolation, promises = part.promises,
+    is_foreign = part.promises and cli_promises.is_foreign(h),
+    partition = not given.no_partition, counterexample = true,
+    states = given.limit_states, bytes = given.limit_memory,
+    time = given.limit_time, progress = progress_of(io, path),
+  })
   io.progress(nil)
-  if not checked then
-    io.err("luaraft check: " .. message
-      .. ((given.model or part.history.no_model) and ""
-        or "; no --model was given") .. "\n")
+  local checked = { history = h, result = result,
+    ms = (os.clock() - started) * 1000,
+    place = part.name and path .. ": " .. part.name or path }
+  if not result then
+    if culprit then
+      message = ("%s:%s: %s"):format(path, tostring(culprit.line), message)
+    elseif part.promises then
+      message = ("%s: %s, in the model %s"):format(checked.place, message,
+        h.model)
+    end
+    if checker == checkers.linearizability
+       and not (given.model or h.no_model) then
+      message = message .. "; no --model was given"
+    end
+    io.err("luaraft check: " .. message .. "\n")
     return USAGE
   end
-  checked.workload = part.name
-  weigh(io, path, part.history, checked)
-  local write = given.json and as_json or as_text
-  write(io, path, checked)
-  return CODES[checked.result.verdict]
+  local warning = printer.weigh and printer.weigh(checked)
+  if warning then
+    io.err(("luaraft check: %s: %s\n"):format(path, warning))
+  end
+  if given.json then
+    local line = printer.json(checked)
+    line.file, line.workload, line.verdict = path, part.name, result.verdict
+    line.operations, line.notes = h:count(), h.notes
+    io.out(json.encode(line) .. "\n")
+  else
+    local text, explanation = printer.text(checked)
+    io.out(checked.place .. ": " .. text)
+    if explanation then
+      io.out("\n" .. explanation:gsub("[^\n]+", "  %0") .. "\n\n")
+    end
+  end
+  return CODES[checkers.PASSES[result.verdict]] or exit_code.UNKNOWN
 end
 
 local function warn_of_ties(io, path, h, given)
@@ -257,7 +262,7 @@ function cli_check.run(io, given)
     end
     for _, part in ipairs(parts or {}) do
       local verdict = report(io, path, part, given)
-      if verdict == CODES["not"] then
+      if verdict == exit_code.FAILED then
         warn_of_ties(io, path, part.history, given)
       end
       count(verdict)

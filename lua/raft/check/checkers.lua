@@ -1,0 +1,77 @@
+-- SPDX-License-Identifier: MIT
+--
+-- checkers.lua - the checkers of histories, for luaraft check and workloads.
+
+local check = require "raft.check"
+local promises = require "raft.check.promises"
+local ties = require "raft.check.ties"
+local transactions = require "raft.check.transactions"
+
+local checkers = {}
+
+--- Whether a verdict of any checker passes. "unknown" has no entry.
+checkers.PASSES = { linearizable = true, valid = true, kept = true,
+  ["not"] = false, broken = false }
+
+---@class Checker A claim has the options of check.try, 'isolation', 'promises',
+--- and 'is_foreign' as in promises.check.
+---@field check fun(h: History, claim: table): table?, string?, table? returns
+--- a result, or nil, a message and the operation that does not fit the model
+---@field judge fun(h: History, claim: table): boolean?, string?, table? the
+--- check at the end of a run, with the results of Workload:judge
+
+checkers.linearizability = {
+  check = check.try,
+  judge = function (h, claim)
+    local result = h:check { model = claim.model, states = claim.states }
+    if result.verdict == "not" then
+      return false, "not linearizable", result
+    elseif result.verdict == "unknown" then
+      return nil, ("undecided after %.0f states"):format(claim.states), result
+    end
+    return true
+  end,
+}
+
+checkers.transactions = {
+  check = function (h, claim)
+    return ties.decide(h, function (ordered)
+      return transactions.check(ordered, claim.isolation)
+    end)
+  end,
+  judge = transactions.judge,
+}
+
+checkers.promises = {
+  check = function (h, claim)
+    return ties.decide(h, function (ordered)
+      return promises.check(ordered.operations, claim.model, claim.promises,
+        claim.is_foreign)
+    end)
+  end,
+  judge = function (h, claim)
+    local result, message = checkers.promises.check(h, claim)
+    if not result then
+      return false, message
+    elseif result.verdict == "kept" then
+      return true, nil, result
+    end
+    return checkers.PASSES[result.verdict], result.text, result
+  end,
+}
+
+--- Returns the checker for a model.
+---@param model string|table|nil
+---@param promised string[]? weaker promises, in place of linearizability
+---@return Checker
+function checkers.find(model, promised)
+  local name = type(model) == "string" and model:gsub("_", "-")
+  if promised then
+    return checkers.promises
+  elseif name == "list-append" or name == "rw-register" then
+    return checkers.transactions
+  end
+  return checkers.linearizability
+end
+
+return checkers
