@@ -145,6 +145,7 @@ end
 
 ---@class RunFacts what a run knows beyond its history
 ---@field model string|table|nil
+---@field has_transactions boolean? each operation is a list of steps
 ---@field sent table<table, SentOperation> by operation
 ---@field is_calm fun(sent: SentOperation): boolean no fault excuses a failure
 ---@field commonest string a clause that quotes the commonest error
@@ -162,11 +163,22 @@ local function word_of(operation)
   return operation.f:match "[^.]*$" -- as in "bank.read"
 end
 
+-- Returns whether a transaction writes, and whether it reads.
+local function classify_steps(operation)
+  local writes, reads = false, false
+  for _, step in ipairs(operation.input) do
+    writes, reads = writes or step[1] ~= "r", reads or step[1] == "r"
+  end
+  return writes, reads
+end
+
 -- A command may only read, too.
 local function is_read(operation, facts)
   local word, sent = word_of(operation), facts.sent[operation]
   local looks = type(facts.model) == "table" and facts.model.looks or {}
-  if sent and not sent.may_write or ROLES[word] == "read"
+  if facts.has_transactions then
+    return not classify_steps(operation)
+  elseif sent and not sent.may_write or ROLES[word] == "read"
      or looks[word] == true then
     return true
   elseif ROLES[word] == "take" then
@@ -178,6 +190,9 @@ end
 -- The answer to a write may show the state as well. A user's own check can
 -- learn something from it only if it varies.
 local function classifier(facts)
+  if facts.has_transactions then
+    return classify_steps
+  end
   local first = {}
   return function(operation)
     local f, role = operation.f, ROLES[word_of(operation)]
