@@ -9,7 +9,7 @@
 /* exported byId, D, FAMILIES, R, DELAY, A, hidden, passes, shows, lower,
    arrowsIn, recordsIn, MEMBERS, STATES, CLIENTS, MARKED, FAULTROWS, word,
    requestOf, answerOf, outcomeOf, ms, describeArrow, describe, appOf, laneOf,
-   clientOf, targetsOf */
+   clientOf, targetsOf, NEXT_FAULT */
 
 const byId = id => document.getElementById(id);
 window.addEventListener("error", e => {

@@ -7,7 +7,7 @@
 /* global laneOf, clientOf, targetsOf,
    D, byId, NOTEROWS, FAULTROWS, MEMBERS, CLIENTS, lower, STATES, hidden,
    recordsIn, requestOf, answerOf, MARKED, arrowsIn, drawDensity, drawArrow,
-   labelArrows, drawNotes */
+   labelArrows, drawNotes, NEXT_FAULT */
 /* exported GUTTER, AXIS, RIGHT, view, canvas, ctx, colours, haloed, W, H,
    picked, drawn, ticks, X, T, readColours, lanes, layOut, fitCanvas, FONT,
    text, fitted, line, draw */
