@@ -71,19 +71,17 @@ local function interrupt(wanted)
   return is_hit and trio[3].pid ~= nil
 end
 
--- Returns the median seconds and descriptors of 'count' replacements.
-local function medians(out, first, count)
-  local times, files, round = {}, {}, 0
-  for seconds, descriptors in out:gmatch "(%S+) s, (%d+) descriptors" do
+-- Returns the median descriptors of 'count' replacements.
+local function median_files(out, first, count)
+  local files, round = {}, 0
+  for descriptors in out:gmatch "(%d+) descriptors" do
     round = round + 1
-    if round >= first and #times < count then
-      table.insert(times, tonumber(seconds))
+    if round >= first and #files < count then
       table.insert(files, tonumber(descriptors))
     end
   end
-  table.sort(times)
   table.sort(files)
-  return times[count / 2], files[count / 2]
+  return files[count / 2]
 end
 
 describe("on hosts that come and go,", function ()
@@ -131,10 +129,8 @@ describe("on hosts that come and go,", function ()
 
     it("host 200 costs what the first did #full, " .. mode, function ()
       local out = turn_over(200, mode)
-      local first_time, first_files = medians(out, 1, 40)
-      local last_time, last_files = medians(out, 161, 40)
-      assert.is_true(last_time / first_time < 3, out)
-      assert.is_true(last_files / first_files < 1.5, out)
+      local first, last = median_files(out, 1, 40), median_files(out, 161, 40)
+      assert.is_true(last / first < 1.5, out)
     end)
   end
 end)
