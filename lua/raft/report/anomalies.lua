@@ -60,14 +60,29 @@ local function drawing(example)
   return table.concat(parts, "\n")
 end
 
+local function premises(example)
+  if not example.premises then
+    return ""
+  end
+  local parts = { "<p>The cycle rests on what this level implies:</p><ul>" }
+  for i = 1, math.min(#example.premises, SHOWN) do
+    parts[#parts + 1] = "<li>" .. escape(example.premises[i]) .. "</li>"
+  end
+  if #example.premises > SHOWN then
+    parts[#parts + 1] = ("<li>… %d more</li>"):format(#example.premises - SHOWN)
+  end
+  return ("%s</ul><div>%s</div>"):format(table.concat(parts, "\n"),
+    drawing { transactions = example.others })
+end
+
 local function section_of(example)
   local last = escape(example.sentences[#example.sentences])
   if example.cycle then
     last = reason(example, #example.cycle) .. " " .. last
   end
   return ('<section class="box anomaly"><h2>%s <small>%s</small></h2>\n'
-    .. "<div>%s</div>\n<p>%s</p></section>\n"):format(example.name,
-    example.meaning, drawing(example), last)
+    .. "<div>%s</div>\n<p>%s</p>%s</section>\n"):format(example.name,
+    example.meaning, drawing(example), last, premises(example))
 end
 
 --- Returns the HTML of a run's anomalies, which is empty if it has none.

@@ -147,7 +147,7 @@ describe("transactions over several objects", function ()
     expect(2, "luaraft check: FILE:1: expected operations on one object each,"
       .. ' got transactions ("read"): give --model list-append or',
       edn_of { { "read", "[[:r 0 nil] [:r 1 nil]]" } })
-    expect(2, 'luaraft check: FILE:1: expected a step ["append", KEY, ',
+    expect(2, 'luaraft check: FILE:1: expected a step ["w", KEY, ',
       (edn_of { { "txn", "[[:w :x [2]]]" } }:gsub(":f :txn,", "")))
   end)
 end)

@@ -12,7 +12,7 @@ local levels = require "raft.check.transactions.levels"
 ---@field from integer
 ---@field to integer
 ---@field kind string
----@field order KeyOrder|false
+---@field order table|false
 ---@field count integer
 
 local cycles = {}
