@@ -7,9 +7,11 @@
 --   faults   so many faults have begun, by name: { kill = 2, any = 5 }
 --   played   if true, the nemesis has returned, as nemesis.schedule does
 --   calls    so many further calls have succeeded
+--   history  this function of the history returns true
 --
 -- Scenarios load this file too (Runs:until_enough), so it needs no spec module.
 
+local limits = require "raft.support.user_code.limits"
 local run = require "raft.scenario.run"
 
 local enough = {}
@@ -64,6 +66,14 @@ function enough.demand(wanted)
     end
     local goal = count_calls(cluster) + (wanted.calls or 0)
     await(cluster, "calls", function () return count_calls(cluster) >= goal end)
+    if wanted.history then
+      await(cluster, "the history", function ()
+        cluster:sleep "500ms" -- the clients wait while the function runs
+        return limits.uncounted(function ()
+          return wanted.history(cluster:history())
+        end)
+      end)
+    end
     cluster:sleep "20ms" -- clients that sleep for less get one more turn
   end
 end

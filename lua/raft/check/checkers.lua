@@ -3,6 +3,7 @@
 -- checkers.lua - the checkers of histories, for luaraft check and workloads.
 
 local check = require "raft.check"
+local limits = require "raft.support.user_code.limits"
 local promises = require "raft.check.promises"
 local ties = require "raft.check.ties"
 local transactions = require "raft.check.transactions"
@@ -39,7 +40,14 @@ checkers.transactions = {
       return transactions.check(ordered, claim.isolation)
     end)
   end,
-  judge = transactions.judge,
+  -- The search has a limit of its own, which gives "unknown" and no failure.
+  judge = function (h)
+    local ok, message, result
+    limits.uncounted(function ()
+      ok, message, result = transactions.judge(h)
+    end, math.huge)
+    return ok, message, result
+  end,
 }
 
 checkers.promises = {

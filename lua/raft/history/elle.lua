@@ -17,7 +17,10 @@ local elle = {}
 
 local STEPS = { append = true, r = true, w = true }
 
-local function is_steps(value)
+--- Returns whether a value is the list of a transaction's steps.
+---@param value any
+---@return boolean
+function elle.is_steps(value)
   for _, step in ipairs(type(value) == "table" and value or {}) do
     if type(step) ~= "table" or not STEPS[step[1]] then
       return false
@@ -31,8 +34,8 @@ end
 ---@return boolean
 function elle.accepts(history)
   for _, operation in ipairs(history.operations) do
-    if operation.f ~= "txn" or not is_steps(operation.input)
-       or operation.outcome == "ok" and not is_steps(operation.output) then
+    if operation.f ~= "txn" or not elle.is_steps(operation.input)
+       or operation.outcome == "ok" and not elle.is_steps(operation.output) then
       return false
     end
   end

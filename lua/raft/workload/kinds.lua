@@ -148,17 +148,17 @@ kinds.append = {
   final = final_reads(append_read),
 }
 
--- ---- list_append -----------------------------------------------------------
+-- ---- list_append, rw_register ----------------------------------------------
 
 local STEPS_MAX = 4
 
 -- The history has the steps with the numbers of the keys, as Elle expects.
-local function transaction(run, steps)
+local function transaction(run, verb, steps)
   local named = {}
   for i, step in ipairs(steps) do
     named[i] = { step[1], run:name(step[2]), step[3] }
   end
-  return write("txn", nil, steps, { "txn", named })
+  return write("txn", nil, steps, { verb, named })
 end
 
 local function is_numbers(list)
@@ -172,41 +172,64 @@ local function is_numbers(list)
   return count == #list
 end
 
--- Fills the lists that a transaction has read into its steps.
-local function with_reads(lists, steps)
-  local filled, reads = {}, 0
-  for i, step in ipairs(steps) do
-    filled[i] = step
-    if step[1] == "r" then
-      reads = reads + 1
-      local list = type(lists) == "table" and lists[reads]
-      if not is_numbers(list) then
-        error(("workload list_append: expected a list of numbers for read %d of"
-          .. " a transaction, such as { 1, 5 } or {}"):format(reads), 0)
-      end
-      filled[i] = { "r", step[2], list }
-    end
+local function list_read(reads, i)
+  local list = type(reads) == "table" and reads[i]
+  if not is_numbers(list) then
+    error(("workload list_append: expected a list of numbers for read %d of"
+      .. " a transaction, such as { 1, 5 } or {}"):format(i), 0)
   end
-  return filled
+  return list
 end
 
-kinds.list_append = {
-  machine = "raft.machines.lists", model = "list-append", per_key = 32,
-  words = { "txn" }, mix = { txn = 1 }, seen = { txn = with_reads },
-  operations = {
-    txn = function (draw, run, o)
-      local steps = {}
-      for i = 1, draw(STEPS_MAX) do
-        steps[i] = draw(2) == 1 and { "r", run:fresh_key(draw, o) }
-          or { "append", run:fresh_key(draw, o, true), run:unique() }
+local function register_read(reads, i)
+  if type(reads) ~= "table"
+     or reads[i] ~= false and type(reads[i]) ~= "number" then
+    error(("workload rw_register: expected a number, or false for a missing"
+      .. " key, for read %d of a transaction"):format(i), 0)
+  end
+  return reads[i] or nil
+end
+
+-- Completes a workload of transactions. 'verb' names its command, 'change' its
+-- step that writes, and read_at(result, i) returns what the Nth read has seen.
+local function of_transactions(kind)
+  kind.has_transactions, kind.per_key = true, 32
+  kind.words, kind.mix = { "txn" }, { txn = 1 }
+  kind.operations, kind.seen = {}, {}
+  function kind.operations.txn(draw, run, o)
+    local steps = {}
+    for i = 1, draw(STEPS_MAX) do
+      steps[i] = draw(2) == 1 and { "r", run:fresh_key(draw, o) }
+        or { kind.change, run:fresh_key(draw, o, true), run:unique() }
+    end
+    return transaction(run, kind.verb, steps)
+  end
+  function kind.seen.txn(result, steps)
+    local filled, reads = {}, 0
+    for i, step in ipairs(steps) do
+      filled[i] = step
+      if step[1] == "r" then
+        reads = reads + 1
+        filled[i] = { "r", step[2], kind.read_at(result, reads) }
       end
-      return transaction(run, steps)
-    end,
-  },
-  final = final_reads(function (run, key)
-    return transaction(run, { { "r", key } })
-  end),
-  has_transactions = true,
+    end
+    return filled
+  end
+  kind.final = final_reads(function (run, key)
+    return transaction(run, kind.verb, { { "r", key } })
+  end)
+  return kind
+end
+
+kinds.list_append = of_transactions {
+  machine = "raft.machines.lists", model = "list-append",
+  verb = "txn", change = "append", read_at = list_read,
+}
+
+kinds.rw_register = of_transactions {
+  machine = "raft.services.store", model = "rw-register",
+  verb = "rw_txn", change = "w", read_at = register_read,
+  is_optimistic = true, -- without a driver; see optimistic.lua
 }
 
 -- ---- set -------------------------------------------------------------------

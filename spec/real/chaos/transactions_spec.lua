@@ -4,6 +4,7 @@
 
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
+local check = require "raft.check"
 local driver = require "raft.chaos.driver"
 local enough = require "spec.real.enough"
 local raft = require "raft"
@@ -74,10 +75,11 @@ describe("a driver with transactions #once", function()
     end
   end
 
-  local function run(made, concurrency)
+  local function run(made, concurrency, workload)
+    workload = workload or raft.workload.list_append
     return enough.run({ calls = 300 }, raft.scenario { members = 1,
       driver = made, concurrency = concurrency,
-      workload = raft.workload.list_append { pause = "2ms", timeout = "30s",
+      workload = workload { pause = "2ms", timeout = "30s",
         converge = "100ms" },
     }, { dir = runs.dir })
   end
@@ -133,5 +135,40 @@ describe("a driver with transactions #once", function()
     assert.is_true(result.ok, tostring(result))
     assert.equal("snapshot-isolation", result.detail.isolation)
     assert.matches(" [1-9]%d* failed", tostring(result))
+  end)
+
+  for _, row in ipairs {
+    { "read committed", keeps = "read-committed",
+      breaks = "snapshot-isolation" },
+    { "repeatable read", keeps = "snapshot-isolation",
+      breaks = "serializable" },
+    { "serializable", keeps = "serializable" },
+  } do
+    it_postgres("#full on registers of PostgreSQL: " .. row[1], function()
+      local function is_broken(history)
+        return check.transactions(history, { isolation = row.breaks }).valid
+          == false
+      end
+      local result = enough.run({ calls = 300,
+        history = row.breaks and is_broken }, raft.scenario { members = 1,
+        driver = { "postgres", options = { isolation = row[1] } },
+        workload = raft.workload.rw_register { pause = "2ms", timeout = "30s" },
+      }, { dir = runs.dir })
+      assert.is_true(result.ok, tostring(result))
+      assert.equal(row.keeps, result.detail.isolation)
+      if row.breaks then
+        assert.is_true(is_broken(result.history))
+      else
+        assert.matches(" [1-9]%d* failed", tostring(result))
+      end
+    end)
+  end
+
+  local it_etcd = pcall(driver.load, "etcd") and it or pending
+
+  it_etcd("#full on registers of etcd is strictly serializable", function()
+    local result = run("etcd", 5, raft.workload.rw_register)
+    assert.is_true(result.ok, tostring(result))
+    assert.equal("strict-serializable", result.detail.isolation)
   end)
 end)

@@ -33,6 +33,7 @@ local BUILT_IN = {
   lock = { seeds = 8 },
   queue = { blind = NO_QUERIES },
   register = {},
+  rw_register = {},
   set = {},
   watch = {},
 }

@@ -2,7 +2,7 @@
 --
 -- etcd.lua - a driver for etcd, through the JSON gateway of its API v3.
 --
--- The driver supports the commands get, set and cas of raft.kv.
+-- The driver supports the commands get, set and cas of raft.kv, and rw_txn.
 
 local base64 = require "raft.chaos.driver.base64"
 local bytes = require "raft.chaos.driver.bytes"
@@ -17,6 +17,14 @@ local PEER_PORT = 1000 -- added to the client port to get the peer port
 local etcd = { name = "etcd", binaries = { "etcd" }, cuts = "shared_ports",
   peer_port = PEER_PORT,
   choices = { reads = { "linearizable", "serializable" } } }
+
+--- With serializable reads, a transaction that only reads may be stale.
+---@param options table<string, string>
+---@return string
+function etcd.isolation(options)
+  return options.reads == "serializable" and "serializable"
+    or "strict-serializable"
+end
 
 local function url(host, port)
   return ("http://%s:%d"):format(host, port)
@@ -74,18 +82,52 @@ local function value_of(kv)
   end
 end
 
+local function range_of(conn, key)
+  return { key = key,
+    serializable = conn.place.options.reads == "serializable" or nil }
+end
+
+-- etcd refuses two puts of one key in a transaction. So it gets only the last,
+-- after all reads, and the driver answers the reads of its own writes.
+local function transact(conn, steps)
+  local requests, written, reads, positions = {}, {}, {}, {}
+  for _, step in ipairs(steps) do
+    local key = base64.encode(values.key(step[2]))
+    if step[1] == "w" then
+      written[key] = step[3]
+    elseif written[key] then
+      table.insert(reads, written[key])
+    else
+      table.insert(reads, false)
+      table.insert(positions, #reads)
+      table.insert(requests, { requestRange = range_of(conn, key) })
+    end
+  end
+  for key, value in ordered.pairs(written) do
+    table.insert(requests,
+      { requestPut = { key = key, value = text_of(value) } })
+  end
+  local responses = post(conn, "kv/txn", { success = requests }).responses
+  for i, position in ipairs(positions) do
+    local kvs = responses[i].response_range.kvs
+    reads[position] = value_of(kvs and kvs[1]) or false
+  end
+  return reads
+end
+
 ---@param conn DriverConnection
 ---@param command table
 ---@return any
 function etcd.call(conn, command)
   local verb = command[1]
-  if verb ~= "get" and verb ~= "set" and verb ~= "cas" then
+  if verb == "rw_txn" then
+    return transact(conn, command[2])
+  elseif verb ~= "get" and verb ~= "set" and verb ~= "cas" then
     conn:unsupported(command)
   end
   local key = base64.encode(values.key(command[2]))
   if verb == "get" then
-    local kvs = post(conn, "kv/range", { key = key,
-      serializable = conn.place.options.reads == "serializable" or nil }).kvs
+    local kvs = post(conn, "kv/range", range_of(conn, key)).kvs
     return value_of(kvs and kvs[1])
   elseif verb == "set" then
     return value_of(post(conn, "kv/put",

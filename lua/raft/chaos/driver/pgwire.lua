@@ -26,6 +26,7 @@ end
 -- Errors after which the transaction certainly has not committed: a conflict
 -- with another one (but not 40003, "completion unknown"), or a standby.
 local CONFLICTS, STANDBY = { ["40001"] = true, ["40P01"] = true }, "25006"
+local SEES_ROLLBACKS = { list_append = true, rw_register = true } -- workloads
 
 -- Reads messages until the server waits for a query, and returns their rows.
 local function read_rows(conn)
@@ -44,7 +45,7 @@ local function read_rows(conn)
       local text = ("%s (%s)"):format(body:match "%zM(%Z*)" or "", code)
       -- The checker of transactions must learn of each rollback. Other callers
       -- expect their command to be tried again.
-      if CONFLICTS[code] and conn.place.workload == "list_append" then
+      if CONFLICTS[code] and SEES_ROLLBACKS[conn.place.workload] then
         conn:rollback(text)
       elseif CONFLICTS[code] or code == STANDBY then
         conn:refuse(text)

@@ -177,26 +177,39 @@ end
 local READ = "SELECT (SELECT items FROM lists WHERE key = %s)"
 local APPEND = "INSERT INTO lists VALUES (%s, '{%.0f}') ON CONFLICT (key)"
   .. " DO UPDATE SET items = lists.items || excluded.items"
+local WRITE = "INSERT INTO kv VALUES (%s, %s) ON CONFLICT (key)"
+  .. " DO UPDATE SET value = excluded.value"
+
+local function get(conn, key)
+  return value_of(pgwire.query(conn, "SELECT value FROM kv WHERE key = "
+    .. key)[1])
+end
+
+local function get_list(conn, key)
+  local list = {}
+  for item in (pgwire.query(conn, READ:format(key))[1][1] or "")
+    :gmatch "-?%d+" do
+    list[#list + 1] = tonumber(item)
+  end
+  return list
+end
 
 -- Each step is a request of its own, so that transactions overlap.
-local function transact(conn, steps)
-  local lists = {}
+local function transact(conn, steps, read)
+  local reads = {}
   pgwire.query(conn, "BEGIN ISOLATION LEVEL " .. conn.place.options.isolation)
   for _, step in ipairs(steps) do
     local key = literal(values.key(step[2]))
     if step[1] == "r" then
-      local list = {}
-      for item in (pgwire.query(conn, READ:format(key))[1][1] or "")
-        :gmatch "-?%d+" do
-        list[#list + 1] = tonumber(item)
-      end
-      lists[#lists + 1] = list
+      reads[#reads + 1] = read(conn, key) or false
+    elseif step[1] == "w" then
+      pgwire.query(conn, WRITE:format(key, literal(values.encode(step[3]))))
     else
       pgwire.query(conn, APPEND:format(key, step[3]))
     end
   end
   pgwire.query(conn, "COMMIT")
-  return lists
+  return reads
 end
 
 --- Clients reach a new primary before its promotion has ended, when it may not
@@ -210,10 +223,11 @@ function postgres.call(conn, command)
   end
   conn.state.is_primary = true
   if command[1] == "txn" then
-    return transact(conn, command[2])
+    return transact(conn, command[2], get_list)
+  elseif command[1] == "rw_txn" then
+    return transact(conn, command[2], get)
   elseif command[1] == "get" then
-    return value_of(pgwire.query(conn, "SELECT value FROM kv WHERE key = "
-      .. literal(values.key(command[2])))[1])
+    return get(conn, literal(values.key(command[2])))
   elseif not values.is_change(command) then
     conn:unsupported(command)
   end

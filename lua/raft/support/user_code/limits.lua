@@ -101,12 +101,13 @@ end
 --- Calls luaraft's own code, whose instructions must not count as the user's.
 ---@generic T
 ---@param fn fun(): T
+---@param instructions number? its own limit; default: that of a judge
 ---@return T
-function limits.uncounted(fn)
+function limits.uncounted(fn, instructions)
   if not current then
     return fn()
   end
-  core.sim_watch_step(limits.LIMITS.judge.instructions)
+  core.sim_watch_step(instructions or limits.LIMITS.judge.instructions)
   local result = fn()
   core.sim_watch_step()
   return result
