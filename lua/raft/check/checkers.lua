@@ -36,8 +36,10 @@ checkers.linearizability = {
 
 checkers.transactions = {
   check = function (h, claim)
+    local clock = claim.time and os.clock() + claim.time / 1e6
     return ties.decide(h, function (ordered)
-      return transactions.check(ordered, claim.isolation)
+      return transactions.check(ordered, claim.isolation,
+        { states = claim.states, clock = clock })
     end)
   end,
   -- The search has a limit of its own, which gives "unknown" and no failure.

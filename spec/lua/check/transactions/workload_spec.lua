@@ -31,7 +31,7 @@ local function careless(is_silent)
       for key, value in pairs(argument.set) do
         values[key] = value
       end
-      if is_silent then
+      if is_silent and next(argument.set) then
         return node:fail(request, 13, "the outcome is unknown")
       end
       node:reply(request, 0)
