@@ -17,7 +17,7 @@
 /* The ignored fields of one event that are neither nil nor a boolean. */
 struct ignored_set {
   uint32_t fields;            /* bit i: the name with the number i */
-  uint64_t sums[IGNORED_MAX]; /* checksums of their values */
+  uint64_t sums[IGNORED_MAX]; /* integers, or checksums of other values */
 };
 
 /* The facts about an event that matter for its ignored fields. */
@@ -37,6 +37,8 @@ struct ignored_field {
   uint32_t nil_line;     /* a read that returns nil */
   uint32_t keyless_line; /* a call without a key */
   uint64_t keyless_sum;
+  uint64_t last_sum;
+  size_t rises;          /* events in which the sum exceeds the last one */
   bool varies;           /* among the calls without a key */
   bool is_beside_value;  /* occurs in an event that has a value */
   bool is_in_read_call;
@@ -45,6 +47,7 @@ struct ignored_field {
 struct ignored {
   struct raft_pool names;
   struct ignored_field fields[IGNORED_MAX]; /* by the number of the name */
+  size_t events;
   bool has_output;                          /* a read has returned a value */
 };
 

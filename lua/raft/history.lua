@@ -40,6 +40,10 @@ local messages = require "raft.support.messages"
 ---@field no_model string? if read from a file: why no model fits its operations
 ---@field notes string[]? if read from a file: warnings for the user
 ---@field was_sorted boolean? not public: the reader has sorted the events
+---@field has_two_orders boolean? not public: the events have the order of the
+--- file, and their times give a slightly different one
+---@field chains integer[]? not public: see check/ties.lua
+---@field is_coarse boolean? not public: see check/ties.lua
 ---@field ignored string[]? if read from a file: names of unknown fields
 local History = {}
 History.__index = History
@@ -271,6 +275,8 @@ end
 ---@class HistoryReadOptions
 ---@field bytes integer? the most memory that the history may use
 ---@field progress fun(bytes_read: integer)? called while the file is read
+---@field order "time"|"file"|nil what
+--- [orders the events](docs/reference/histories.md#the-order-of-events)
 
 --- Reads a history from a file: JSON, EDN, or a Jepsen log.
 ---@param path string the file, or "-" for the standard input

@@ -7,8 +7,10 @@
 -- key. A history of a key-value store is also checked with one search for all
 -- keys. The table shows the number of search states, the processor time
 -- (shortest of several runs, without reading the file) and the memory. At the
--- end the times are compared with published ones of another checker.
+-- end the times are compared with published ones of another checker. The last
+-- line is for a generated history with many clients on one key.
 
+local clocks = require("spec.support.clocks")
 local history = require("raft.history")
 
 local ROW = "%-28s %-13s %-14s %9.0f %9.2f %9.0f"
@@ -91,9 +93,17 @@ local function bench_directory(path)
   return total.wrong == 0
 end
 
+local function bench_crowd()
+  local h = clocks.read(clocks.run { seed = 1, clients = 50, each = 200 })
+  local result, ms = measure(h, true)
+  print(("%d operations of 50 clients on one key: %s in %.0f ms"):format(
+    h:count(), result.verdict, ms))
+  return result.linearizable
+end
+
 local ok = true
 local paths = arg[2] and { select(2, ...) } or { "spec/fixture/histories" }
 for _, path in ipairs(paths) do
   ok = bench_directory(path) and ok
 end
-os.exit(ok and 0 or 1)
+os.exit(bench_crowd() and ok and 0 or 1)

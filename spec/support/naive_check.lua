@@ -111,7 +111,7 @@ local LOOKS = { read = true, get = true, dequeue = true, cas = true }
 
 -- Runs the operation in 'state'. Returns two values: whether that gives the
 -- operation's recorded result, and the next state.
-local function explains(model, operation, state)
+function naive.explains(model, operation, state)
   local _, next, seen = model.step(state, operation.f, operation.input)
   if operation.outcome ~= "ok" or not LOOKS[operation.f] then
     return true, next
@@ -142,7 +142,7 @@ local function search(model, left, state, done)
       end
     end
     if first then
-      local ok, next = explains(model, one, state)
+      local ok, next = naive.explains(model, one, state)
       if ok then
         done[one] = true
         if search(model, left, next, done) then
@@ -184,7 +184,7 @@ function naive.as_user_model(name)
       return { model.init() }
     end,
     step = function (state, input, output)
-      local ok, next = explains(model, {
+      local ok, next = naive.explains(model, {
         f = input.f, input = input.value, outcome = output and "ok",
         output = output and output.value,
       }, state[1])

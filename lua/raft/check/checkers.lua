@@ -57,7 +57,7 @@ checkers.promises = {
     return ties.decide(h, function (ordered)
       return promises.check(ordered.operations, claim.model, claim.promises,
         claim.is_foreign)
-    end)
+    end, { needs_rounds = true })
   end,
   judge = function (h, claim)
     local result, message = checkers.promises.check(h, claim)

@@ -122,6 +122,7 @@ local function shortened(self, last, freed)
   local function call(index, entry)
     if entry then
       entry.component = self.part.entries[index].component
+      entry.chain = self.part.entries[index].chain
       part.entries[#part.entries + 1] = entry
       at[index] = #part.entries
       part.events[#part.events + 1] = at[index]

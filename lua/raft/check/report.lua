@@ -85,12 +85,15 @@ local function latest(counterexample)
   return kept, #operations - #kept
 end
 
-local function timeline(lines, counterexample)
+local function timeline(lines, counterexample, shows_keys)
   local operations, before = latest(counterexample)
   local column, last = columns(operations)
   local rows, wide = {}, #"operation"
   for i, operation in ipairs(operations) do
     rows[i] = describe(operation)
+    if shows_keys and operation.key ~= nil then
+      rows[i] = ("key %s: %s"):format(shown(operation.key), rows[i])
+    end
     wide = math.max(wide, #rows[i])
   end
   local row = "  %-8s %-" .. wide .. "s  %s"
@@ -105,6 +108,19 @@ local function timeline(lines, counterexample)
     lines[#lines + 1] = line .. (operation.line
       and "  line " .. operation.line or "")
   end
+end
+
+local function overlaps_itself(operations)
+  local last = {} -- by process
+  for _, operation in ipairs(operations) do
+    local other = last[operation.process]
+    if other and other.call < operation.call
+       and (other.finish or 0) > operation.call then
+      return true
+    end
+    last[operation.process] = operation
+  end
+  return false
 end
 
 local function longest_order(lines, counterexample)
@@ -160,7 +176,13 @@ function check_report.text(result)
     #counterexample.operations,
     #counterexample.operations == 1 and "" or "s")
   lines[#lines + 1] = ""
-  timeline(lines, counterexample)
+  timeline(lines, counterexample,
+    counterexample.is_unordered and result.key == nil)
+  if overlaps_itself(counterexample.operations) then
+    lines[#lines + 1] = ""
+    lines[#lines + 1] = "Equal times make a process's bars overlap, but its"
+      .. " operations keep their order."
+  end
   if counterexample.others > 0 then
     lines[#lines + 1] = ""
     lines[#lines + 1] = ("%d other operation%s left out: whether and when %s"

@@ -41,15 +41,27 @@ local function feed(record, path, handle, progress)
   return true
 end
 
+-- Returns whether the field "index" confirms the order of the file.
+local function is_indexed(record)
+  for _, field in ipairs((record:ignored())) do
+    if field.name == "index" then
+      return field.always_rises
+    end
+  end
+  return false
+end
+
 -- Adds a warning if the timestamps of a history go backwards, which happens
 -- when the files of several clients were concatenated.
-local function note_times(self, path, counts)
-  if not counts.back_us then
+local function note_times(self, path, record)
+  local counts = record:counts()
+  if not counts.is_far then
+    self.has_two_orders = counts.back_us and counts.can_sort
+      and not is_indexed(record)
     return
   end
   local place = ("%s:%d: the times go back by %.6g s"):format(path,
     counts.back_line, counts.back_us / 1e6)
-  self.was_sorted = counts.is_sorted
   self.notes = { counts.is_sorted
     and place .. ": the events were sorted by their times"
     or place .. " and cannot be sorted: the order of the file counts. If files"
@@ -59,7 +71,7 @@ end
 
 --- Reads a history; see history.read.
 ---@param path string "-": the standard input
----@param given { bytes: integer?, progress: function?,
+---@param given { bytes: integer?, progress: function?, order: string?,
 --- may_lack_calls: boolean? }? 'bytes' limits the memory used; 'progress' is
 --- called with the number of bytes read so far; 'may_lack_calls' accepts a file
 --- of completions alone, and puts an invocation right before each
@@ -68,6 +80,10 @@ end
 ---@return string? code
 function file.read(path, given)
   given = given or {}
+  if given.order and given.order ~= "time" and given.order ~= "file" then
+    error("history.read: expected an order, time or file, got "
+      .. messages.describe(given.order), 2)
+  end
   local handle, message = io.stdin, nil ---@type file*?, string?
   if path ~= "-" then
     handle, message = io.open(path, "rb")
@@ -75,7 +91,8 @@ function file.read(path, given)
   if not handle then
     return nil, message, "io"
   end
-  local record = core.history(given.bytes or (2 ^ 53), given.may_lack_calls)
+  local record = core.history(given.bytes or (2 ^ 53), given.may_lack_calls,
+    given.order)
   local ok, code
   ok, message, code = feed(record, path, handle,
     given.progress or function () end)
@@ -90,6 +107,10 @@ function file.read(path, given)
   if not ignored then
     record:close()
     return nil, ("%s:%d: %s"):format(path, number, doubt), "malformed"
+  elseif given.order == "time" and not record:counts().is_sorted then
+    record:close()
+    return nil, path .. ": expected times to sort by, got an event without a"
+      .. " time, or a process whose times go back", "malformed"
   end
   local self = recorded.new(record)
   self.ignored = ignored
@@ -101,7 +122,10 @@ function file.read(path, given)
   if REGISTERS[self.model] and record:begins_with_zero() then
     self.initial = 0
   end
-  note_times(self, path, record:counts())
+  self.was_sorted = record:counts().is_sorted
+  if not given.order then
+    note_times(self, path, record)
+  end
   return self
 end
 

@@ -296,7 +296,7 @@ describe("times", function ()
     -- slightly out of order.
     local verdict, h = verdict_of((CLIENT_2 .. CLIENT_1):gsub("4000", "5001")
       :gsub("6000", "6000000"))
-    assert.same({ "not" }, { verdict, h.notes })
+    assert.same({ "linearizable" }, { verdict, h.notes })
   end)
 
   it("may be missing, or -1 as in Jepsen", function ()

@@ -124,8 +124,20 @@ describe("equal times", function ()
   local CROSSED = { { 1, true, 1, 1, 2 }, { 1, false, 2, 2, 3 },
     { 2, true, 2, 1, 2 }, { 2, false, 1, 2, 3 } }
 
+  it("keep the order of all processes at once", function ()
+    local code, text = run({ register "" }, CROSSED)
+    assert.equal(1, code, text)
+    assert.matches("no order of 4 operations.*keep their order", text)
+  end)
+
   it("are named if they may have hidden a violation", function ()
-    local _, text = run({ register "" }, CROSSED)
+    local function set(is_write, n)
+      return is_write and "add" or "read", is_write and n or nil,
+        n > 0 and { 1, 2 } or {}
+    end
+    local code, text = run({ set, "--model=set" }, { CROSSED[1], CROSSED[2],
+      CROSSED[3], CROSSED[4], { 3, false, 0, 2, 3 } })
+    assert.equal(0, code, text)
     assert.matches("can hide a violation", text)
   end)
 
@@ -134,7 +146,7 @@ describe("equal times", function ()
     local verdicts = { "not", "unknown", "linearizable" }
     local result = ties.decide(assert(history.read(path)), function ()
       return { verdict = table.remove(verdicts, 1) }
-    end)
+    end, { needs_rounds = true })
     assert.same({ "unknown", 0 }, { result.verdict, #verdicts })
   end)
 

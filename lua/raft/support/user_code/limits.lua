@@ -98,6 +98,12 @@ function limits.step()
   end
 end
 
+--- Returns whether the caller runs under limits.
+---@return boolean
+function limits.are_active()
+  return current ~= nil
+end
+
 --- Calls luaraft's own code, whose instructions must not count as the user's.
 ---@generic T
 ---@param fn fun(): T

@@ -95,7 +95,7 @@ end
 local function histories_of(io, path, given)
   local show = progress_of(io, path)
   local h, message, code = history.read(path, {
-    bytes = given.limit_memory,
+    bytes = given.limit_memory, order = given.order,
     may_lack_calls = cli_transactions.ignores_time(given),
     progress = function (done)
       show("MB read", done / 1e6)
@@ -211,10 +211,15 @@ local function report(io, path, part, given)
   if warning then
     io.err(("luaraft check: %s: %s\n"):format(path, warning))
   end
+  if result.warning then
+    io.err(("luaraft check: %s: %s; choose with --order time or --order file\n")
+      :format(checked.place, result.warning))
+  end
   if given.json then
     local line = printer.json(checked)
     line.file, line.workload, line.verdict = path, part.name, result.verdict
     line.operations, line.notes = h:count(), h.notes
+    line.warning = result.warning
     io.out(json.encode(line) .. "\n")
   else
     local text, explanation = printer.text(checked)
@@ -227,11 +232,11 @@ local function report(io, path, part, given)
 end
 
 local function warn_of_ties(io, path, h, given)
-  if not h.was_sorted and not cli_transactions.ignores_time(given)
-     and ties.exist(h) then
+  if not (h.was_sorted or h.has_two_orders or given.order)
+     and not cli_transactions.ignores_time(given) and ties.exist(h) then
     io.err(("luaraft check: %s: events of different processes have equal times,"
       .. " and the order of the file counts. If you have sorted the files of"
-      .. " several clients, join them unsorted\n"):format(path))
+      .. " several clients, use --order time\n"):format(path))
   end
 end
 

@@ -1,0 +1,209 @@
+-- SPDX-License-Identifier: MIT
+--
+-- keys.lua - decides all parts of a history, each by the method that suits it.
+
+local check_counterexample = require "raft.check.counterexample"
+local check_parts = require "raft.check.parts"
+local check_search = require "raft.check.search"
+local check_set = require "raft.check.set"
+local models = require "raft.check.models"
+local unique = require "raft.check.unique"
+
+local keys = {}
+
+local FIRST_STATES = 10000 -- state limit of each key's first, short search
+
+-- Adds the search result of one part of the history (normally one key) to the
+-- overall result.
+local function add(total, part, one)
+  total.states = total.states + one.states
+  total.peak_bytes = math.max(total.peak_bytes, one.peak_bytes)
+  if one.verdict == "not" then
+    total.verdict, total.reason, total.key = "not", nil, part:key()
+    total.part, total.furthest = part, one.furthest
+    total.counterexample = one.counterexample
+    if one.counterexample and part.parts.is_united then
+      total.key = nil
+    end
+  elseif one.verdict == "unknown" then
+    total.verdict, total.reason = "unknown", one.reason
+    total.key = part:key()
+  end
+end
+
+local REGISTERS = { [models.register] = true, [models["cas-register"]] = true,
+  [models.kv] = true }
+local EVENT_STATES = 5 -- a search that needs more for each event is hard
+local CROWD = 16 -- so is one with more concurrent operations, on average
+
+local function is_crowded(part)
+  local count, calls, sum = part:events(1), {}, 0
+  for moment, event in ipairs(part:list(1, count)) do
+    if event > 0 then
+      calls[event] = moment
+    else
+      sum = sum + moment - calls[-event]
+    end
+  end
+  return sum > CROWD * count
+end
+
+-- The search is faster than unique.lua if a part is merely long, and explains
+-- a failure better. Returns nil if neither has a quick verdict.
+local function solve_register(part, model, setting)
+  local limits, states = setting.limits, setting.limits.states
+  local one = { states = 0, peak_bytes = 0 }
+  if not unique.fits(part, setting) then
+    return nil
+  elseif not is_crowded(part) then
+    limits.states = math.min(states,
+      2 * FIRST_STATES + EVENT_STATES * part:events(1))
+    one = check_search.solve(part, model, setting, true)
+    limits.states = states
+    if one.reason ~= "states" then
+      return one
+    end
+  end
+  one.verdict, one.counterexample = unique.decide(part, setting)
+  return one.verdict and one
+end
+
+local SLICE_EVENT_BYTES = 1024 -- generous, for the Lua tables of a Slice
+
+-- Each timed-out enqueue multiplies the states of a queue. So a queue is first
+-- searched without those that nobody has read.
+local function solve_hard(part, model, setting)
+  local slice = model == models.queue
+    and part:events(1) * SLICE_EVENT_BYTES < setting.limits.bytes
+    and part:without_unread()
+  local first = slice and check_search.solve(slice, model, setting)
+  if first and first.verdict == "linearizable" then
+    return first
+  end
+  local whole = check_search.solve(part, model, setting, true)
+  whole.states = whole.states + (first and first.states or 0)
+  return whole
+end
+
+-- Searches all parts of the history (normally one part per key). Every part
+-- first gets a short search, so that a difficult part does not delay finding an
+-- obvious violation in another part.
+local function search_all(parts, model, setting)
+  local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
+  local limits, hard = setting.limits, {}
+  local states = limits.states
+  limits.states = math.min(states, FIRST_STATES)
+  for i = 1, parts.count do
+    local part = parts:part(i)
+    setting.report(i, parts.count)
+    if limits.clock and os.clock() > limits.clock then
+      total.verdict, total.reason, total.key = "unknown", "time", part:key()
+      return total
+    end
+    local one = check_search.solve(part, model, setting, true)
+    if one.reason == "states" and states > FIRST_STATES then
+      total.states = total.states + one.states
+      hard[#hard + 1] = part
+    else
+      add(total, part, one)
+    end
+    if total.verdict == "not" then
+      return total
+    end
+  end
+  limits.states = states
+  for _, part in ipairs(hard) do
+    if total.verdict ~= "not" then
+      local one = REGISTERS[model] and solve_register(part, model, setting)
+      add(total, part, one or solve_hard(part, model, setting))
+    end
+  end
+  return total
+end
+
+-- A set with at most this many events is also searched, for the longest order
+-- that its counterexample shows.
+local SMALL_SET_EVENTS = 400
+
+local function explain_set(part, positions, setting)
+  local limits = setting.limits
+  limits.states = math.min(limits.states, FIRST_STATES)
+  local furthest = part:events(1) <= SMALL_SET_EVENTS
+    and check_search.solve(part, models.set, setting, true).furthest
+  local made = furthest
+    and check_counterexample.make(part, models.set, setting, furthest)
+  if furthest then
+    furthest.search:close()
+  end
+  return made or check_counterexample.of_witnesses(part, positions)
+end
+
+-- Like search_all, for the model "set", which needs no search.
+local function decide_sets(parts, setting, wants_counterexample)
+  local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
+  for i = 1, parts.count do
+    local part, clock = parts:part(i), setting.limits.clock
+    setting.report(i, parts.count)
+    if clock and os.clock() > clock then
+      total.verdict, total.reason, total.key = "unknown", "time", part:key()
+      return total
+    end
+    local positions, elements = check_set.decide(part, setting)
+    if positions and elements then
+      total.verdict, total.key = "not", part:key()
+      if wants_counterexample then
+        local made = explain_set(part, positions, setting)
+        made.lost, made.unexpected = elements.lost, elements.unexpected
+        total.counterexample = made
+      end
+      return total
+    end
+  end
+  return total
+end
+
+-- With a coarse clock, each key may have an order although the processes' own
+-- orders close a cycle across keys.
+local function decide_across(total, parts, setting)
+  local united = assert(check_parts.divide(parts.history, parts.model, true,
+    function () return true end))
+  local verdict, counterexample = unique.decide(united:part(1), setting)
+  if verdict then
+    total.verdict, total.is_coarse = verdict, nil
+    total.counterexample = counterexample
+  end
+  united:close()
+end
+
+--- Decides whether all parts are linearizable.
+---@param parts Parts
+---@param setting table see solve in check/search.lua
+---@param wants_counterexample boolean
+---@return CheckResult
+function keys.decide(parts, setting, wants_counterexample)
+  local h, model = parts.history, parts.model
+  local total = model == models.set and not parts.is_united
+    and decide_sets(parts, setting, wants_counterexample)
+    or search_all(parts, model, setting)
+  if total.furthest and wants_counterexample then
+    total.counterexample = check_counterexample.make(total.part, model,
+      setting, total.furthest)
+  end
+  if total.furthest then
+    total.furthest.search:close()
+  end
+  if total.verdict == "linearizable" and h.is_coarse and parts.count > 0 then
+    local has_keys = parts.count > 1 or parts.is_united
+    total.is_coarse = has_keys or nil
+    if has_keys and REGISTERS[model] then
+      decide_across(total, parts, setting)
+    end
+  end
+  if not wants_counterexample then
+    total.counterexample = nil
+  end
+  total.part, total.furthest = nil, nil
+  return total
+end
+
+return keys

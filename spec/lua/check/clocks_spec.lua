@@ -1,0 +1,167 @@
+-- SPDX-License-Identifier: MIT
+--
+-- clocks_spec.lua - compares verdicts under coarse clocks with brute force, and
+-- tests times that go back a little.
+
+local check_report = require "raft.check.report"
+local clocks = require "spec.support.clocks"
+local command_line = require "spec.support.command_line"
+local helper = require "spec.support.helper"
+local history = require "raft.history"
+local json = require "raft.support.json"
+local naive = require "spec.support.naive_check"
+local whole_file = require "spec.support.whole_file"
+
+local function witnesses_of(operations, result)
+  local list = {}
+  for i, one in ipairs(result.counterexample.operations) do
+    list[i] = operations[one.number]
+  end
+  return list
+end
+
+describe("a coarse clock", function ()
+  for name, o in pairs {
+    ["repeated values"] = { model = "register", values = 2 },
+    ["unique values on two keys"] = { model = "register", keys = 2 },
+    ["compare-and-set"] = { model = "cas-register", values = 2 },
+    ["a counter"] = { model = "counter", values = 2 },
+    ["a list"] = { model = "append", values = 2 },
+    ["a queue"] = { model = "queue", values = 2 },
+    ["a model in Lua"] = { model = "counter", values = 2, is_own = true },
+  } do
+    it("gives the verdicts of brute force for " .. name, function ()
+      local seeds, passed = helper.full and 2000 or 150, 0
+      for seed = 1, seeds do
+        o.seed, o.clients, o.each, o.skew = seed, 3, 3, 200
+        o.tick, o.has_errors = 100 * (1 + seed % 5), seed % 2 == 0
+        local operations = clocks.run(o)
+        local result = clocks.read(operations):check { partition = seed % 7 > 0,
+          model = o.is_own and naive.as_user_model(o.model) or o.model }
+        assert.equal(clocks.has_order(operations, o.model), result.linearizable,
+          seed)
+        assert(seed % 7 == 0 or not result.is_coarse, seed)
+        if result.linearizable then
+          passed = passed + 1
+        elseif result.counterexample.is_unordered then
+          assert.is_false(
+            clocks.has_order(witnesses_of(operations, result), o.model), seed)
+        end
+      end
+      assert(passed > seeds / 10 and passed < seeds * 0.9, passed)
+    end)
+  end
+
+  -- Each process writes its own key, and then misses the other's write.
+  local function crossed()
+    local list = {}
+    for process = 1, 2 do
+      table.insert(list, { process = process, f = "write", key = process,
+        input = 7, call = 1, finish = 2, outcome = "ok" })
+      table.insert(list, { process = process, f = "read", key = 3 - process,
+        call = 2, finish = 3, outcome = "ok" })
+    end
+    return list
+  end
+
+  it("hides no cycle across keys with unique values", function ()
+    local text = check_report.text(clocks.read(crossed()):check())
+    assert.matches("^no order of 4 operations.*key 2: write 7", text)
+    local result = clocks.read(crossed()):check { counterexample = false }
+    assert.same({ "not" }, { result.verdict, result.counterexample })
+  end)
+
+  it("is named if a repeated value may hide such a cycle", function ()
+    local list = crossed()
+    list[5] = { process = 3, f = "write", key = 1, input = 7, call = 8,
+      finish = 9, outcome = "ok" }
+    local result = clocks.read(list):check()
+    assert.same({ true, true }, { result.linearizable, result.is_coarse })
+  end)
+
+  it("lets a stale read miss its own process's write", function ()
+    local list = crossed()
+    list[2].key, list[2].age, list[4].key, list[4].age = 1, 1, 2, 1
+    list[5] = { process = 3, f = "read", key = 1, call = 2, finish = 3,
+      outcome = "ok" }
+    assert.is_true(clocks.read(list):check().linearizable)
+  end)
+end)
+
+describe("50 clients on one register", function ()
+  for _, tick in ipairs { 1, 200 } do
+    it("are decided with a tick of " .. tick, function ()
+      local list = clocks.run { seed = 1, clients = 50, each = 12, tick = tick }
+      assert.is_true(clocks.read(list):check { states = 200000 }.linearizable)
+      local early = 1
+      while list[early].f ~= "write" do
+        early = early + 1
+      end
+      local last = list[#list]
+      last.f, last.input, last.output = "read", nil, list[early].input
+      local result = clocks.read(list):check { states = 200000 }
+      assert.same({ "not", 1 }, { result.verdict, result.key })
+      assert.matches("no order of %d operations", check_report.text(result))
+      assert.is_false(clocks.has_order(witnesses_of(list, result), "register"))
+    end)
+  end
+end)
+
+describe("times that go back a little", function ()
+  local path
+  before_each(function () path = os.tmpname() end)
+  after_each(function () os.remove(path) end)
+
+  -- The file has a read before the write of 1. By the times it comes after.
+  local function write(seen, indexes, prefix)
+    local lines = {}
+    for i, row in ipairs { { 1, "read", 30 }, { 1, "read", 40, seen },
+      { 2, "write", 10, 1 }, { 2, "write", 20, 1 },
+      { 3, "read", 90000 }, { 3, "read", 90001, 1 } } do
+      lines[i] = json.encode { process = row[1], f = (prefix or "") .. row[2],
+        type = i % 2 == 1 and "invoke" or "ok", time = row[3], value = row[4],
+        index = indexes and indexes[i] }
+    end
+    whole_file.write(path, table.concat(lines, "\n"))
+  end
+
+  -- Returns the exit codes without a flag, by time and by file, and stderr.
+  local function codes()
+    local code, _, err = command_line.run { "check", path }
+    return code .. command_line.run { "check", path, "--order=time" }
+      .. command_line.run { "check", path, "--order=file" } .. err
+  end
+
+  it("are sorted", function ()
+    for _, prefix in ipairs { "", "register." } do
+      write(1, nil, prefix)
+      assert.matches("^001.*sorted by its times", codes())
+    end
+    write(2)
+    assert.equal("111", codes())
+  end)
+
+  it("pass with a warning if only the file's order does", function ()
+    write(nil)
+    assert.matches("^010.*fails by its times.*%-%-order time", codes())
+    assert.matches("fails by its times", history.read(path):check().warning)
+  end)
+
+  it("do not count if an index gives the order", function ()
+    write(1, { 0, 1, 2, 5, 6, 7 })
+    assert.equal("101", codes())
+    write(nil, { 0, 1, 2, 5, 6, 7 })
+    assert.equal("010", codes())
+    write(1, { 0, 1, 0, 1, 0, 1 })
+    assert.matches("^001", codes())
+  end)
+
+  it("cannot order events without a time", function ()
+    write(1)
+    whole_file.write(path, (whole_file.read(path):gsub('"time":30', '"id":3')))
+    assert.equal("121", codes())
+    assert.equal(2, (command_line.run { "check", path, "--order=index" }))
+    assert.error_matches(function () history.read(path, { order = "x" }) end,
+      "expected an order, time or file")
+  end)
+end)
