@@ -75,26 +75,63 @@ describe("sim: a leader that cannot serve", function ()
     end)
   end)
 
-  it("keeps its term and answers reads if the voter is dead", function ()
-    passes(3, { witnesses = { 3 } }, function (cluster, client)
+  it("gives way if the silent voters are witnesses that hear it", function ()
+    passes(5, { witnesses = { 4, 5 } }, function (cluster, client)
+      hang_in_restore(cluster, client, 2)
+      cluster:slow_link(4, 1, "60s")
+      cluster:slow_link(5, 1, "60s")
+      assert.falsy((write(client)))
+      cluster:sleep "9s"
+      assert(write(client))
+    end)
+  end)
+
+  it("delays no read if the voter is dead", function ()
+    passes(3, { witnesses = { 3 }, lease_us = 10000000 },
+      function (cluster, client)
+        cluster:crash(2)
+        fill_leader(cluster, client)
+        for _ = 1, 60 do
+          assert.equal(1, (client:query { "get", "x" }))
+          cluster:sleep "1s"
+        end
+        assert.same({}, cluster:events "stands_aside")
+        cluster:restart(2)
+        cluster:sleep "30s"
+        assert(write(client))
+      end)
+  end)
+
+  local function stand_aside_in_vain(cluster, client)
+    cluster:crash(5)
+    cluster:partition({ 1 }, { 2 })
+    cluster:partition({ 3 }, { 2, 4 })
+    fill_leader(cluster, client)
+  end
+
+  it("keeps its term and answers reads if nobody is elected", function ()
+    passes(5, { witnesses = { 3, 4 } }, function (cluster, client)
       local term = cluster:status(1).term
-      cluster:crash(2)
-      fill_leader(cluster, client)
+      stand_aside_in_vain(cluster, client)
+      local pauses = 0
       for _ = 1, 45 do
+        local began = cluster:now()
         assert.equal(1, (client:query { "get", "x" }))
+        if cluster:now() - began > 1000000 then
+          pauses = pauses + 1
+        end
         cluster:sleep "1s"
       end
-      assert.equal(2, #cluster:events "stands_aside")
+      assert.equal(2, pauses)
       assert.equal(term, cluster:status(1).term)
     end)
   end)
 
   it("resumes as soon as it can serve", function ()
-    passes(3, { witnesses = { 3 }, lease_us = 20000000 },
+    passes(5, { witnesses = { 3, 4 }, lease_us = 20000000 },
       function (cluster, client)
-        cluster:crash(2)
-        fill_leader(cluster, client)
-        cluster:sleep "10s"
+        stand_aside_in_vain(cluster, client)
+        cluster:sleep "25s"
         assert.equal(1, #cluster:events "stands_aside")
         cluster:disk(1, { full = false })
         cluster:sleep "2s"
