@@ -36,10 +36,9 @@ checkers.linearizability = {
 
 checkers.transactions = {
   check = function (h, claim)
-    local clock = claim.time and os.clock() + claim.time / 1e6
+    local bounds = transactions.limits(claim)
     return ties.decide(h, function (ordered)
-      return transactions.check(ordered, claim.isolation,
-        { states = claim.states, clock = clock })
+      return transactions.check(ordered, claim.isolation, bounds)
     end)
   end,
   -- The search has a limit of its own, which gives "unknown" and no failure.
