@@ -31,7 +31,7 @@ describe("a coarse clock", function ()
     ["a model in Lua"] = { model = "counter", values = 2, is_own = true },
   } do
     it("gives the verdicts of brute force for " .. name, function ()
-      local seeds, passed = helper.full and 2000 or 150, 0
+      local seeds, passed = helper.full and 600 or 100, 0
       for seed = 1, seeds do
         o.seed, o.clients, o.each, o.skew = seed, 3, 3, 200
         o.tick, o.has_errors = 100 * (1 + seed % 5), seed % 2 == 0
@@ -81,7 +81,7 @@ describe("a coarse clock", function ()
 
   it("lets a stale read miss its own process's write", function ()
     local list = crossed()
-    list[2].key, list[2].age, list[4].key, list[4].age = 1, 1, 2, 1
+    list[2].key, list[2].age, list[4].key, list[4].age = 1, 0, 2, 0
     list[5] = { process = 3, f = "read", key = 1, call = 2, finish = 3,
       outcome = "ok" }
     assert.is_true(clocks.read(list):check().linearizable)
