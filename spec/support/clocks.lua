@@ -79,6 +79,7 @@ function clocks.read(operations)
   whole_file.write(path, table.concat(lines, "\n"))
   local h = assert(history.read(path, { order = "time" }))
   os.remove(path)
+  h.initial = nil -- the reader guesses 0 if a counter was only read
   return h
 end
 
