@@ -201,8 +201,12 @@ function report_html.page(run)
     data = data_json(run),
     script = input.installed(LANES, SCRIPTS),
   }
+  local top = ""
+  if run.story then -- it would fold the anomalies away with the body
+    top, values.anomalies = values.anomalies, ""
+  end
   return stage.page { title = title, film = frames,
-    body = report_story.around((BODY:gsub("%$(%l+)", values)), run),
+    body = top .. report_story.around((BODY:gsub("%$(%l+)", values)), run),
     style = report_anomalies.style .. report_calls.style .. report_output.style
       .. report_source.style .. report_story.style
       .. require "raft.report.style",

@@ -5,6 +5,7 @@
 local check = require "raft.check"
 local command_line = require "spec.support.command_line"
 local history = require "raft.history"
+local raft = require "raft"
 local report_anomalies = require "raft.report.anomalies"
 local toy_registers = require "spec.lua.check.transactions.toy_registers"
 
@@ -94,6 +95,16 @@ describe("transactions on registers", function()
     local html = report_anomalies.section { anomalies = found.examples }
     assert.matches('T1 comes before T2.</li>.*"txn"><b>T1</b>', html)
     assert.is_nil(html:find "<i>")
+  end)
+
+  it("are drawn above the calls of a service", function()
+    local workload = raft.workload.rw_register {}
+    function workload.judge()
+      return false, "wrong", checked("serializable", { { R(1, 7) } })
+    end
+    local _, page = raft.scenario { duration = "100ms", workload = workload }
+      :run():page()
+    assert.matches('class="box anomaly".*id="told"', page)
   end)
 
   it("show who has read a transaction with an unknown outcome", function()
