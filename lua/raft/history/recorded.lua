@@ -28,11 +28,16 @@ local function copy(record, number, into)
 end
 
 -- Like copy, but also copies timestamps and other fields that the
--- linearizability search does not need.
-local function copy_all(record, number, into)
-  into.call, into.finish, into.call_time, into.end_time, into.age,
-    into.reason = record:times(number)
-  return copy(record, number, into)
+-- linearizability search does not need. One constructor is much faster than a
+-- table that grows.
+local function copy_all(record, number)
+  local f, key, input, outcome, output, process, line, has_map
+    = record:operation(number)
+  local call, finish, call_time, end_time, age, reason = record:times(number)
+  return { number = number, f = f, key = key, input = input, outcome = outcome,
+    output = output, process = process, line = line, has_map = has_map,
+    call = call, finish = finish, call_time = call_time, end_time = end_time,
+    age = age, reason = reason }
 end
 
 -- Builds the Lua tables of an ordinary history from its compact C
@@ -42,7 +47,7 @@ local function load(self)
   local counts = record:counts()
   local operations, list, running = {}, {}, {}
   for number = 1, counts.operations do
-    local operation = copy_all(record, number, {})
+    local operation = copy_all(record, number)
     operations[number] = operation
     if not operation.outcome then
       running[operation.process] = number
@@ -84,7 +89,7 @@ end
 
 function Methods:operation(number)
   local record = rawget(self, "record")
-  return record and copy_all(record, number, {})
+  return record and copy_all(record, number)
     or History.operation(self, number)
 end
 

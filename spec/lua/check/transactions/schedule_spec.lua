@@ -41,7 +41,7 @@ local function compare(history, level, seed)
   end
 end
 
-describe("the checker of transactions on registers", function()
+describe("the checker of transactions on registers #long", function()
   for level in ordered.pairs(ideal_registers.LEVELS) do
     it("agrees with brute force, and shows a proof: " .. level, function()
       local failures = 0
