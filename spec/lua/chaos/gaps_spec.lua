@@ -30,6 +30,7 @@ local function conclude(given)
       return { { kind = given.kind or "write", code = "ok" } }
     end,
     parts = { calls = { heard = heard },
+      actions = { evidence = function() return {} end },
       ledger = { crashes = crashes, records = { notes = {} } },
       places = { driver = {}, is_in = is_in, starts = starts }, membership = {},
       links = { count_stopped = function() return given.cuts or {} end },

@@ -29,8 +29,8 @@ post = luaraft_client._Link.post
 
 def after_responses(hook):
     """Calls hook(call) between each response and its caller."""
-    def hooked(link, call, query):
-        response = post(link, call, query)
+    def hooked(link, call, query, cluster):
+        response = post(link, call, query, cluster)
         hook(call)
         return response
     luaraft_client._Link.post = hooked
@@ -130,7 +130,7 @@ def failed_forget():
 
 
 def crowded():
-    def refuse(_link, _call, query):
+    def refuse(_link, _call, query, _cluster):
         if "wait=" not in query:
             return 200, {"result": None}
         waits.append(query)
