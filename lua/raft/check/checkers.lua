@@ -42,10 +42,10 @@ checkers.transactions = {
     end)
   end,
   -- The search has a limit of its own, which gives "unknown" and no failure.
-  judge = function (h)
+  judge = function (h, claim)
     local ok, message, result
     limits.uncounted(function ()
-      ok, message, result = transactions.judge(h)
+      ok, message, result = transactions.judge(h, claim.states)
     end, math.huge)
     return ok, message, result
   end,

@@ -72,6 +72,11 @@ describe("workload.rw_register", function ()
     passing(workload.rw_register { pause = "10ms" })
   end)
 
+  it("is inconclusive at its limit of states", function ()
+    assert.matches("the workload's limit 'states'",
+      run(workload.rw_register { states = 1, pause = "5ms" }).unknown)
+  end)
+
   it("says what it needs of a machine", function ()
     local result = run(workload.rw_register {}, { program = function (node)
       node:on("request", function (request) node:reply(request, 1) end)
