@@ -43,6 +43,7 @@ local messages = require "raft.support.messages"
 ---@field has_two_orders boolean? not public: the events have the order of the
 --- file, and their times give a slightly different one
 ---@field chains integer[]? not public: see check/ties.lua
+---@field add_events function? not public: see check/reordered.lua
 ---@field is_coarse boolean? not public: see check/ties.lua
 ---@field ignored string[]? if read from a file: names of unknown fields
 local History = {}

@@ -312,28 +312,7 @@ end
 ---@field lost any[]? elements of a set that its last read lacks
 ---@field unexpected any[]? elements of a set that were read, but never added
 
---- Builds a counterexample without an order, from operations that are known to
---- contradict each other.
----@param part Part
----@param positions integer[] of these operations in the part
----@return Counterexample
-function check_counterexample.of_witnesses(part, positions)
-  local made = { operations = {}, earlier = 0, order = {}, skipped = 0,
-    others = -#positions, is_unordered = true }
-  for _, event in ipairs(part:list(1, (part:events(1)))) do
-    made.others = made.others + (event > 0 and 1 or 0)
-  end
-  table.sort(positions)
-  for i, position in ipairs(positions) do
-    local operation = part:operation(position)
-    local copy = copy_of(operation, operation.outcome == "ok")
-    made.operations[i] = copy
-    if (copy.finish or 0) > (made.blocked and made.blocked.finish or 0) then
-      made.blocked = copy
-    end
-  end
-  return made
-end
+check_counterexample.copy_of, check_counterexample.steps_of = copy_of, steps_of
 
 --- Builds the counterexample for a part of a history (normally one key) that is
 --- not linearizable.

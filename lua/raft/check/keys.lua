@@ -8,6 +8,7 @@ local check_search = require "raft.check.search"
 local check_set = require "raft.check.set"
 local models = require "raft.check.models"
 local unique = require "raft.check.unique"
+local witnesses = require "raft.check.witnesses"
 
 local keys = {}
 
@@ -22,9 +23,6 @@ local function add(total, part, one)
     total.verdict, total.reason, total.key = "not", nil, part:key()
     total.part, total.furthest = part, one.furthest
     total.counterexample = one.counterexample
-    if one.counterexample and part.parts.is_united then
-      total.key = nil
-    end
   elseif one.verdict == "unknown" then
     total.verdict, total.reason = "unknown", one.reason
     total.key = part:key()
@@ -53,7 +51,7 @@ end
 local function solve_register(part, model, setting)
   local limits, states = setting.limits, setting.limits.states
   local one = { states = 0, peak_bytes = 0 }
-  if not unique.fits(part, setting) then
+  if part.parts.is_united or not unique.fits(part, setting) then
     return nil
   elseif not is_crowded(part) then
     limits.states = math.min(states,
@@ -64,7 +62,11 @@ local function solve_register(part, model, setting)
       return one
     end
   end
-  one.verdict, one.counterexample = unique.decide(part, setting)
+  local positions
+  one.verdict, positions = unique.decide(part, setting)
+  if positions then
+    one.counterexample = witnesses.ordered(part, positions, setting)
+  end
   return one.verdict and one
 end
 
@@ -135,7 +137,7 @@ local function explain_set(part, positions, setting)
   if furthest then
     furthest.search:close()
   end
-  return made or check_counterexample.of_witnesses(part, positions)
+  return made or witnesses.unordered(part, positions)
 end
 
 -- Like search_all, for the model "set", which needs no search.
@@ -167,10 +169,11 @@ end
 local function decide_across(total, parts, setting)
   local united = assert(check_parts.divide(parts.history, parts.model, true,
     function () return true end))
-  local verdict, counterexample = unique.decide(united:part(1), setting)
+  local verdict, positions = unique.decide(united:part(1), setting)
   if verdict then
     total.verdict, total.is_coarse = verdict, nil
-    total.counterexample = counterexample
+    total.counterexample = positions
+      and witnesses.unordered(united:part(1), positions)
   end
   united:close()
 end

@@ -6,7 +6,6 @@
 -- operations, as transactions of one step, are strictly serializable. That
 -- check copes with many clients, and keeps the order of a process across keys.
 
-local check_counterexample = require "raft.check.counterexample"
 local run_limits = require "raft.support.user_code.limits"
 local transactions = require "raft.check.transactions"
 
@@ -41,9 +40,11 @@ local function convert(part, initial)
   return txns
 end
 
-local function check(part, txns, setting)
-  local h = setmetatable({ operations = txns, model = transactions.REGISTERS,
-    initial = setting.initial }, getmetatable(part.parts.history))
+local function check(txns, setting)
+  ---@type table as much of a History as the check reads
+  local h = { model = transactions.REGISTERS, initial = setting.initial,
+    count = function () return #txns end,
+    operation = function (_, number) return txns[number] end }
   local states = setting.limits.states
   if run_limits.are_active() then
     states = math.min(states, JUDGED_STEPS)
@@ -56,7 +57,7 @@ end
 
 -- Returns the positions of an anomaly's transactions and of the writes that
 -- they have read. If these alone have an order, returns all positions.
-local function witnesses_of(part, txns, example, setting)
+local function witnesses_of(txns, example, setting)
   local is_named, is_used, few, positions, all = {}, {}, {}, {}, {}
   for _, list in ipairs { example.transactions, example.others } do
     for _, txn in ipairs(list) do
@@ -70,7 +71,7 @@ local function witnesses_of(part, txns, example, setting)
       table.insert(positions, txn.position)
     end
   end
-  return check(part, few, setting).verdict == "not" and positions or all
+  return check(few, setting).verdict == "not" and positions or all
 end
 
 --- Returns whether a part is small enough for this check.
@@ -87,7 +88,7 @@ end
 ---@param setting table see solve in check/search.lua
 ---@return "linearizable"|"not"|nil verdict nil: the part is of another kind, or
 --- a limit was reached
----@return Counterexample?
+---@return integer[]? positions of the operations that have no order
 function unique.decide(part, setting)
   local txns = unique.fits(part, setting) and run_limits.uncounted(function ()
     return convert(part, setting.initial)
@@ -95,10 +96,9 @@ function unique.decide(part, setting)
   if not txns then
     return nil
   end
-  local result = check(part, txns, setting)
+  local result = check(txns, setting)
   if result.counterexample then
-    return "not", check_counterexample.of_witnesses(part,
-      witnesses_of(part, txns, result.counterexample.examples[1], setting))
+    return "not", witnesses_of(txns, result.counterexample.examples[1], setting)
   elseif result.valid or result.reason == "untested" then
     return "linearizable"
   end

@@ -10,6 +10,7 @@ local helper = require "spec.support.helper"
 local history = require "raft.history"
 local json = require "raft.support.json"
 local naive = require "spec.support.naive_check"
+local ties = require "raft.check.ties"
 local whole_file = require "spec.support.whole_file"
 
 local function witnesses_of(operations, result)
@@ -101,6 +102,9 @@ describe("50 clients on one register", function ()
       last.f, last.input, last.output = "read", nil, list[early].input
       local result = clocks.read(list):check { states = 200000 }
       assert.same({ "not", 1 }, { result.verdict, result.key })
+      local made = result.counterexample
+      assert.equal("read", made.blocked.f)
+      assert.equal(assert(made.state), made.order[#made.order].state)
       assert.matches("no order of %d operations", check_report.text(result))
       assert.is_false(clocks.has_order(witnesses_of(list, result), "register"))
     end)
@@ -126,10 +130,10 @@ describe("times that go back a little", function ()
   end
 
   -- Returns the exit codes without a flag, by time and by file, and stderr.
-  local function codes()
-    local code, _, err = command_line.run { "check", path }
-    return code .. command_line.run { "check", path, "--order=time" }
-      .. command_line.run { "check", path, "--order=file" } .. err
+  local function codes(flag)
+    local code, _, err = command_line.run { "check", path, flag }
+    return code .. command_line.run { "check", path, "--order=time", flag }
+      .. command_line.run { "check", path, "--order=file", flag } .. err
   end
 
   it("are sorted", function ()
@@ -145,6 +149,46 @@ describe("times that go back a little", function ()
     write(nil)
     assert.matches("^010.*fails by its times.*%-%-order time", codes())
     assert.matches("fails by its times", history.read(path):check().warning)
+  end)
+
+  it("are sorted without a table for each operation", function ()
+    write(2)
+    local h = history.read(path)
+    assert.equal("not", h:check().verdict)
+    assert.is_nil(rawget(h, "operations"))
+  end)
+
+  it("give no verdict if the memory is too small to sort", function ()
+    write(1)
+    local result = ties.decide(history.read(path),
+      function () return { verdict = "not" } end, { bytes = 100 })
+    assert.same({ "unknown", "memory" }, { result.verdict, result.reason })
+    assert.matches("fails in the order of the file, and is undecided",
+      result.warning)
+  end)
+
+  it("are sorted for promises", function ()
+    local h = history.new { model = "register" }
+    h:ok(h:invoke(1, "write", "x", 2, 30), nil, 40)
+    h:ok(h:invoke(2, "write", "x", 1, 10), nil, 20)
+    h:ok(h:invoke(3, "read", "x", nil, 90000), 2, 90001)
+    assert(h:write(path))
+    whole_file.write(path, (whole_file.read(path):gsub('"index"', '"id"')))
+    assert.matches("^001.*sorted by", codes "--promises=no-lost-writes")
+  end)
+
+  it("are sorted for transactions", function ()
+    for seen, expected in pairs { [1] = "^001", [false] = "^010" } do
+      write(seen or nil)
+      whole_file.write(path, (whole_file.read(path):gsub("[^\n]+",
+        function (line)
+          local _, event = json.decode(line)
+          event.value = { { event.f:sub(1, 1), "x", event.value } }
+          event.f = "txn"
+          return json.encode(event)
+        end)))
+      assert.matches(expected, codes "--isolation=strict-serializable")
+    end
   end)
 
   it("do not count if an index gives the order", function ()

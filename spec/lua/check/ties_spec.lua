@@ -102,15 +102,15 @@ describe("equal times", function ()
     end)
   end
 
-  it("give no verdict if the memory is too small for them", function ()
+  it("need little memory", function ()
     local rows = { { 1, true, 1, 2, 3 } }
     for time = 3, 1000 do
       table.insert(rows, { 2, false, time == 3 and 0 or 1, time, time })
     end
     table.insert(rows, { 3, false, 0, 0, 1 })
-    assert.equal(3, (run({ register "", "--limit-memory=1MiB" }, rows)))
-    rows[2][3] = 1
     assert.equal(0, (run({ register "", "--limit-memory=1MiB" }, rows)))
+    rows[3][3] = 0
+    assert.equal(1, (run({ register "", "--limit-memory=1MiB" }, rows)))
   end)
 
   it("are named if the search reaches a limit", function ()
