@@ -4,6 +4,7 @@
 -- tests times that go back a little.
 
 local check_report = require "raft.check.report"
+local checkers = require "raft.check.checkers"
 local clocks = require "spec.support.clocks"
 local command_line = require "spec.support.command_line"
 local helper = require "spec.support.helper"
@@ -78,6 +79,29 @@ describe("a coarse clock", function ()
       finish = 9, outcome = "ok" }
     local result = clocks.read(list):check()
     assert.same({ true, true }, { result.linearizable, result.is_coarse })
+  end)
+
+  it("allows a write of the initial value", function ()
+    local list = crossed()
+    list[1].input = nil
+    list[5] = { process = 3, f = "read", key = 2, call = 2, finish = 3,
+      outcome = "ok" }
+    list[2].output = 7
+    assert.is_true(clocks.read(list):check().linearizable)
+  end)
+
+  it("keeps each process's order for sets and promises", function ()
+    for process = 1, 2 do
+      local list = crossed()
+      list[1].f, list[3].f = "add", "add"
+      list[2].key, list[2].output = 1, { 7 }
+      list[4].key, list[4].output = 2, { 7 }
+      list[2 * process].output = {}
+      local h = clocks.read(list)
+      assert.equal("not", h:check { model = "set" }.verdict)
+      assert.equal("broken", checkers.promises.check(h, { model = "set",
+        promises = { "no-lost-writes" }, is_foreign = true }).verdict)
+    end
   end)
 
   it("lets a stale read miss its own process's write", function ()
@@ -165,6 +189,20 @@ describe("times that go back a little", function ()
     assert.same({ "unknown", "memory" }, { result.verdict, result.reason })
     assert.matches("fails in the order of the file, and is undecided",
       result.warning)
+  end)
+
+  it("never put a completion before its call", function ()
+    write(1)
+    whole_file.write(path, (whole_file.read(path):gsub(":40", ":5")))
+    assert.matches("^001", codes())
+  end)
+
+  it("decide what the file's order leaves unknown", function ()
+    write(1)
+    local h = history.read(path)
+    assert.equal("valid", ties.decide(h, function (ordered)
+      return { verdict = ordered == h and "unknown" or "valid" }
+    end).verdict)
   end)
 
   it("are sorted for promises", function ()
