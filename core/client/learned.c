@@ -2,6 +2,7 @@
 **
 ** learned.c - the addresses that a client has learned from members. */
 
+#include <stdio.h>
 #include <string.h>
 
 #include "client/inside.h"
@@ -156,7 +157,12 @@ void client_on_status (struct client *client, unsigned endpoint,
   if (id.size == sizeof at->cluster - 1) {
     memcpy (at->cluster, id.data, id.size);
   } else if (rpc->error != RAFT_OK) {
-    at->status_due = is_denied ? RAFT_TIME_MAX : 0;
+    at->status_due = 0;
+  }
+  if (is_denied) {
+    at->status_due = CLIENT_STATUS_DENIED;
+    (void)snprintf (at->refusal, sizeof at->refusal, "%.*s",
+                    (int)rpc->message.size, (const char *)rpc->message.data);
   }
   if (at->state == ENDPOINT_DIALLING
       && !(is_denied && endpoint == client->target)

@@ -14,6 +14,9 @@
 
 #include "client/client.h"
 
+/* The status_due of a connection on which the member has denied the status. */
+#define CLIENT_STATUS_DENIED RAFT_TIME_MAX
+
 RAFT_HIDDEN_BEGIN
 
 /* Returns the endpoint with this address, which becomes the newest. In a full
@@ -28,6 +31,10 @@ void client_ask_status (struct client *client, unsigned endpoint);
 void client_maybe_ask_status (struct client *client, unsigned endpoint);
 void client_on_status (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc);
+/* Called when a connection ends. A member hangs up after its first answer to a
+** client without a certificate. If that was the denial of the status, the calls
+** behind that request get it too (answer.c). */
+void client_pass_on_denial (struct client *client, unsigned endpoint);
 /* Called when a member answers a call. At a given address, the member's cluster
 ** becomes that of the client. */
 void client_meet (struct client *client, unsigned endpoint);

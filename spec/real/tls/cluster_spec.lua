@@ -53,7 +53,11 @@ describe("a cluster", function ()
     end)
     roll(secure, {})
     assert.same({ true, 6 }, { secure:query { "get", "n" } })
-    assert.equal("denied", (select(3, site:client(nil):propose {})))
+    for _, session in ipairs { true, false } do
+      local _, why, code = site:client(nil, { session = session }):propose {}
+      assert.equal("denied", code)
+      assert.matches("got no certificate", why)
+    end
   end)
 
   it("that is new stores names before its last member starts", function ()
