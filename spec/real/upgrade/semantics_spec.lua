@@ -14,8 +14,7 @@ local workshop = require "spec.support.workshop"
 local NEWEST = require("raft.machine.semantics").NEWEST
 local PRINTS = workshop.around "print('got', command) return command"
 local SERVICE = [[
-  local input = require "raft.support.input"
-local raft = require "raft"
+  local raft = require "raft"
   local S = require("raft.service").new()
   function S:init() %s end
   function S.timer:ring() self.has_rung = true end
