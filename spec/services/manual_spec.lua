@@ -74,7 +74,7 @@ local function samples()
     known = 0, every = "1h", id = "id", prefix = "", after = raft.null,
     queue = "mail", value = true, values = { true }, receipt = 1,
     receipts = { 1 }, attempt = 1, length = 100, period = "1h", key = "key",
-    lease = "none", cursor = raft.null }
+    lease = "none", cursor = raft.null, scale = 1 }
 end
 
 local function send(unit, section, values, options)

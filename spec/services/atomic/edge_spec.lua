@@ -14,7 +14,7 @@ local function finds(path, right, wrong)
   local violation = mistakes.in_machine(path, right, wrong, function()
     return run(1).violation or run(2).violation or run(3).violation
   end)
-  assert.matches("differs", assert(violation).text)
+  assert.matches("differ", assert(violation).text)
 end
 
 describe("members at the limit of steps #long", function()
