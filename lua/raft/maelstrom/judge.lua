@@ -1,0 +1,88 @@
+-- SPDX-License-Identifier: MIT
+--
+-- judge.lua - the checks and explanations that Maelstrom's workloads share.
+--
+-- The detail of a failure has 'is_liveness' if more time might have avoided it.
+
+local GENERATION = require("raft.workload.clients").GENERATION
+local figures = require "raft.maelstrom.figures"
+local judges = require "raft.workload.judge"
+local objects = require "raft.check.promises.objects"
+
+local judge = {}
+
+--- Returns the member that a process of the history talks to.
+---@param process integer|string
+---@param count integer of members
+---@return integer
+function judge.member_of(process, count)
+  return (tonumber(tostring(process):match "%d+") - 1) % GENERATION % count + 1
+end
+
+-- Returns a clause if a member made a stale read while it served an operation.
+local function stale_read_among(operations, result)
+  for _, op in ipairs(operations) do
+    local member = judge.member_of(op.process, result.nodes)
+    for _, read in ipairs(result.stale_reads or {}) do
+      if read.member == member and op.outcome == "ok"
+         and read.time >= op.call_time and read.time <= op.end_time then
+        return ("; during the %s at %.3f s, member %d got a stale read from"
+          .. " seq-kv, which may return old values"):format(op.f,
+          op.call_time / 1e6, member)
+      end
+    end
+  end
+  return ""
+end
+
+local function check_answers(operations, availability)
+  local failed, timeouts, unread = {}, 0, nil
+  for _, op in ipairs(operations) do
+    if op.outcome ~= "ok" then
+      table.insert(failed, op)
+      timeouts = timeouts + (op.reason ~= "conflict" and 1 or 0)
+      unread = unread or objects.is_final(op.process) and op
+    end
+  end
+  local good = #operations - #failed
+  if good / #operations < availability then
+    local detail = judges.pointing_at("availability", failed[1])
+    detail.is_liveness = (good + timeouts) / #operations >= availability
+    return false, ("%d of %d operations did not succeed, but the availability"
+      .. " must be %g"):format(#failed, #operations, availability), detail
+  elseif unread then
+    return nil, objects.named(unread) .. " did not succeed",
+      { verdict = "unknown", is_liveness = true }
+  end
+  return true
+end
+
+--- Checks a history, with the results of Workload:judge.
+---@param workload MaelstromWorkload
+---@param history History
+---@param result SimResult? of its run
+---@return boolean? ok
+---@return string? message
+---@return table detail
+function judge.run(workload, history, result)
+  local kind, o = workload.kind, workload.options
+  local ok, message, detail = kind.judge(history, o)
+  if ok ~= false then
+    local is_answered, why, shown = check_answers(history.operations,
+      o.availability or kind.availability or 0)
+    if not is_answered then
+      ok, message, detail = is_answered, why, shown
+    end
+  end
+  detail = detail or {}
+  if result then
+    detail.figures = figures.text(history, result, ok and kind.model == "set")
+    if ok == false and detail.counterexample then
+      message = message
+        .. stale_read_among(detail.counterexample.operations, result)
+    end
+  end
+  return ok, message and workload.name .. ": " .. message, detail
+end
+
+return judge
