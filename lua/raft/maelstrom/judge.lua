@@ -4,31 +4,21 @@
 --
 -- The detail of a failure has 'is_liveness' if more time might have avoided it.
 
-local GENERATION = require("raft.workload.clients").GENERATION
 local figures = require "raft.maelstrom.figures"
 local judges = require "raft.workload.judge"
 local objects = require "raft.check.promises.objects"
 
 local judge = {}
 
---- Returns the member that a process of the history talks to.
----@param process integer|string
----@param count integer of members
----@return integer
-function judge.member_of(process, count)
-  return (tonumber(tostring(process):match "%d+") - 1) % GENERATION % count + 1
-end
-
 -- Returns a clause if a member made a stale read while it served an operation.
 local function stale_read_among(operations, result)
   for _, op in ipairs(operations) do
-    local member = judge.member_of(op.process, result.nodes)
     for _, read in ipairs(result.stale_reads or {}) do
-      if read.member == member and op.outcome == "ok"
+      if read.member == op.member
          and read.time >= op.call_time and read.time <= op.end_time then
         return ("; during the %s at %.3f s, member %d got a stale read from"
           .. " seq-kv, which may return old values"):format(op.f,
-          op.call_time / 1e6, member)
+          op.call_time / 1e6, op.member)
       end
     end
   end

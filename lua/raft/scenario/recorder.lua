@@ -28,7 +28,6 @@
 
 local core = require "raft.core"
 local history = require "raft.history"
-local json = require "raft.support.json"
 local refusal = require "raft.support.refusal"
 
 local recorder = {}
@@ -258,10 +257,6 @@ local function finish(record, moment, workload)
   local number, code = operation.recorded, operation.code
   local op, result = operation.op, result_of(operation)
   local _, refused = refusal.of_service(result, code)
-  if workload.is_maelstrom and code == "conflict" then
-    result = select(2, json.decode(result)) -- see program/process.lua
-    code = workload:is_result(op.f, result) and "ok" or code
-  end
   if code == "ok" then
     record:ok(number, observed(op, result, workload), moment.time)
   elseif refused and workload.is_custom then

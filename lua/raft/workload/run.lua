@@ -8,6 +8,7 @@
 ---@field writes table<integer, integer> write counts that decide when a key is
 --- replaced by a fresh one, see Run:fresh_key
 ---@field clients integer how many have started
+---@field pinned table<integer, Client> by process, see maelstrom/clients.lua
 ---@field called string the workload's name in that cluster
 ---@field known table<integer, boolean> 'keys' as a set
 ---@field may_write table<string, true> the custom operations that have made a
@@ -19,7 +20,7 @@ Run.__index = Run
 ---@return WorkloadRun
 function Run.new(name)
   return setmetatable({ called = name, last = 0, keys = {}, known = {},
-    writes = {}, may_write = {}, clients = 0 }, Run)
+    writes = {}, may_write = {}, clients = 0, pinned = {} }, Run)
 end
 
 --- Returns the name of a key in the machine. It begins with the name of the

@@ -40,9 +40,10 @@ end
 --- Makes the program for one run.
 ---@param name string of the machine
 ---@param flaw string a column of the table in saboteurs_spec.lua
+---@param maelstrom string? the name of Maelstrom's workload, if it is one
 ---@return function program
 ---@return function close
-function saboteur.new(name, flaw)
+function saboteur.new(name, flaw, maelstrom)
   local now, requests, has_started = 0, 0, {}
   local shared, old = open(name, now), open(name, now)
   assert(shared.machine:snapshot())
@@ -79,6 +80,13 @@ function saboteur.new(name, flaw)
     end
     has_started[node.id] = true
     node:on("request", function(request)
+      local body = request.command
+      if maelstrom and body.type == "topology" then
+        return node:reply(request, { type = "topology_ok" })
+      elseif maelstrom then
+        body.workload = maelstrom
+        request.is_query = body.type == "read" or body.type == "poll"
+      end
       requests = requests + 1
       if flaw == "acknowledges no write" and not request.is_query
          or flaw == "answers no read" and request.is_query then

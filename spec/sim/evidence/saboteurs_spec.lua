@@ -38,6 +38,22 @@ local BUILT_IN = {
   watch = {},
 }
 
+local STATELESS = "it has no state"
+local MAELSTROM = {
+  broadcast = {},
+  echo = { blind = { ["stores nothing"] = STATELESS,
+    ["answers no read"] = STATELESS, ["forgets at a restart"] = STATELESS,
+    ["serves an old copy"] = STATELESS } },
+  ["g-counter"] = {},
+  ["g-set"] = {},
+  kafka = {},
+  ["lin-kv"] = {},
+  ["pn-counter"] = {},
+  ["txn-list-append"] = { blind = NO_QUERIES },
+  ["txn-rw-register"] = { blind = NO_QUERIES },
+  ["unique-ids"] = { blind = NO_QUERIES },
+}
+
 -- The workloads that the manual defines, by page and position.
 local PRINTED = {
   ["docs/chaos.md 1"] = {},
@@ -72,7 +88,11 @@ local function workload_in(code)
 end
 
 local function run(tested, flaw, seed)
-  local program, close = saboteur.new(tested.machine or "raft.kv", flaw)
+  local machine, maelstrom = tested.machine or "raft.kv", nil
+  if tested.is_maelstrom then
+    machine, maelstrom = "spec.sim.evidence.maelstrom_machine", tested.name
+  end
+  local program, close = saboteur.new(machine, flaw, maelstrom)
   local result = raft.scenario { program = program, workload = tested,
     duration = "2s", sim_options = { settle_us = "2s" },
     nemesis = raft.nemesis.crash { target = 3, every = "1500ms",
@@ -120,8 +140,11 @@ describe("the table of saboteurs #once", function()
 
   it("has a row for each workload", function()
     for name in pairs(workload) do
-      assert(BUILT_IN[name] or name == "parts", name .. " has no row")
+      assert(BUILT_IN[name] or name == "parts" or name == "maelstrom",
+        name .. " has no row")
     end
+    assert.same(ordered.keys((require "raft.maelstrom.kinds")),
+      ordered.keys(MAELSTROM))
     assert.same(ordered.keys(printed), ordered.keys(PRINTED))
   end)
 
@@ -131,6 +154,11 @@ describe("the table of saboteurs #once", function()
     else
       cross(name, row, function() return workload[name](row.options) end)
     end
+  end
+  for name, row in ordered.pairs(MAELSTROM) do
+    cross("maelstrom " .. name, row, function()
+      return workload.maelstrom { name = name, rate = 50, availability = 0 }
+    end)
   end
   for name, row in ordered.pairs(PRINTED) do
     if not row.skip then

@@ -11,7 +11,8 @@ local function serve(request)
   kv({ type = "read", key = "sum" }, function(got)
     local old, delta = got.value or 0, request.command.delta
     if not delta then
-      return node:reply(request, { type = "read_ok", value = old })
+      return node:reply(request, { type = "read_ok",
+        value = BUG == "doubles" and 2 * old or old })
     end
     kv({ type = BUG == "no_cas" and "write" or "cas", key = "sum", from = old,
       to = old + delta, value = old + delta, create_if_not_exists = true },

@@ -1,0 +1,172 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Runs Maelstrom's workloads on correct programs and on their broken twins.
+
+local ordered = require "raft.ordered"
+local raft = require "raft"
+local topology = require "raft.maelstrom.topology"
+
+local PROGRAMS = { echo = "echo", ["unique-ids"] = "ids",
+  broadcast = "broadcast", ["g-set"] = "broadcast", ["g-counter"] = "counter",
+  ["pn-counter"] = "counter", kafka = "kafka", ["lin-kv"] = "kv",
+  ["txn-list-append"] = "txn", ["txn-rw-register"] = "txn" }
+
+local function run(options, bug, program, seed)
+  local file = PROGRAMS[options.name]
+  local fault = (file == "broadcast" or file == "echo") and "partition"
+  options.rate = options.rate or 100
+  return raft.scenario { duration = "1s", latency = "5ms",
+    program = program or "spec/sim/maelstrom/programs/" .. file .. ".lua",
+    program_options = { bug = bug },
+    workload = raft.workload.maelstrom(options),
+    nemesis = raft.nemesis[fault or "crash"] { every = "600ms",
+      lasts = "100ms" } }:run { seed = seed or 1 }
+end
+
+local function first_failure(name, bug)
+  for seed = 1, 10 do
+    local result = run({ name = name }, bug, nil, seed)
+    if result.violation then
+      return result
+    end
+  end
+  error("no seed has failed")
+end
+
+-- The workload, the bug, and a pattern for the sentence.
+local TWINS = {
+  { "echo", "text", 'sent "echo 1", but got "hello" back' },
+  { "unique-ids", "forgets", "two requests got the same id" },
+  { "broadcast", "no_retry", "did not reach every member", is_liveness = true },
+  { "broadcast", "one_hop", "did not reach every member", is_liveness = true },
+  { "broadcast", "invents", "what nobody had written" },
+  { "g-set", "no_retry", "did not reach every member", is_liveness = true },
+  { "g-counter", "no_cas", "additions make [%d to]+$", is_liveness = true },
+  { "g-counter", "doubles", "additions make [%d to]+$" },
+  { "g-counter", "stale_read", "stale read from seq%-kv", is_liveness = true },
+  { "pn-counter", "no_cas", "additions make", is_liveness = true },
+  { "kafka", "no_cas", "two messages have the same offset" },
+  { "kafka", "twice", "one message has two offsets" },
+  { "kafka", "skips", "passed over a message" },
+  { "kafka", "repeats", "goes back to an earlier offset" },
+  { "kafka", "hides_last", "missing in the end", is_liveness = true },
+  { "kafka", "invents", "nobody has sent" },
+  { "kafka", "sums", "no client has committed" },
+  { "lin-kv", "lww-kv", "not linearizable.*answers$" },
+  { "txn-list-append", "no_cas", "not strict%-serializable" },
+  { "txn-rw-register", "false_abort", "aborted read %(G1a%)" },
+}
+
+describe("workload.maelstrom", function()
+  for name in ordered.pairs(PROGRAMS) do
+    it("passes a correct program for " .. name, function()
+      local result = run { name = name }
+      assert.is_true(result.ok and not result.doubt, tostring(result))
+    end)
+  end
+
+  for _, row in ipairs(TWINS) do
+    it(("explains the bug %s in %s"):format(row[2], row[1]), function()
+      local result = first_failure(row[1], row[2])
+      assert.matches(row[3], result.violation.text)
+      assert.equal(row.is_liveness, result.detail.is_liveness or nil)
+      assert.is_true(#result.detail.counterexample.operations <= 8)
+    end)
+  end
+
+  it("names what an answer lacks", function()
+    assert.matches('expected the type "echo_ok", got {',
+      first_failure("echo", "type").violation.text)
+  end)
+
+  it("doubts a program that refuses all writes", function()
+    local doubt = run({ name = "lin-kv" }, "refuses").doubt
+    assert.matches("no write succeeded", doubt.text)
+    assert.is_true(doubt.is_grave)
+  end)
+
+  it("blames time for timeouts, but not for refusals", function()
+    local refused = run({ name = "lin-kv", availability = 1 }, "refuses")
+    assert.matches("availability must be 1", refused.violation.text)
+    assert.is_false(refused.detail.is_liveness)
+    assert.is_true(run({ name = "echo" }, nil, function(node)
+      node:on("request", function() end)
+    end).detail.is_liveness)
+  end)
+
+  it("checks each of several levels", function()
+    local function is_ok(levels)
+      return run({ name = "txn-rw-register", consistency_models = levels },
+        "false_abort").ok
+    end
+    assert.is_true(is_ok "read-uncommitted")
+    assert.is_false(is_ok "read-committed, read-uncommitted")
+  end)
+
+  it("keeps clients with their members, and reads each once", function()
+    local finals = {}
+    local result = run({ name = "g-counter" }, nil, function(node)
+      node:on("request", function(request)
+        node:reply(request,
+          { type = request.command.type .. "_ok", value = node.id })
+      end)
+    end)
+    for _, op in ipairs(result.history.operations) do
+      if type(op.process) == "string" then
+        table.insert(finals, op.output)
+      elseif op.output then
+        assert.equal((op.process % 100 - 1) % 3 + 1, op.output)
+        assert.equal(op.output, op.member)
+      end
+    end
+    assert.same({ 1, 2, 3 }, finals)
+  end)
+
+  it("has clients enough for 60 at a time", function()
+    local result = raft.scenario { duration = "100ms", concurrency = 60,
+      program = "spec/sim/maelstrom/programs/broadcast.lua",
+      workload = raft.workload.maelstrom { name = "broadcast" } }:run {}
+    assert.is_true(result.ok, tostring(result))
+  end)
+
+  it("gives each process its topology first, and once", function()
+    local starts, topologies = 0, 0
+    local result = raft.scenario { duration = "1s",
+      workload = raft.workload.maelstrom { name = "broadcast", rate = 50 },
+      nemesis = raft.nemesis.crash { every = "300ms", lasts = "10ms" },
+      program = function(node)
+        local is_first = true
+        starts = starts + 1
+        node:on("request", function(request)
+          assert.equal(is_first, request.command.type == "topology")
+          topologies, is_first = topologies + (is_first and 1 or 0), false
+          node:reply(request, { type = request.command.type .. "_ok" })
+        end)
+      end }:run { seed = 1 }
+    assert.matches("did not reach", result.violation.text)
+    assert.is_true(starts > 3)
+    assert.equal(starts, topologies)
+  end)
+
+  it("has Maelstrom's topologies", function()
+    for shape, lists in pairs {
+      grid = { { 2, 4 }, { 1, 3, 5 }, { 2 }, { 1, 5 }, { 2, 4 } },
+      line = { { 2 }, { 1, 3 }, { 2 } },
+      total = { { 2, 3 }, { 1, 3 }, { 1, 2 } },
+      tree3 = { { 2, 3, 4 }, { 1, 5 }, { 1 }, { 1 }, { 2 } },
+    } do
+      assert.same(lists, topology.request(shape, #lists).topology)
+    end
+  end)
+
+  it("refuses bad options, and a cluster without a program", function()
+    for name, value in pairs { rate = -1, availability = "total",
+                               consistency_models = "strong" } do
+      assert.error_matches(function()
+        raft.workload.maelstrom { name = "echo", [name] = value }
+      end, "workloads_spec.lua.*option " .. name)
+    end
+    assert.matches("needs the option program", raft.scenario { workload =
+      raft.workload.maelstrom { name = "echo" } }:run {}.not_applicable)
+  end)
+end)
