@@ -5,6 +5,7 @@
 --
 -- A program may put anything into its state, so no field is trusted.
 
+local address = require "raft.support.address"
 local json = require "raft.support.json"
 local log = require "raft.program.log"
 local ordered = require "raft.ordered"
@@ -84,7 +85,7 @@ end
 
 local function peers_of(state, own_id)
   local peers, matches = {}, table_of(state.match)
-  for id = 1, state.role == "leader" and 15 or 0 do
+  for id = 1, state.role == "leader" and address.PROGRAM_MEMBERS_MAX or 0 do
     local index = table_of(state.next)[id]
     peers[#peers + 1] = index and id ~= own_id
       and { id = id, next = whole(index), match = whole(matches[id]) } or nil

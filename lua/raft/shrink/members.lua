@@ -6,6 +6,7 @@
 -- (see cut.lua). After a reduction, the remaining members are renumbered
 -- without gaps; clients keep their numbers.
 
+local address = require "raft.support.address"
 local cut = require "raft.shrink.cut"
 local faults = require "raft.backend.faults"
 
@@ -88,7 +89,9 @@ function members.fewer_members(schedule)
     return list -- other ids would make other members witnesses
   end
   for a = schedule.nodes, 2, -1 do
-    for b = a - 1, 1, -1 do
+    -- A large cluster has too many pairs to try, so it tries only neighbours.
+    local least = schedule.nodes > address.MEMBERS_MAX and a - 1 or 1
+    for b = a - 1, least, -1 do
       list[#list + 1] = function (best)
         return best.nodes >= a and best.nodes > 2
           and drop_member(drop_member(best, a), b) or nil

@@ -15,6 +15,7 @@ local address = {}
 address.BYTES_MAX = 127 -- length of one address "host:port"
 address.LIST_MAX = 64 -- addresses for one client
 address.MEMBERS_MAX = 15 -- members of one cluster
+address.PROGRAM_MEMBERS_MAX = 30 -- SIM_MEMBERS_MAX of core/sim/simulation.h
 
 local expected = messages.expected
 

@@ -168,8 +168,8 @@ describe("luaraft", function()
       { { "wal", "here", "-5" },
         "wal: VERB: expected one of list, verify, dump, got -5" },
       { { "wal", "list" }, "wal: expected a directory, got none: --dir DIR" },
-      { { "sim", "x.lua", "--nodes", "20" },
-        "--members: expected an integer from 1 to 15, got 20" },
+      { { "sim", "x.lua", "--nodes", "40" },
+        "--members: expected an integer from 1 to 30, got 40" },
       { { "-5" }, "unknown command '-5'; see luaraft --help" },
     } do
       assert.same({ 2, "", "luaraft: " .. row[2] .. "\n" },

@@ -32,8 +32,8 @@ end }
 
   it("names the argument, the expected value and the given value", function ()
     local path = runs:scenario("quiet", QUIET)
-    refuses(path .. " --nodes 20",
-      ": --members: expected an integer from 1 to 15, got 20")
+    refuses(path .. " --nodes 40",
+      ": --members: expected an integer from 1 to 30, got 40")
     refuses(path .. " --port 70000",
       ": --port: expected an integer from 1 to 65000, got 70000")
     refuses(path .. " --level loud",

@@ -2,6 +2,7 @@
 --
 -- words.lua - values, lists and ranges as they appear in the texts of a film.
 
+local address = require "raft.support.address"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local shorten = require "raft.support.shorten"
@@ -78,7 +79,7 @@ end
 ---@return integer[]
 function words.ids(bits)
   local ids = {}
-  for id = 1, 15 do
+  for id = 1, address.PROGRAM_MEMBERS_MAX do
     ids[#ids + 1] = math.floor(bits / 2 ^ id) % 2 == 1 and id or nil
   end
   return ids
