@@ -76,7 +76,7 @@ describe("more than 15 members", function()
     end
     assert.same({ from = 30, to = 30, member = 30 }, most)
     local again = scenario:of_schedule(result.schedule):run()
-    assert.equal(assert(result.hash), again.hash)
+    assert.equal(assert(result.trace_hash), again.trace_hash)
   end)
 
   it("of a program give a shrunk failure that repeats", function()
