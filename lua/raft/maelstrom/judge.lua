@@ -66,7 +66,8 @@ function judge.run(workload, history, result)
   end
   detail = detail or {}
   if result then
-    detail.figures = figures.text(history, result, ok and kind.model == "set")
+    detail.figures = figures.text(history, result, o.rate,
+      ok and kind.model == "set")
     if ok == false and detail.counterexample then
       message = message
         .. stale_read_among(detail.counterexample.operations, result)
