@@ -2,7 +2,6 @@
 --
 -- figures.lua - measures what Maelstrom's challenges set goals for.
 
-local GENERATION = require("raft.workload.clients").GENERATION
 local objects = require "raft.check.promises.objects"
 
 local figures = {}
@@ -37,18 +36,17 @@ local function latency_line(title, times)
 end
 
 local function rate_line(operations, rate)
-  local count, clients, first, last = 0, 0, math.huge, 0
+  local count, first, last = 0, math.huge, 0
   for _, op in ipairs(operations) do
     if not objects.is_final(op.process) then
       count = count + 1
-      clients = math.max(clients, (op.process - 1) % GENERATION + 1)
       first, last = math.min(first, op.call_time), math.max(last, op.call_time)
     end
   end
   local seconds = math.max(0, last - first) / 1e6
   local due = rate * seconds
   -- The pauses of clients are random, so a small deficit means nothing.
-  if due - count <= math.max(due / 20, 3 * math.sqrt(due)) + clients then
+  if due - count <= math.max(due / 20, 3 * math.sqrt(due)) then
     return ""
   end
   return ("\n  rate: %g per second was not reached, only %.1f; each client"
