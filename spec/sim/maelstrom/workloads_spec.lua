@@ -164,7 +164,7 @@ describe("workload.maelstrom", function()
                                consistency_models = "strong" } do
       assert.error_matches(function()
         raft.workload.maelstrom { name = "echo", [name] = value }
-      end, "workloads_spec.lua.*option " .. name)
+      end, "workload.maelstrom: option " .. name)
     end
     assert.matches("needs the option program", raft.scenario { workload =
       raft.workload.maelstrom { name = "echo" } }:run {}.not_applicable)
