@@ -81,8 +81,6 @@ describe("a child #once", function()
 
   it("is reported when it writes what it must not", function()
     fails("printed to stdout.*hello", sh(INIT .. "echo hello; cat"))
-    fails("service lin%-kv",
-      sh(INIT .. say("lin-kv", '"type":"read"') .. "cat"))
     fails("n1 to n1", sh(INIT .. say("n2", '"type":"x"') .. "cat"))
     fails("use luaraft chaos", sh(PLAIN .. "cat"))
   end)

@@ -44,4 +44,12 @@ function label.of(message)
   return shorten.keep_first(table.concat(parts, " "), LINE_MAX)
 end
 
+--- Returns a line such as 'add {"type":"add","delta":3}'.
+---@param kind string
+---@param text string the message as JSON
+---@return string
+function label.of_json(kind, text)
+  return shorten.keep_first(kind:gsub("%s", "_") .. " " .. text, LINE_MAX)
+end
+
 return label

@@ -46,7 +46,9 @@ local function escape(char)
 end
 
 local function string_json(value)
-  if not is_text(value) then
+  if value:find "^[a-z0-9_]*$" then -- most keys; it saves three passes
+    return '"' .. value .. '"'
+  elseif not is_text(value) then
     return '{"$bytes":"' .. hex_of(value) .. '"}'
   end
   local escaped = value:gsub('[%c"\\\127]', escape)

@@ -38,6 +38,8 @@ const (
 	turnLines   = 50000 // more outputs in one turn are an endless loop
 )
 
+var services = map[string]bool{"lin-kv": true, "seq-kv": true, "lww-kv": true, "lin-tso": true}
+
 var stdout = os.Stdout
 
 func init() { os.Stdout = os.Stderr }
@@ -134,6 +136,8 @@ type Node struct {
 	handlers  map[string]func(body []byte, from int)
 	onRequest func(*Request)
 	timers    map[string]func()
+	calls     map[int]func(answer []byte) // to services, by msg_id
+	lastCall  int
 	state     reflect.Value
 	shown     map[string]shown // the state as the simulator knows it
 	out       bytes.Buffer
@@ -179,6 +183,28 @@ func (n *Node) Send(to int, message any) {
 		body += fmt.Sprintf(",%s:%s", encode(name), encodeField(value))
 	})
 	n.write(n.member(to), "%s}", body)
+}
+
+// Call sends a request to one of Maelstrom's services. The body is a map or a
+// struct with a "type". A later turn calls handler with the answer, decoded into
+// a type such as struct{ Code, Value int }.
+func Call[A any](n *Node, service string, body any, handler func(answer A)) {
+	if !services[service] {
+		fail("expected lin-kv, seq-kv, lww-kv or lin-tso, got %q", service)
+	}
+	var fields map[string]Value
+	decode(encode(body), &fields)
+	if fields["type"].Text() == "" {
+		fail(`expected a request with a "type", got %.80s`, encode(body))
+	}
+	n.lastCall++
+	fields["msg_id"] = ValueOf(n.lastCall)
+	n.calls[n.lastCall] = func(text []byte) {
+		var answer A
+		decode(text, &answer)
+		handler(answer)
+	}
+	n.write(service, "%s", encode(fields))
 }
 
 // After calls handler once, after a delay. It replaces the timer of that name.
@@ -337,6 +363,7 @@ func newNode(in input) *Node {
 		now:      time.Duration(in.Now) * time.Microsecond,
 		handlers: map[string]func([]byte, int){},
 		timers:   map[string]func(){},
+		calls:    map[int]func([]byte){},
 		shown:    map[string]shown{},
 	}
 	n.ID = n.idOf(in.Dest)
@@ -367,6 +394,7 @@ func (n *Node) take(in input) {
 		Type   string `json:"type"`
 		Name   Value  `json:"name"`
 		Number Value  `json:"msg_id"`
+		Call   Value  `json:"in_reply_to"`
 	}
 	decode(in.Body, &head)
 	n.now = time.Duration(in.Now) * time.Microsecond
@@ -375,6 +403,9 @@ func (n *Node) take(in input) {
 		if handler := n.timers[head.Name.Text()]; handler != nil {
 			handler()
 		}
+	case services[in.Src]:
+		n.calls[head.Call.Int()](in.Body)
+		delete(n.calls, head.Call.Int())
 	case in.Src[0] == 'c':
 		if n.onRequest == nil {
 			fail("expected a handler for requests: call node.OnRequest")

@@ -32,6 +32,7 @@ Name = Union[str, int]
 
 _UNITS = {"us": 1, "ms": 1000, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6,
           "d": 86400 * 10**6}
+_SERVICES = ("lin-kv", "seq-kv", "lww-kv", "lin-tso")
 _UNAVAILABLE = 11  # Maelstrom's code for a request that had no effect
 
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
@@ -70,6 +71,9 @@ class Node:
         self._now: int = init["now"]
         self._handlers: dict[str, Callable[..., object]] = {}
         self._timers: dict[Name, Callable[[], object]] = {}
+        # Two underscores, since a subclass may have calls of its own.
+        self.__calls: dict[int, Callable[[Message], object]] = {}
+        self.__last_call = 0
         self._shown: dict[str, Any] = {}  # the state as luaraft knows it
         self._lines: list[str] = []
         self._random = random.Random(init["seed"])
@@ -94,6 +98,18 @@ class Node:
                 and message["type"] != "request",
                 'a dict with a "type" other than "request"', message)
         self._write(self._name_of(to), message)
+
+    def call(self, service: str, body: Message,
+             handler: Callable[[Message], object]) -> None:
+        """Sends a request to one of Maelstrom's services, and calls
+        handler(answer) in a later turn."""
+        _expect(service in _SERVICES, " or ".join(_SERVICES), service)
+        _expect(isinstance(body, dict) and isinstance(body.get("type"), str),
+                'a dict with a "type"', body)
+        _expect(callable(handler), "a function", handler)
+        self.__last_call += 1
+        self.__calls[self.__last_call] = handler
+        self._write(service, {**body, "msg_id": self.__last_call})
 
     def after(self, name: Name, delay: str | Sequence[str],
               handler: Callable[[], object]) -> None:
@@ -172,6 +188,8 @@ class Node:
         if sender == "sim":
             # In real time, a timer may fire while its cancellation travels.
             self._timers.pop(body["name"], lambda: None)()
+        elif sender in _SERVICES:
+            self.__calls.pop(body.pop("in_reply_to"))(body)
         elif kind not in self._handlers:
             raise LookupError(f'expected a handler node.on("{kind}", ...),'
                               " got none")

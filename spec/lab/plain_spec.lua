@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Plain programs in real time: their answers, and the verdict after a lag.
+
+local chaos = require "raft.chaos"
+local core = require "raft.core"
+local raft = require "raft"
+local shell = require "raft.support.shell"
+
+-- It answers with what lin-kv has told it before init_ok.
+local PROGRAM = [[
+say() { echo "{\"dest\":\"$1\",\"body\":{$2}}"; read -r line; }
+read -r line
+say lin-kv '"type":"write","key":1,"value":{"b":null,"a":{}},"msg_id":1'
+say lin-kv '"type":"read","key":1,"msg_id":2'
+got=$(echo "$line" | tr -d '"')
+say c0 '"type":"init_ok"'
+say c1 "\"type\":\"x_ok\",\"got\":\"$got\""
+]]
+
+local now = core.now
+
+local function run(is_plain, given)
+  local dir = select(2, assert(shell.finish "mktemp -d"))
+  given.program, given.members = { "sh", "-c", PROGRAM, plain = is_plain }, 1
+  local result = chaos.run(raft.scenario(given), { dir = dir })
+  rawset(core, "now", now)
+  shell.run("rm -r %s", dir)
+  return result
+end
+
+-- Runs a workload that always fails, and pretends that the host stalls in it.
+local function lagging(is_plain, seconds, detail)
+  return run(is_plain, { duration = "50ms", concurrency = 1, workload = {
+    is_maelstrom = true,
+    client = function(_, cluster)
+      local history = cluster:history()
+      history:ok(history:invoke(1, "read", 1, nil, cluster:now()), 1,
+        cluster:now())
+      cluster:sleep "1ms"
+      rawset(core, "now", function()
+        return now() + math.floor(seconds * 1e6)
+      end)
+    end,
+    judge = function() return false, "wrong", detail end,
+  } })
+end
+
+describe("a plain program #once", function()
+  it("needs in_reply_to, unlike others; services keep nulls", function()
+    local got
+    local function ask(cluster)
+      got = cluster:client(1, { timeout = "20s" }):propose { type = "x" }.got
+    end
+    assert.is_true(run(false, { run = ask }).ok)
+    assert.matches("in_reply_to:2,type:read_ok,value:{a:{},b:null}", got)
+    assert.matches('expected "in_reply_to": 1',
+      run(true, { run = ask }).violation.text)
+  end)
+
+  for seconds, symptom in pairs { [1.1] = "wrong", [6] = "ended early" } do
+    it(("fails only for safety after a lag of %g s"):format(seconds), function()
+      local result = lagging(true, seconds, { is_liveness = true })
+      assert.is_nil(result.violation)
+      assert.is_false(result.ok)
+      assert.matches("^the host is overloaded.*" .. symptom, result.unknown)
+      assert.equal("wrong", lagging(true, seconds, {}).violation.text)
+    end)
+  end
+
+  it("is the only one that a lag excuses", function()
+    assert.equal("wrong",
+      lagging(false, 6, { is_liveness = true }).violation.text)
+  end)
+end)
