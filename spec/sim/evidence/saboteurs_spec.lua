@@ -143,7 +143,7 @@ describe("the table of saboteurs #once", function()
       assert(BUILT_IN[name] or name == "parts" or name == "maelstrom",
         name .. " has no row")
     end
-    assert.same(ordered.keys((require "raft.maelstrom.kinds")),
+    assert.same(ordered.keys((require "raft.workload.maelstrom.kinds")),
       ordered.keys(MAELSTROM))
     assert.same(ordered.keys(printed), ordered.keys(PRINTED))
   end)

@@ -4,7 +4,7 @@
 
 local ordered = require "raft.ordered"
 local raft = require "raft"
-local topology = require "raft.maelstrom.topology"
+local topology = require "raft.workload.maelstrom.topology"
 
 local PROGRAMS = { echo = "echo", ["unique-ids"] = "ids",
   broadcast = "broadcast", ["g-set"] = "broadcast", ["g-counter"] = "counter",

@@ -24,7 +24,7 @@ local shown = objects.shown
 ---@field timeout_ms integer?
 
 ---@type table<string, MaelstromKind>
-local kinds = { kafka = require "raft.maelstrom.kafka" }
+local kinds = { kafka = require "raft.workload.maelstrom.kafka" }
 
 -- Returns a function for 'seen'. Go writes an empty list as null.
 local function field(name, kind)
