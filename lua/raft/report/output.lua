@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- output.lua - the section of the HTML page that lists what the members of
--- another service have logged in the visible time.
+-- a program or of another service have logged in the visible time.
 
 local report_output = {}
 

@@ -5,6 +5,7 @@
 -- adds a script to the page to inspect it.
 
 local Cluster = require "spec.real.cluster"
+local Simulation = require "raft.sim.simulation"
 local json = require "raft.support.json"
 local raft = require "raft"
 local report = require "raft.report"
@@ -116,6 +117,37 @@ describe("the HTML report in a browser #once #all", function()
       assert.equal(200, rows)
       assert.matches("becomes leader: a majority voted", dom, 1, true)
     end)
+
+  it("shows calls of services, and fits 25 members on a screen", function()
+    local program = whole_file.write(dir .. "/asks.lua", [[
+      local node = ...
+      node:on("request", function(request)
+        node:call("lin-tso", { type = "ts" }, function(answer)
+          node:reply(request, answer.ts)
+        end)
+      end)]])
+    local run
+    raft.scenario { program = program, members = 25, run = function(cluster)
+      cluster:client(25):propose { type = "generate" }
+      cluster:sleep "50ms"
+    end }:run { keep_steps = 500, watch = function(handle)
+      run = trace.of(Simulation.of(handle, 25, {}))
+    end }
+    local found, complaints = open(run, [[
+      ctx.fillText = words => { if (/tso/.test(words)) out.drawn = words; };
+      press('0'); await later();
+      out.listed = byId('outputrows').textContent;
+      out.height = lanes[25] - lanes[1];
+      out.request = requestOf(D.operations[0]);
+      out.members = document.querySelectorAll('.ring .member').length;
+      out.links = document.querySelectorAll('.ring .link').length;]])
+    assert.same({}, complaints)
+    assert.matches("^lin%-tso: ts .* ts_ok ts=0", found.drawn)
+    assert.matches("member 25lin-tso: ts", found.listed, 1, true)
+    assert.is_true(found.height < 700)
+    assert.same({ "generate", 25, 0 },
+      { found.request, found.members, found.links })
+  end)
 
   it("browser errors are detected, and external requests are blocked",
     function()

@@ -14,6 +14,8 @@ local function cause_of(event)
   if one then
     return ("receives %s from %d%s"):format(one.kind, one.from,
       event.turn and "" or ", which must wait until its sync has ended")
+  elseif turn.input == "timer" and tostring(turn.name):find "^%$service " then
+    return "talks to a service" -- see Process:later
   elseif turn.input == "timer" then
     return ("wakes for its timer “%s”"):format(turn.name)
   end

@@ -7,7 +7,7 @@
 // that the member sent.
 
 /* global lanes, X, ctx, colours, FAMILIES, picked, line, drawn,
-   FONT, GUTTER, text, MEMBERS */
+   FONT, GUTTER, text, MEMBERS, CROWDED */
 /* global haloed:writable */ // eslint-disable-line no-unused-vars
 /* exported LINES, THICK, drawArrow, labelArrows, drawDensity */
 
@@ -96,6 +96,7 @@ function labelArrows() {
 }
 function drawDensity(list) {
   const cell = 4, rows = {};
+  const below = CROWDED ? 4 : 26, tallest = CROWDED ? 20 : 34;
   let most = 1;
   for (const id of MEMBERS) rows[id] = new Map();
   for (const a of list) {
@@ -108,11 +109,11 @@ function drawDensity(list) {
   }
   for (const id of MEMBERS) {
     for (const [at, [count, lost]] of rows[id]) {
-      const x = GUTTER + at * cell, full = 34 * count / most;
+      const x = GUTTER + at * cell, full = tallest * count / most;
       ctx.fillStyle = colours.append;
-      ctx.fillRect(x, lanes[id] + 26, cell - 1, Math.max(1, full) * .8);
+      ctx.fillRect(x, lanes[id] + below, cell - 1, Math.max(1, full) * .8);
       ctx.fillStyle = colours.bad;
-      ctx.fillRect(x, lanes[id] + 26, cell - 1, full * .8 * lost / count);
+      ctx.fillRect(x, lanes[id] + below, cell - 1, full * .8 * lost / count);
     }
   }
 }

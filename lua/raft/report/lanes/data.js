@@ -9,7 +9,7 @@
 /* exported byId, D, FAMILIES, R, DELAY, A, hidden, passes, shows, lower,
    arrowsIn, recordsIn, MEMBERS, STATES, CLIENTS, MARKED, FAULTROWS, word,
    requestOf, answerOf, outcomeOf, ms, describeArrow, describe, appOf, laneOf,
-   clientOf, targetsOf, NEXT_FAULT */
+   clientOf, targetsOf, NEXT_FAULT, isLogLine, CROWDED */
 
 const byId = id => document.getElementById(id);
 window.addEventListener("error", e => {
@@ -33,6 +33,8 @@ const R = D.records.map((line, at) => {
   return { at, t: line[0], member: line[1], term: line[2], kind: kind[0],
     level: kind[1], fields, arrow: null };
 });
+/* A program's calls of services, such as seq-kv, are among its log lines. */
+const isLogLine = r => r.kind === "service.log" || r.kind === "program.log";
 
 /* ---- arrows: one for each arrival, loss, and message in transit ---- */
 function familyOf(kind, text) {
@@ -180,7 +182,7 @@ function statesOf(member) {
   parts.push(now);
   return { parts, commits, cuts };
 }
-const MEMBERS = [];
+const MEMBERS = [], CROWDED = D.nodes > 15;
 for (let id = 1; id <= D.nodes; id++) MEMBERS.push(id);
 const STATES = {};
 for (const id of MEMBERS) STATES[id] = statesOf(id);
@@ -225,6 +227,11 @@ function word(v) {
     : text.join("");
 }
 function requestOf(o) {
+  /* Maelstrom's requests all travel as commands, and name their own type. */
+  if (o.f === "write" && o.key === undefined && o.value && o.value.type) {
+    const { type, ...rest } = o.value;
+    return word(type) + (Object.keys(rest).length ? " " + word(rest) : "");
+  }
   return [o.f, o.key, o.value].filter(v => v !== undefined).map(word)
     .join(" ");
 }
@@ -249,7 +256,7 @@ function describeArrow(a) {
 function describe(r) {
   const f = r.fields;
   if (r.arrow && r.arrow.record === r.at) return describeArrow(r.arrow);
-  if (r.kind === "service.log") return f.text;
+  if (isLogLine(r)) return f.text;
   if (r.kind === "raft.receive") {
     return "receives " + f.kind + " from " + f.from;
   }

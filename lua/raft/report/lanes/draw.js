@@ -7,7 +7,7 @@
 /* global laneOf, clientOf, targetsOf,
    D, byId, NOTEROWS, FAULTROWS, MEMBERS, CLIENTS, lower, STATES, hidden,
    recordsIn, requestOf, answerOf, MARKED, arrowsIn, drawDensity, drawArrow,
-   labelArrows, drawNotes, NEXT_FAULT */
+   labelArrows, drawNotes, NEXT_FAULT, CROWDED */
 /* exported GUTTER, AXIS, RIGHT, view, canvas, ctx, colours, haloed, W, H,
    picked, drawn, ticks, X, T, readColours, lanes, layOut, fitCanvas, FONT,
    text, fitted, line, draw */
@@ -38,7 +38,7 @@ function readColours() {
 /* ---- layout ---- */
 const lanes = {};
 function layOut() {
-  const gap = D.nodes <= 3 ? 104 : D.nodes <= 5 ? 84 : 62;
+  const gap = D.nodes <= 3 ? 104 : D.nodes <= 5 ? 84 : CROWDED ? 26 : 62;
   let y = AXIS + 6 + (NOTEROWS + FAULTROWS) * 20 + (D.violation ? 20 : 0)
     + 40;
   for (const id of MEMBERS) { lanes[id] = y; y += gap; }
@@ -147,6 +147,7 @@ function labelFault(f, x0, x1, y) {
   }
 }
 function drawFaults() {
+  const [above, height] = CROWDED ? [13, 26] : [30, 52];
   for (const f of D.faults) {
     const end = f.to === undefined ? D.to : f.to;
     if (end < view.from || f.from > view.to) continue;
@@ -154,7 +155,7 @@ function drawFaults() {
     if (end > f.from) {
       ctx.fillStyle = colours.fault;
       for (const id of f.targets) {
-        if (lanes[id]) ctx.fillRect(x0, lanes[id] - 30, x1 - x0, 52);
+        if (lanes[id]) ctx.fillRect(x0, lanes[id] - above, x1 - x0, height);
       }
       ctx.fillRect(x0, y, x1 - x0, 16);
       hatch(x0, y, x1 - x0, 16, colours.fault);
@@ -221,13 +222,14 @@ function labelLane(id) {
     if (p.t0 > view.to) break;
     const [x0, x1] = span(p), label = nameOf(p), at = x0 + 3;
     ctx.font = "600 11px system-ui, " + FONT;
-    if (x1 - at > ctx.measureText(label).width) {
+    if (!CROWDED && x1 - at > ctx.measureText(label).width) {
       text(label, at, y - 10, colours[p.role === "down" ? "soft" : p.role],
         11, "left", p.role === "leader");
     }
   }
   drawCommits(id, y);
   drawCuts(id, y);
+  drawLogLines(id, y);
   haloed = false;
   ctx.font = "600 13px system-ui, " + FONT;
   text(fitted(laneOf(id), GUTTER - 16), 14, y - 2, colours.ink, 13, "left",
@@ -236,9 +238,21 @@ function labelLane(id) {
   const shown = states.parts.find((p, i) => i >= first && p.t0 <= view.to
     && (p.role !== "down" || i > 0 && X(p.t1) > GUTTER + 40))
     || states.parts[first];
-  if (shown) {
+  if (shown && !CROWDED) {
     text(nameOf(shown), 14, y + 13, colours.soft, 11);
   }
+}
+/* Writes what a program has logged below its lane, as far as there is room. */
+function drawLogLines(id, y) {
+  const own = ticks.filter(({ r }) => r.member === id
+    && r.kind === "program.log");
+  ctx.font = "11px system-ui, " + FONT;
+  own.forEach(({ r, x }, i) => {
+    const room = (own[i + 1] ? own[i + 1].x : W - RIGHT) - x - 6;
+    if (room < 60) return;
+    text(fitted(r.fields.text, room), x, y + (STATES[id].commits.length ? 34
+      : 16), r === picked ? colours.pick : colours.ink, 11);
+  });
 }
 function drawCuts(id, y) {
   for (const [t, index] of STATES[id].cuts) {

@@ -3,10 +3,11 @@
 // output.js - fills the section of report/output.lua with the log lines of the
 // visible time.
 
-/* global D, R, byId, view, hidden, ROWS, element, ms, picked, pick, laneOf */
+/* global D, R, byId, view, hidden, ROWS, element, ms, picked, pick, laneOf,
+   isLogLine */
 /* exported listOutput, FORBIDDEN */
 
-const OUTPUT = R.filter(r => r.kind === "service.log");
+const OUTPUT = R.filter(isLogLine);
 /* The line that has failed the run. In records, a tab has become a space. */
 const FORBIDDEN = D.violation && D.violation.printed && OUTPUT.find(r =>
   r.fields.text.startsWith(D.violation.printed.replaceAll("\t", " ")));

@@ -138,7 +138,11 @@ function logsLegend() {
 /** For a program without logs: the fields of each member's state. */
 function drawStates(stage) {
   const moment = stage.player.moment();
-  return h("div.states", stage.player.film.ids().map(id => h("p", h("b", id),
+  const ids = stage.player.film.ids();
+  if (!ids.some(id => listOf(moment.member(id).shown).length)) {
+    return h("div.states", h("p", "No member shows a state."));
+  }
+  return h("div.states", ids.map(id => h("p", h("b", id),
     listOf(moment.member(id).shown).map(([name, value]) =>
       h("span", h("small", textOf(name)), " ", shorten(value, 60))))));
 }

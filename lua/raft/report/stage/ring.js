@@ -6,7 +6,7 @@
 /* exported drawRing, messageName, roleName, termClass, ringLegend */
 
 const RING = { width: 470, height: 456, x: 235, y: 238, radius: 178 };
-const MOST_MESSAGES = 80, MOST_LABELS = 10;
+const MOST_MESSAGES = 80, MOST_LABELS = 10, MOST_LINKED = 15;
 const MESSAGE_NAMES = new Map([["pre_vote", "pre-vote?"], ["vote", "vote?"],
   ["pre_vote_result", "pre-vote"], ["vote_result", "vote"],
   ["append_result", "ack"]]);
@@ -43,8 +43,8 @@ function ringLayout(ids) {
     places.set(id, { x: RING.x + radius * Math.sin(angle),
       y: y - radius * tall * Math.cos(angle) });
   });
-  return { places, size: Math.min(35, 215 / ids.length),
-    scale: Math.min(1, 7 / ids.length) };
+  return { places, size: Math.max(14, Math.min(35, 215 / ids.length)),
+    scale: Math.max(0.45, Math.min(1, 7 / ids.length)) };
 }
 
 /** A point between two members, 'aside' to the right of the direct line. */
@@ -72,6 +72,15 @@ function drawLink(stage, layout, from, to) {
   (there || back) && h("path", {
     transform: `${shiftTo(mark)} rotate(${mark.angle})`,
     d: there && back ? "M-5-7l4 14M1-7l4 14" : "M-5-6l8 6-8 6" }));
+}
+
+/** A large ring has hundreds of links, so it shows only those in use. */
+function drawLinks(stage, layout, ids) {
+  const used = new Set(stage.player.messages()
+    .flatMap(m => [m.from + "-" + m.to, m.to + "-" + m.from]));
+  return ids.map(from => ids.filter(to => to > from
+    && (ids.length <= MOST_LINKED || used.has(from + "-" + to)))
+    .map(to => drawLink(stage, layout, from, to)));
 }
 
 function drawTimer(member, t, radius) {
@@ -223,8 +232,7 @@ function drawRing(stage) {
   return h("svg.ring", { viewBox: `0 0 ${RING.width} ${RING.height}`,
     role: "img", "aria-label": ids.map(id => `member ${id}: `
       + roleName(moment.member(id), moment)).join(", ") },
-  h("g", ids.map(from => ids.filter(to => to > from)
-    .map(to => drawLink(stage, layout, from, to)))),
+  h("g", drawLinks(stage, layout, ids)),
   stage.isLive && drawSpares(stage),
   h("g", ids.map(id => drawMember(stage, layout, id))),
   h("g", drawMessages(stage, layout)));
