@@ -52,6 +52,7 @@ local TWINS = {
   { "kafka", "hides_last", "missing in the end", is_liveness = true },
   { "kafka", "invents", "nobody has sent" },
   { "kafka", "sums", "no client has committed" },
+  { "lin-kv", "seq-kv", "not linearizable.*stale read from seq%-kv" },
   { "lin-kv", "lww-kv", "not linearizable.*answers$" },
   { "txn-list-append", "no_cas", "not strict%-serializable" },
   { "txn-rw-register", "false_abort", "aborted read %(G1a%)" },
