@@ -19,7 +19,7 @@ describe("raft.scenario: a mistake in the options #long", function()
     { 'FILE:2: raft.scenario: unknown option "machin", did you mean'
       .. ' "machine"?', in_file 'machin = "raft.kv"' },
     { "FILE:2: raft.scenario: option nodes: expected an integer from 1 to"
-      .. ' 15, got the string "5"', in_file 'nodes = "5"' },
+      .. ' 30, got the string "5"', in_file 'nodes = "5"' },
     { "FILE:2: raft.scenario: option run: expected a function, got the number"
       .. " 7", in_file "run = 7" },
     { "FILE:2: raft.scenario: option duration: expected a duration such as"
