@@ -239,6 +239,9 @@ local program = {
 For the option 'invariants' of raft.scenario: a table with the five properties
 of Figure 3 of the Raft paper.]] },
   { "program", "program.converged", as = "raft.program.converged" },
+  { heading = "raft.maelstrom", text = [[
+`require "raft.maelstrom" { workload = "echo", bin = { "./echo" } }` returns the
+scenario for these [flags](docs/reference/commands/maelstrom.md).]] },
   object("ProgramEvent", "Events of a program",
     "An 'observer' receives [events](docs/reference/programs.md#checks)."),
 }
