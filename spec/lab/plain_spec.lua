@@ -4,8 +4,10 @@
 
 local chaos = require "raft.chaos"
 local core = require "raft.core"
+local evidence = require "raft.chaos.directory.evidence"
 local raft = require "raft"
 local shell = require "raft.support.shell"
+local summary = require "raft.chaos.directory.summary"
 
 -- It answers with what lin-kv has told it before init_ok.
 local PROGRAM = [[
@@ -23,10 +25,15 @@ local now = core.now
 local function run(is_plain, given)
   local dir = select(2, assert(shell.finish "mktemp -d"))
   given.program, given.members = { "sh", "-c", PROGRAM, plain = is_plain }, 1
-  local result = chaos.run(raft.scenario(given), { dir = dir })
+  local text
+  local result = chaos.run(raft.scenario(given), { dir = dir,
+    watch = function(handle, ended, cluster)
+      text = summary.text(evidence.collect(handle, ended, cluster, {}), ended,
+        "")
+    end })
   rawset(core, "now", now)
   shell.run("rm -r %s", dir)
-  return result
+  return result, text
 end
 
 -- Runs a workload that always fails, and pretends that the host stalls in it.
@@ -60,11 +67,14 @@ describe("a plain program #once", function()
 
   for seconds, symptom in pairs { [1.1] = "wrong", [6] = "ended early" } do
     it(("fails only for safety after a lag of %g s"):format(seconds), function()
-      local result = lagging(true, seconds, { is_liveness = true })
+      local result, text = lagging(true, seconds, { is_liveness = true })
+      assert.matches("No failure was found", text)
       assert.is_nil(result.violation)
       assert.is_false(result.ok)
       assert.matches("^the host is overloaded.*" .. symptom, result.unknown)
-      assert.equal("wrong", lagging(true, seconds, {}).violation.text)
+      result, text = lagging(true, seconds, {})
+      assert.equal("wrong", result.violation.text)
+      assert.is_nil(text:find "disk_full")
     end)
   end
 

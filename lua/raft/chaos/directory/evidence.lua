@@ -122,9 +122,13 @@ function evidence.collect(handle, result, cluster, given)
   local bands = given.bands or cluster and nemesis.bands(cluster) or {}
   if handle.kind == "program" then
     local simulation = sim.of(handle --[[@as raft.core.Sim]], result.nodes)
-    return completed(trace.of(simulation, { title = given.title,
+    local run = trace.of(simulation, { title = given.title,
       notes = result.notes, faults = bands[1] and bands or nil,
-      violation = result.violation }), result, cluster)
+      violation = result.violation })
+    if not result.violation then
+      run.violation = nil -- the simulator's own, which an overload has excused
+    end
+    return completed(run, result, cluster)
   end
   local records, window = records_of(handle, result)
   local recorded = { members = handle.nodes, handle = handle,

@@ -101,7 +101,9 @@ end
 local function important_records(run, moment)
   local last, lines = {}, {}
   for _, record in ipairs(run.records) do
-    if record.time <= moment and (IMPORTANT[record.level]
+    -- Healing records the end of a program's disk faults, even if it had none.
+    local is_healing = run.is_program and record.fields.on == false
+    if record.time <= moment and not is_healing and (IMPORTANT[record.level]
        or record.kind == "raft.role" or record.kind == "service.log") then
       last[record.member] = record
     end
