@@ -9,6 +9,8 @@
 --- replaced by a fresh one, see Run:fresh_key
 ---@field clients integer how many have started
 ---@field pinned table<integer, Client> by process, see maelstrom/clients.lua
+---@field unread table<string, integer> the last offset of each log that the
+--- final reads have yet to reach, see maelstrom/kafka.lua
 ---@field called string the workload's name in that cluster
 ---@field known table<integer, boolean> 'keys' as a set
 ---@field may_write table<string, true> the custom operations that have made a
@@ -20,7 +22,7 @@ Run.__index = Run
 ---@return WorkloadRun
 function Run.new(name)
   return setmetatable({ called = name, last = 0, keys = {}, known = {},
-    writes = {}, may_write = {}, clients = 0, pinned = {} }, Run)
+    writes = {}, may_write = {}, clients = 0, pinned = {}, unread = {} }, Run)
 end
 
 --- Returns the name of a key in the machine. It begins with the name of the

@@ -41,8 +41,8 @@ local TWINS = {
   { "broadcast", "one_hop", "did not reach every member", is_liveness = true },
   { "broadcast", "invents", "what nobody had written" },
   { "g-set", "no_retry", "did not reach every member", is_liveness = true },
-  { "g-counter", "no_cas", "additions make [%d to]+$", is_liveness = true },
-  { "g-counter", "doubles", "additions make [%d to]+$" },
+  { "g-counter", "no_cas", "additions make [^;]+$", is_liveness = true },
+  { "g-counter", "doubles", "additions make [^;]+$" },
   { "g-counter", "stale_read", "stale read from seq%-kv", is_liveness = true },
   { "pn-counter", "no_cas", "additions make", is_liveness = true },
   { "kafka", "no_cas", "two messages have the same offset" },
@@ -80,10 +80,67 @@ describe("workload.maelstrom", function()
       first_failure("echo", "type").violation.text)
   end)
 
+  it("names a list with the wrong name, or in place of a map", function()
+    for name, text in pairs { broadcast = 'expected a list as "messages"',
+                              kafka = 'expected "msgs": {KEY' } do
+      assert.matches(text, run({ name = name }, nil, function(node)
+        node:on("request", function(request)
+          node:reply(request, { type = request.command.type .. "_ok",
+            offset = 1, msgs = { { { 1, 1 } } } })
+        end)
+      end).violation.text)
+    end
+  end)
+
+  it("allows outdated polls, and a commit that fails half way", function()
+    for _, quirk in ipairs { "one_lags", "half_commit" } do
+      local result = run({ name = "kafka" }, quirk)
+      assert.is_true(result.ok, tostring(result))
+    end
+  end)
+
+  it("reads each log about once in the end", function()
+    local sends, finals = 0, 0
+    local result = run { name = "kafka", max_writes_per_key = 1 }
+    for _, op in ipairs(result.history.operations) do
+      sends = sends + (op.f == "send" and op.outcome == "ok" and 1 or 0)
+      finals = finals + (type(op.process) == "string" and 1 or 0)
+    end
+    assert.is_true(sends > 10 and finals >= sends and finals <= sends + 3)
+  end)
+
+  it("counts an addition of unknown outcome whole, or not at all", function()
+    local workload = raft.workload.maelstrom { name = "pn-counter" }
+    local good = {}
+    for sum = -4, 8 do
+      local history = require("raft.history").new()
+      history:ok(history:invoke(1, "add", nil, 2, 1), nil, 2)
+      history:invoke(2, "add", nil, 4, 3)
+      history:invoke(3, "add", nil, -3, 4)
+      history:ok(history:invoke("final-1", "read", nil, nil, 5), sum, 6)
+      good[#good + 1] = workload:judge(history) and sum or nil
+    end
+    assert.same({ -1, 2, 3, 6 }, good)
+  end)
+
   it("doubts a program that refuses all writes", function()
     local doubt = run({ name = "lin-kv" }, "refuses").doubt
     assert.matches("no write succeeded", doubt.text)
     assert.is_true(doubt.is_grave)
+  end)
+
+  it("does not pass transactions that store nothing", function()
+    assert.matches("no transaction has seen", run({ name = "txn-rw-register",
+      consistency_models = "read-uncommitted" }, nil, function(node)
+      node:on("request", function(request)
+        local own = {}
+        for _, step in ipairs(request.command.txn) do
+          step[3] = step[1] == "r" and own[step[2]] or step[3]
+          own[step[2]] = step[3]
+        end
+        node:reply(request, { type = "txn_ok", txn = request.command.txn })
+      end)
+    end).unknown)
   end)
 
   it("blames time for timeouts, but not for refusals", function()

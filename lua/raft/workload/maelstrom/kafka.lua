@@ -17,10 +17,10 @@ local function is_offset(value)
   return type(value) == "number" and value % 1 == 0
 end
 
-local function each_is(fits)
+local function each_is(key_type, fits)
   return function(all)
-    for _, one in pairs(type(all) == "table" and all or { false }) do
-      if not fits(one) then
+    for key, one in pairs(type(all) == "table" and all or { false }) do
+      if type(key) ~= key_type or not fits(one) then
         return false
       end
     end
@@ -37,9 +37,9 @@ end
 
 kafka.seen = {
   send = field("offset", is_offset, "OFFSET"),
-  list_committed_offsets = field("offsets", each_is(is_offset),
+  list_committed_offsets = field("offsets", each_is("string", is_offset),
     "{KEY: OFFSET}"),
-  poll = field("msgs", each_is(each_is(function(pair)
+  poll = field("msgs", each_is("string", each_is("number", function(pair)
     return type(pair) == "table" and is_offset(pair[1]) and pair[2] ~= nil
   end)), "{KEY: [[OFFSET, MESSAGE]]}"),
 }
@@ -82,17 +82,26 @@ function kafka.generate(draw, run, o, own)
     return poll(own)
   end
   local key, value = ("%d"):format(run:fresh_key(draw, o, true)), run:unique()
-  return { f = "send", key = key, value = value,
+  local function on_ok(offset)
+    run.unread[key] = math.max(run.unread[key] or offset, offset)
+  end
+  return { f = "send", key = key, value = value, on_ok = on_ok,
     command = { type = "send", key = key, msg = value } }
 end
 
--- No correct log has more than run.last messages.
-function kafka.final(perform, run)
-  for _, key in ipairs(run.keys) do
-    local own = { positions = { [("%d"):format(key)] = 0 } }
-    for _ = 0, run.last do
+-- The members share the work: each starts at another key, and leaves out those
+-- that were read to their end. No correct log has more than run.last messages.
+function kafka.final(perform, run, share)
+  local keys = ordered.keys(run.unread)
+  for i = 1, #keys do
+    local key = keys[(i + math.floor(share * #keys)) % #keys + 1]
+    local own = { positions = { [key] = 0 } }
+    for _ = 1, run.unread[key] and run.last or 0 do
       if not perform(poll(own)) then
         return
+      elseif own.positions[key] > (run.unread[key] or -1) then
+        run.unread[key] = nil
+        break
       elseif not own.follow_up then
         break
       end
@@ -104,7 +113,8 @@ end
 
 -- In the functions below, a log has its entries { offset, value, op } by offset
 -- in 'at' and by value in 'of'. They return a fault's text and its operations.
--- A message that may only be late goes to log.missing, and is reported last.
+-- An entry gets 'is_kept' if a final poll has it, and 'missed_by' if one ends
+-- before it. One member that has it is enough, since the others may be late.
 
 local function place(log, op, offset, value)
   local send, other = log.sends[value], log.at[offset] or log.of[value]
@@ -125,11 +135,12 @@ local function check_poll(log, op, from, list)
     local entry, got = log.at[offset], list[at] and list[at][1]
     if offset >= from and got == offset then
       at = at + 1
+      entry.is_kept = entry.is_kept or objects.is_final(op.process)
     elseif offset >= from and got and got > offset then
       return "a poll has passed over a message", entry.op, op
     elseif offset >= from and not got and at == 1
            and objects.is_final(op.process) then
-      log.missing = log.missing or judges.pointing_at("missing", entry.op, op)
+      entry.missed_by = op
     end
   end
   if list[at] then
@@ -174,15 +185,15 @@ function kafka.judge(history)
   for _, op in ipairs(history.operations) do
     local keys = op.f == "send" and { [op.key] = true }
       or op.f == "list_committed_offsets" and (op.output or {}) or op.input
-    for key, offset in pairs(op.outcome ~= "fail" and keys or {}) do
+    for key, offset in pairs(keys) do
       local log = logs[key] or { sends = {}, at = {}, of = {}, committed = 0 }
       logs[key] = log
-      if op.f == "commit_offsets" then
+      if op.f == "commit_offsets" then -- one that fails may do some keys
         log.committed = math.max(log.committed, offset)
       elseif op.outcome == "ok" then
         log[#log + 1] = op
       end
-      if op.f == "send" then
+      if op.f == "send" and op.outcome ~= "fail" then
         log.sends[op.input] = op
       end
     end
@@ -195,10 +206,13 @@ function kafka.judge(history)
     end
   end
   for key, log in ordered.pairs(logs) do
-    if log.missing then
-      log.missing.is_liveness = true
-      return false, ("key %s: a message is missing in the end"):format(key),
-        log.missing
+    for _, entry in ordered.pairs(log.at) do
+      if entry.missed_by and not entry.is_kept then
+        local detail = judges.pointing_at("missing", entry.op, entry.missed_by)
+        detail.is_liveness = true
+        return false, ("key %s: a message is missing in the end"):format(key),
+          detail
+      end
     end
   end
   return true

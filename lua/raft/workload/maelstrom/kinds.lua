@@ -15,7 +15,8 @@ local shown = objects.shown
 ---@field seen table<string, fun(answer: table): any, string?> by operation;
 --- returns the output for the history, and what it has expected if that is bad
 ---@field judge fun(history: History, o: table): boolean?, string?, table?
----@field final fun(perform: function, run: WorkloadRun)? reads one member
+---@field final fun(perform: function, run: WorkloadRun, share: number)? reads
+--- one member; 'share' is its id divided by the number of members
 ---@field model string|table|nil for check/evidence.lua, as is the next field
 ---@field has_transactions boolean?
 ---@field errors table<string, table<integer, true>>? codes that are results
@@ -26,11 +27,21 @@ local shown = objects.shown
 ---@type table<string, MaelstromKind>
 local kinds = { kafka = require "raft.workload.maelstrom.kafka" }
 
--- Returns a function for 'seen'. Go writes an empty list as null.
+local function has_list(answer)
+  for _, value in pairs(answer) do
+    if type(value) == "table" and value[1] ~= nil then
+      return true
+    end
+  end
+  return false
+end
+
+-- Returns a function for 'seen'. Go writes an empty list as null, which arrives
+-- as nil. But so does a list that has the wrong name.
 local function field(name, kind)
   return function(answer)
     local value = answer[name]
-    if value == nil and kind == "table" then
+    if value == nil and kind == "table" and not has_list(answer) then
       return {}
     elseif value == nil or kind and type(value) ~= kind
            or kind == "table" and next(value) and value[1] == nil then
@@ -101,6 +112,25 @@ local function judge_set(history)
   return ok, message, detail
 end
 
+local EXACT_SPAN = 1000 -- above it, few sums are impossible, and many to try
+
+-- Returns whether the additions of unknown outcome can lead from the least sum
+-- to the one that is 'rest' above it. All of them together make 'span'.
+local function can_make(adds, rest, span)
+  if span > EXACT_SPAN then
+    return rest >= 0 and rest <= span
+  end
+  local sums = { [0] = true }
+  for _, add in ipairs(adds) do
+    if add.outcome ~= "ok" then
+      for sum = span, 1, -1 do
+        sums[sum] = sums[sum] or sums[sum - math.abs(add.input)]
+      end
+    end
+  end
+  return sums[rest] == true
+end
+
 -- A member that lags may lack any additions, so only a sum outside of 'lowest'
 -- and 'highest' is wrong at all times. Such a read is reported first.
 local function judge_counter(history)
@@ -114,8 +144,8 @@ local function judge_counter(history)
     highest = highest + math.max(add.input, 0)
   end
   for _, read in ipairs(object.finals) do
-    if read.output < lowest or read.output > highest
-       or not wrong and (read.output < least or read.output > most) then
+    if read.output < lowest or read.output > highest or not wrong
+       and not can_make(object.writes, read.output - least, most - least) then
       wrong = read
     end
   end
@@ -126,7 +156,8 @@ local function judge_counter(history)
   detail.is_liveness = wrong.output >= lowest and wrong.output <= highest
   return false, ("%s read %s in the end, but the additions make %s"):format(
     objects.member_of(wrong.process), shown(wrong.output),
-    least == most and least or least .. " to " .. most), detail
+    least == most and least
+      or ("another sum, from %d to %d"):format(least, most)), detail
 end
 
 local READ = { f = "read", is_read = true, command = { type = "read" } }
@@ -201,6 +232,26 @@ kinds["lin-kv"] = {
   end,
 }
 
+-- Returns whether there are reads of what others wrote, and all are empty. Weak
+-- levels allow that, so a program that stores nothing would pass them.
+local function are_reads_empty(operations)
+  local writer, has_read = {}, false
+  for _, op in ipairs(operations) do
+    for _, step in ipairs(op.outcome == "ok" and op.output or {}) do
+      local key, value = step[2], step[3]
+      if step[1] ~= "r" then
+        writer[key] = op
+      elseif writer[key] and writer[key] ~= op then
+        if type(value) == "number" or type(value) == "table" and value[1] then
+          return false
+        end
+        has_read = true
+      end
+    end
+  end
+  return has_read
+end
+
 local function judge_transactions(history, o)
   local ok, message, detail = true, nil, nil ---@type boolean?, string?, table?
   for _, level in ipairs(o.levels) do
@@ -214,6 +265,9 @@ local function judge_transactions(history, o)
     local example = detail.counterexample.examples[1]
     message = ("not %s: %s (%s)"):format(detail.isolation, example.meaning,
       example.name)
+  elseif ok and are_reads_empty(history.operations) then
+    return nil, "no transaction has seen another's write",
+      { verdict = "unknown" }
   end
   return ok, message, detail
 end

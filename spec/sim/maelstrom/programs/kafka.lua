@@ -33,6 +33,7 @@ function SERVE.poll(body, done)
     open, msgs[key] = open + 1, {}
     from = from + (BUG == "skips" and 10 or BUG == "repeats" and -1 or 0)
     read(key, function(log)
+      if BUG == "one_lags" and node.id == 2 then log = {} end
       for i = 1, BUG == "hides_last" and #log - 1 or #log do
         if 10 * i >= from and #msgs[key] < 3 then
           table.insert(msgs[key], { 10 * i, BUG == "invents" and 0 or log[i] })
@@ -48,13 +49,14 @@ function SERVE.commit_offsets(body, done)
   for key, offset in pairs(body.offsets) do
     committed[key] = offset + (BUG == "sums" and committed[key] or 0)
   end
-  done {}
+  done { code = BUG == "half_commit" and 22 or nil }
 end
 
 function SERVE.list_committed_offsets(_, done) done { offsets = committed } end
 
 node:on("request", function(request)
   SERVE[request.command.type](request.command, function(answer)
+    if answer.code then return node:fail(request, answer.code) end
     answer.type = request.command.type .. "_ok"
     node:reply(request, answer)
   end)
