@@ -109,6 +109,32 @@ describe("workload.maelstrom", function()
     assert.is_true(sends > 10 and finals >= sends and finals <= sends + 3)
   end)
 
+  it("finds a falling offset, and a refused message in a log", function()
+    local workload = raft.workload.maelstrom { name = "kafka" }
+    local history = require("raft.history").new()
+    history:ok(history:invoke(1, "send", "b", 1, 1), 9, 2)
+    history:ok(history:invoke(1, "send", "b", 2, 3), 8, 4)
+    assert.matches("a lower offset", (select(2, workload:judge(history))))
+    history:fail(history:invoke(1, "send", "a", 3, 5), 6)
+    history:ok(history:invoke(1, "poll", nil, { a = 0 }, 7),
+      { a = { { 0, 3 } } }, 8)
+    assert.matches("nobody has sent", (select(2, workload:judge(history))))
+  end)
+
+  it("does not pass a member without a final read", function()
+    local sum = 0
+    assert.matches("did not succeed", run({ name = "g-counter" }, nil,
+      function(node)
+        node:on("request", function(request)
+          local body = request.command
+          sum = sum + (body.delta or 0)
+          if node.id ~= 2 then
+            node:reply(request, { type = body.type .. "_ok", value = sum })
+          end
+        end)
+      end).unknown)
+  end)
+
   it("counts an addition of unknown outcome whole, or not at all", function()
     local workload = raft.workload.maelstrom { name = "pn-counter" }
     local good = {}
