@@ -2,6 +2,7 @@
 --
 -- Runs Maelstrom's workloads on correct programs and on their broken twins.
 
+local json = require "raft.support.json"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local topology = require "raft.workload.maelstrom.topology"
@@ -204,6 +205,19 @@ describe("workload.maelstrom", function()
       end
     end
     assert.same({ 1, 2, 3 }, finals)
+  end)
+
+  it("is the only one whose statistics name calls by their type", function()
+    local function statistics(given)
+      given.program = "spec/sim/maelstrom/programs/echo.lua"
+      given.expect = { recovery = "1s" }
+      return json.encode(raft.scenario(given):run {}.statistics)
+    end
+    assert.matches('"echo"', statistics { duration = "1s",
+      workload = raft.workload.maelstrom { name = "echo" } })
+    assert.matches('"propose"', statistics { run = function(cluster)
+      cluster:client():propose { type = "echo" }
+    end })
   end)
 
   it("has clients enough for 60 at a time", function()

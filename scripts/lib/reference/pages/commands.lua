@@ -85,7 +85,7 @@ local function row_of(flag)
   elseif FORMS[value] then
     shown = ("`%s` [%s](README.md#%s)"):format(name, value, value:lower())
   end
-  if flag.alias then
+  if flag.alias and flag.alias:find "^%-%-" then -- not a short form
     meaning = ("%s Its earlier name is %s."):format(meaning, flag.alias)
   end
   local default = flag.default or flag.implied or ""
