@@ -62,12 +62,12 @@ local function solve_register(part, model, setting)
       return one
     end
   end
-  local positions
-  one.verdict, positions = unique.decide(part, setting)
-  if positions then
-    one.counterexample = witnesses.ordered(part, positions, setting)
+  local verdict, positions = unique.decide(part, setting)
+  if not verdict then
+    return nil
   end
-  return one.verdict and one
+  return { verdict = verdict, states = one.states, peak_bytes = one.peak_bytes,
+    counterexample = positions and witnesses.ordered(part, positions, setting) }
 end
 
 local SLICE_EVENT_BYTES = 1024 -- generous, for the Lua tables of a Slice

@@ -185,11 +185,11 @@ function kafka.judge(history)
   for _, op in ipairs(history.operations) do
     local keys = op.f == "send" and { [op.key] = true }
       or op.f == "list_committed_offsets" and (op.output or {}) or op.input
-    for key, offset in pairs(keys) do
+    for key in pairs(keys) do
       local log = logs[key] or { sends = {}, at = {}, of = {}, committed = 0 }
       logs[key] = log
       if op.f == "commit_offsets" then -- one that fails may do some keys
-        log.committed = math.max(log.committed, offset)
+        log.committed = math.max(log.committed, op.input[key])
       elseif op.outcome == "ok" then
         log[#log + 1] = op
       end
