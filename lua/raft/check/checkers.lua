@@ -43,10 +43,12 @@ checkers.transactions = {
   end,
   -- The search has a limit of its own, which gives "unknown" and no failure.
   judge = function (h, claim)
-    local results = limits.uncounted(function ()
-      return { transactions.judge(h, claim.states) }
-    end, math.huge) ---@type any[]
-    return results[1], results[2], results[3]
+    local ok, message, result
+    limits.uncounted(function ()
+      ok, message, result = transactions.judge(h, claim.states)
+      return nil
+    end, math.huge)
+    return ok, message, result
   end,
 }
 
