@@ -127,6 +127,8 @@ local function add_section(plan, page, item, level)
     if class.parents[1] == "FaultOptions" then
       section.fields = class.fields
       section.text = "These add to [the common ones](#options-of-every-fault)."
+    elseif class.parents[1] == "WorkloadOptions" then
+      section.fields = class.fields
     end
   end
   if not item.is_index then
