@@ -6,7 +6,7 @@
 
 --- A workload is an object whose methods act as the clients of a cluster. Only
 --- 'client' is required. See [an
---- example](docs/scenarios.md#workloads-and-faults).
+--- example](docs/reference/scenarios.md#hand-written-workloads).
 ---@class Workload
 ---@field client fun(self, cluster: Cluster, process: integer) runs once for
 --- each client, as a coroutine. 'process' is the client's number. It should
