@@ -48,3 +48,10 @@ describe("a run of 1.3.0 #once", function()
     end)
   end
 end)
+
+describe("a run of 1.5.0 #once", function()
+  it("replays with settings = 4 and a custom fault", function()
+    assert.matches("the other server leads (at 7.414 s)",
+      replay("1.5.0", "aside-1-small"), 1, true)
+  end)
+end)
