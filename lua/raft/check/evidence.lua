@@ -213,19 +213,24 @@ end
 -- Judges a run without a successful write. A history is bare if at most the
 -- plain reads of the built-in models succeeded. No refusal excuses that.
 local function without_write(history, facts, n)
-  local is_bare, has_other, is_refused, is_owed = true, false, false, false
+  local is_bare, has_other, is_refused = true, false, false
+  local owed, has_cas = {}, false -- 'owed': the writes that no fault excuses
   for _, operation in history:each() do
-    local sent = facts.sent[operation]
-    if ROLES[word_of(operation)] ~= "read" then
+    local word, sent = word_of(operation), facts.sent[operation]
+    has_cas = has_cas or word == "cas" and operation.outcome == "ok"
+    if ROLES[word] ~= "read" then
       has_other, is_bare = true, is_bare and operation.outcome ~= "ok"
     end
     if sent and not is_read(operation, facts) then
-      is_owed = is_owed or facts.is_calm(sent)
+      owed[word] = owed[word] or facts.is_calm(sent) or nil
       is_refused = is_refused or sent.is_answered
         or facts.may_expect_failures and operation.outcome == "fail"
     end
   end
-  local doubt = { proved = 0, is_grave = is_owed and not is_refused,
+  if has_cas then -- a cas that finds another value counts as tested
+    owed.cas = nil
+  end
+  local doubt = { proved = 0, is_grave = next(owed) ~= nil and not is_refused,
     is_final = is_bare and (has_other or n.answers == 0)
       and not facts.may_be_unlucky }
   local form = "no %s succeeded (%d tried), so nothing was tested%s"

@@ -112,6 +112,11 @@ describe("the evidence of a simulated run #once", function()
       { "stock", "query", GET } }]])
   end)
 
+  it("gets a remark if each cas times out or finds another value", function()
+    expect(0, "^remark: .*no write succeeded", [[workload =
+      raft.workload.cas_register { mix = { cas = 1 }, timeout = "100ms" }]])
+  end)
+
   it("gets a remark if the faults block all writes", function()
     for _, nemesis in ipairs {
       "{ run = function(_, cluster) cluster:pause(1) end }",
