@@ -288,7 +288,7 @@ describe("a client of a service", function ()
   end)
 
   for _, failure in ipairs { "conn:fail", "a timeout", "a reset" } do
-    it("moves to the next member after " .. failure, function ()
+    it("moves after " .. failure .. ", unless it was given a home", function ()
       local now, asked = 0, {}
       local made = driver.load { start = print, encode = tostring,
         decode = redis.decode, connect = function ()
@@ -306,8 +306,8 @@ describe("a client of a service", function ()
         now = function () return now end,
         connection_to = function (id) return connection.new { id = id } end,
         target = function (id) return id end, is_cut = function () end }
-      local client = calls:client(nil, 1)
-      for _ = 1, 2 do
+      local any, named = calls:client(), calls:client(nil, 1)
+      for _, client in ipairs { any, any, named, named } do
         calls:invoke(client, "write", select(2, core.encode { "set" }), 1000)
         calls:run_once()
         if failure == "a reset" then
@@ -316,7 +316,7 @@ describe("a client of a service", function ()
         now = now + 1000
         calls:run_once()
       end
-      assert.same({ 1, 2 }, asked)
+      assert.same({ 1, 2, 1, 1 }, asked)
     end)
   end
 

@@ -215,6 +215,20 @@ describe("workload: judges at their limit", function ()
   end)
 end)
 
+describe("a built-in workload", function ()
+  it("accepts a linearizable history with one result", function ()
+    local record = history.new()
+    record:ok(record:invoke(1, "write", 1, 1))
+    assert.equal(1, select("#", workload.register {}:judge(record)))
+  end)
+
+  it("can be combined whatever its field 'machine' says", function ()
+    local one = workload.register {}
+    one.machine = "mine.lua"
+    assert.equal("kv", workload.all { one }.parts[1].sub_machine)
+  end)
+end)
+
 describe("workload: clients #long", function ()
   local function served(one, given)
     local cluster = fake.new(given)

@@ -146,6 +146,35 @@ describe("a driver #once", function()
     assert.matches("stopped after .* time_limits.bootstrap", warning)
   end)
 
+  local function idle(made)
+    made.start = function() return { "sleep", 1000 } end
+    made.ready = function() return true end
+    return made
+  end
+
+  it("may take longer to start than the scenario's timeout", function()
+    local result = chaos.run(raft.scenario { members = 1, timeout = "3s",
+      driver = idle { call = print,
+        bootstrap = function(conn) conn:run { "sleep", 3 } end },
+      run = function(cluster) cluster:sleep "1ms" end }, { dir = runs.dir })
+    assert.is_true(result.ok, tostring(result))
+  end)
+
+  it("keeps the clients that must read their own writes", function()
+    local asked = {}
+    local function call(conn)
+      table.insert(asked, conn.place.id)
+      if #asked == 1 then
+        conn:fail "busy"
+      end
+      conn:unsupported { "enough" }
+    end
+    chaos.run(raft.scenario { driver = idle { call = call }, concurrency = 1,
+      workload = raft.workload.set { promises = { "read-your-writes" } },
+      duration = "1min" }, { dir = runs.dir })
+    assert.same({ 1, 1 }, asked)
+  end)
+
   it("can declare several leaders, which are no followers", function()
     local hit = { leader = {}, follower = {} }
     assert.is_true(run(":", { several_leaders = true,
