@@ -146,6 +146,7 @@ describe("a cluster of version 1.5.0", function()
     assert.is_nil(is_logged[4])
     start(1)
     assert.is_true(site:status(1).known_peers >= 3)
+    assert(os.remove(site:dir_of(4) .. "/joining")) -- so that it only greets
     start(2, 4)
     assert.equal("removed", (site:fate(4)))
   end)
