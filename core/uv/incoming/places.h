@@ -17,7 +17,8 @@
 ** ever. The two kinds are apart, so that neither crowds the other out.
 **
 ** A client without a place stays a new connection (admission.h), and its
-** requests are refused. Only health checks and metrics need no place.
+** requests are refused. Only health checks, metrics and a client's check of the
+** cluster need no place.
 **
 ** Invariant: a connection gives way only if the client's host has received the
 **            response to each request that the member has seen. A request that

@@ -44,16 +44,25 @@ static bool may_wait (const struct head *head) {
          && query.wait_us > 0;
 }
 
+/* A client's first request may check the cluster (client/learned.h). Only the
+** call behind it needs a place. A refused check would end the connection before
+** that call is read, and a check would hold a reserved place for a wait. */
+static bool is_probe (const struct real_connection *connection,
+                      const struct head *head) {
+  if (connection->role == ROLE_HTTP) {
+    return is_method (head, "status") || is_method (head, "check_read");
+  }
+  return head->id == 0 && is_method (head, "status")
+         && connection->used_at_ms == 0 && connection->unanswered == 0;
+}
+
 /* Returns whether the request may be served. A client without rights has the
 ** limits of new connections, and the admin socket has none. */
 static bool find_place (struct real_connection *connection,
                         const struct head *head) {
-  bool is_probe = connection->role == ROLE_HTTP
-                  && (is_method (head, "status")
-                      || is_method (head, "check_read"));
   enum real_place reserve
     = connection->is_pooled ? REAL_PLACE_SPARE : REAL_PLACE_GUEST;
-  if (connection->place == REAL_PLACE_REGULAR || is_probe
+  if (connection->place == REAL_PLACE_REGULAR || is_probe (connection, head)
       || connection->client.access == RAFT_ACCESS_NONE
       || connection->entrance == REAL_ENTRANCE_ADMIN
       || incoming_take_place (connection, REAL_PLACE_REGULAR)) {

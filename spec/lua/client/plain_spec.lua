@@ -430,6 +430,7 @@ describe("raft.plain", function()
     end)
     seen.is_new = true
     assert.equal("denied", code_of(client:query "x"))
+    assert.same({ "status", 0 }, { seen[#seen].method, seen[#seen].id })
     hint.address = nil
     client.members:leave("leader", client.members:choose "leader")
     assert.equal("not_leader", code_of(client:query "x"))

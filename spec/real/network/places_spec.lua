@@ -113,6 +113,16 @@ describe("a member whose connections are taken", function ()
       status().busy_connections_limit, status().connections_displaced })
   end)
 
+  it("answers one check of its cluster, and refuses the call", function ()
+    start(1)
+    park(1)
+    local check = select(2, core.encode { 0, 0, "status", {} })
+    local socket = open(check)
+    assert.equal(core.null, response(socket)[3])
+    assert(probe.socket_send(socket, check))
+    assert.matches("limit connections", response(socket)[3][2])
+  end)
+
   it("closes the connection that is idle longest, and no other", function ()
     start(7)
     local client = cluster:client { session = false }
