@@ -37,6 +37,15 @@ describe("a command at the limit of an entry", function ()
     cluster:close()
   end)
 
+  it("is served under limits that are smaller than a status", function ()
+    cluster = Cluster.new { count = 1, member = { machine = "raft.kv",
+      limits = { entry_bytes = "1KiB", connection_bytes = "1KiB" } } }
+    cluster:start_all()
+    local client = cluster:client()
+    assert(client:propose { "set", "k", 1 })
+    client:close()
+  end)
+
   it("goes through to every log, and one byte more is refused with both "
     .. "sizes", function ()
     cluster = Cluster.new { steady = true, member = { machine = "raft.kv",
