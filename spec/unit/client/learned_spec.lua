@@ -176,6 +176,19 @@ describe("client: learned addresses", function()
     assert.equal("c:1", (propose()))
   end)
 
+  it("let an own client's status of a stopped member time out", function()
+    for is_connected, code in pairs { [true] = "timeout",
+        [false] = "unreachable" } do
+      local runtime = Runtime.new { hosts_change = true, is_own = true }
+      runtime.client:ask(1, "status", Runtime.encode {})
+      if is_connected then
+        runtime.client:connected((runtime:did_one "connect"))
+      end
+      runtime.client:advance(60e6)
+      assert.equal(code, runtime:completed_one().code)
+    end
+  end)
+
   it("leave an own client's round with their members", function()
     local own = { members = { { address = "a:1" }, { address = "c:1" } } }
     local propose = client_of({ ["a:1"] = own, ["c:1"] = { leader = "c:1" } },
