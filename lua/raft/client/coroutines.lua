@@ -7,7 +7,7 @@ local waits = require("raft.client.waits")
 
 local coroutines = {}
 
-local gethook, pcall = debug.gethook, pcall
+local gethook, pcall = shield.gethook, pcall
 
 -- Handles the results of coroutine.resume. A coroutine of the client inherits
 -- the host's hook, and continues at once if that hook preempts it.

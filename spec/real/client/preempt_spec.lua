@@ -180,6 +180,26 @@ describe("a shared client", function()
     end))
   end)
 
+  it("renews a lock while a callback holds up its blocking caller", function()
+    open()
+    client:propose(add(0), function()
+      cluster:wait("the renewal", function()
+        return client.watched_locks == 1
+      end, client)
+    end)
+    check(true, client:lock("nested", { ttl = "1h" }):release())
+  end)
+
+  it("needs no library debug", function()
+    open()
+    for _, module in ipairs(Cluster.CLIENTS) do
+      assert.same({ 0, "true\t0\n" }, { Cluster.sh(([[%s -e 'debug = nil
+        print(require "%s" { "%s", timeout = "60s" }
+          :propose({ "add", "k0", 0 }, { key = "zero" }))']]):format(
+        Cluster.COMMAND:match "%S+", module, cluster.addresses[1])) })
+    end
+  end)
+
   it("stays in the caller's coroutine under a hook in Lua", function()
     open()
     local seen = {}
