@@ -29,6 +29,20 @@ local function add(total, part, one)
   end
 end
 
+-- Makes the verdict unknown if a limit that all parts share is reached.
+local function has_run_out(total, part, setting)
+  local clock = setting.limits.clock
+  if clock and os.clock() > clock then
+    total.reason = "time"
+  elseif total.states >= setting.budget.all then
+    total.reason = "states"
+  else
+    return false
+  end
+  total.verdict, total.key = "unknown", part:key()
+  return true
+end
+
 local REGISTERS = { [models.register] = true, [models["cas-register"]] = true,
   [models.kv] = true }
 local EVENT_STATES = 5 -- a search that needs more for each event is hard
@@ -93,13 +107,12 @@ end
 local function search_all(parts, model, setting)
   local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
   local limits, hard = setting.limits, {}
-  local states = limits.states
+  local states, left = limits.states, setting.budget.hard
   limits.states = math.min(states, FIRST_STATES)
   for i = 1, parts.count do
     local part = parts:part(i)
     setting.report(i, parts.count)
-    if limits.clock and os.clock() > limits.clock then
-      total.verdict, total.reason, total.key = "unknown", "time", part:key()
+    if has_run_out(total, part, setting) then
       return total
     end
     local one = check_search.solve(part, model, setting, true)
@@ -115,10 +128,16 @@ local function search_all(parts, model, setting)
   end
   limits.states = states
   for _, part in ipairs(hard) do
-    if total.verdict ~= "not" then
-      local one = REGISTERS[model] and solve_register(part, model, setting)
-      add(total, part, one or solve_hard(part, model, setting))
+    if total.verdict == "not" or has_run_out(total, part, setting) then
+      break
     end
+    local one = REGISTERS[model] and solve_register(part, model, setting)
+    if not one then
+      limits.states = math.min(states, math.max(1, left))
+      one = solve_hard(part, model, setting)
+      limits.states, left = states, left - one.states
+    end
+    add(total, part, one)
   end
   return total
 end
@@ -144,10 +163,9 @@ end
 local function decide_sets(parts, setting, wants_counterexample)
   local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
   for i = 1, parts.count do
-    local part, clock = parts:part(i), setting.limits.clock
+    local part = parts:part(i)
     setting.report(i, parts.count)
-    if clock and os.clock() > clock then
-      total.verdict, total.reason, total.key = "unknown", "time", part:key()
+    if has_run_out(total, part, setting) then
       return total
     end
     local positions, elements = check_set.decide(part, setting)
@@ -180,7 +198,8 @@ end
 
 --- Decides whether all parts are linearizable.
 ---@param parts Parts
----@param setting table see solve in check/search.lua
+---@param setting table see solve in check/search.lua. Its 'budget' limits
+--- the states of 'all' searches together, and those of the 'hard' ones.
 ---@param wants_counterexample boolean
 ---@return CheckResult
 function keys.decide(parts, setting, wants_counterexample)

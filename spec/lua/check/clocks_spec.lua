@@ -3,6 +3,7 @@
 -- clocks_spec.lua - compares verdicts under coarse clocks with brute force, and
 -- tests times that go back a little.
 
+local check = require "raft.check"
 local check_report = require "raft.check.report"
 local checkers = require "raft.check.checkers"
 local clocks = require "spec.support.clocks"
@@ -182,13 +183,61 @@ describe("times that go back a little", function ()
     assert.is_nil(rawget(h, "operations"))
   end)
 
-  it("give no verdict if the memory is too small to sort", function ()
+  it("keep the file's verdict if the memory is too small to sort", function ()
     write(1)
     local result = ties.decide(history.read(path),
       function () return { verdict = "not" } end, { bytes = 100 })
-    assert.same({ "unknown", "memory" }, { result.verdict, result.reason })
-    assert.matches("fails in the order of the file, and is undecided",
-      result.warning)
+    assert.equal("not", result.verdict)
+    assert.matches("is undecided by its times", result.warning)
+  end)
+
+  -- On each key, 6 processes enqueue twice within one tick. That is easy in the
+  -- order of the file, and hard in that of the times.
+  local function crowded(keys, last)
+    local h = history.new { model = "queue" }
+    for key = 1, keys do
+      for value = 1, 12 do
+        h:ok(h:invoke(value % 6, "enqueue", key, value, 2 * key), nil, 2 * key)
+      end
+      for value = 1, 12 do
+        h:ok(h:invoke(7, "dequeue", key, nil, 2 * key + 1),
+          value < 12 and value or last, 2 * key + 1)
+      end
+    end
+    h.has_two_orders = true
+    return h
+  end
+
+  it("get a short search, which all keys share", function ()
+    local progress = 0
+    local result = assert(check.try(crowded(3, 13), { partition = true,
+      states = 400000, bytes = 2 ^ 30, progress = function (what)
+        progress = progress + (what == "states" and 1 or 0)
+      end }))
+    assert.equal("not", result.verdict)
+    assert.matches("is undecided by its times", result.warning)
+    assert.is_true(progress < 30, progress)
+  end)
+
+  it("are decided for 50 clients whose files were joined #long", function ()
+    local h = history.new { model = "register" }
+    for _, one in ipairs(clocks.run { seed = 1, clients = 50, each = 60,
+                                      tick = 100 }) do
+      h:ok(h:invoke(one.process, one.f, one.key, one.input, one.call),
+        one.output, one.finish)
+    end
+    h.has_two_orders = true
+    assert.is_true(h:check().linearizable)
+  end)
+
+  it("get one round if only a warning depends on them", function ()
+    local checks = 0
+    ties.decide(crowded(1, 12), function (ordered)
+      assert.is_falsy(ordered.is_coarse)
+      checks = checks + 1
+      return { verdict = "kept" }
+    end, { needs_rounds = true })
+    assert.equal(2, checks)
   end)
 
   it("never put a completion before its call", function ()
