@@ -89,6 +89,15 @@ describe("luaraft lab #once", function()
     assert.matches("VIOLATION", out)
   end)
 
+  it("runs a missing file even if it cannot write a copy", function()
+    local code, out = shell("rm stages/01/alone.lua; touch .stages;"
+      .. " luaraft lab check 1")
+    assert.equal(1, code)
+    assert.matches("alone.lua fails", out)
+    assert.equal(0, (shell("luaraft lab solution 1 > my_raft.lua;"
+      .. " luaraft lab check 1")))
+  end)
+
   it("writes no installed file through a link", function()
     for _, link in ipairs { "ln -s ../kept .stages",
         "mkdir .stages; ln -s ../../kept .stages/01",

@@ -172,10 +172,11 @@ end
 
 --- Loads a scenario file of the course.
 ---@param path string
+---@param fallback string? the source, if the file is missing
 ---@return Scenario?
 ---@return string? message
-function check.load(path)
-  local scenario, message = scenario_file.load(path)
+function check.load(path, fallback)
+  local scenario, message = scenario_file.load(path, fallback)
   if not scenario then
     return nil, message
   end

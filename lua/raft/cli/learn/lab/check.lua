@@ -45,10 +45,12 @@ local function file_of(job, name)
     return name
   end
   local ok, message = install(job.dir, job.language, name)
-  if not ok then
+  if ok then
+    return "." .. name
+  elseif job.given.installed then
     return nil, message
   end
-  return "." .. name
+  return name -- a read-only directory of an earlier release; see check.load
 end
 
 -- ---- one scenario -----------------------------------------------------------
@@ -100,7 +102,8 @@ local function run_scenario(job, line)
   if not file then
     return cannot_run(job, line, message)
   end
-  local scenario, why = check.load(job.dir .. file)
+  local scenario, why = check.load(job.dir .. file,
+    folder.stage_text(job.language, line.scenario))
   if not scenario then
     return cannot_run(job, line, why)
   end
