@@ -128,6 +128,15 @@ describe("luaraft maelstrom test #once", function()
     end
   end)
 
+  it("keeps what a failed program has logged in all.log", function()
+    executable("a", [[#!/bin/sh
+      echo '{"dest":"c0","body":{"type":"init_ok"}}'
+      read -r init; read -r request; echo '100% lost' >&2; exit 7]])
+    test(1, "--bin a --node-count 1")
+    assert.matches("^%d+\t1\t0\tprogram.log 100%% lost\t{",
+      run(0, "cat *-chaos/all.log"))
+  end)
+
   it("explains a program that is missing or crashes", function()
     assert.matches("found none at absent", test(2, "--bin absent"))
     executable("a", "#!/no/ruby\n")
