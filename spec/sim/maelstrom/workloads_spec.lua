@@ -93,6 +93,15 @@ describe("workload.maelstrom", function()
     end
   end)
 
+  it("names the steps of the workload's own model", function()
+    assert.matches('expected a step %["w"', run({ name = "txn-rw-register" },
+      nil, function(node)
+        node:on("request", function(request)
+          node:reply(request, { type = "txn_ok", txn = { { "r", 1, { 2 } } } })
+        end)
+      end).violation.text)
+  end)
+
   it("allows outdated polls, and a commit that fails half way", function()
     for _, quirk in ipairs { "one_lags", "half_commit" } do
       local result = run({ name = "kafka" }, quirk)

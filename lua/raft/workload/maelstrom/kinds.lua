@@ -255,8 +255,9 @@ end
 local function judge_transactions(history, o)
   local ok, message, detail = true, nil, nil ---@type boolean?, string?, table?
   for _, level in ipairs(o.levels) do
-    history.isolation = level
-    local holds, text, found = checkers.transactions.judge(history, {})
+    local claimed = setmetatable({ model = o.name:match "^txn%-(.*)",
+      isolation = level }, { __index = history })
+    local holds, text, found = checkers.transactions.judge(claimed, {})
     if ok or holds == false then
       ok, message, detail = holds, text, found
     end
