@@ -8,6 +8,7 @@ local evidence = require "raft.chaos.directory.evidence"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local summary = require "raft.chaos.directory.summary"
+local unwrap = require("raft.support.user_code.user_line").unwrap
 
 -- It answers with what lin-kv has told it before init_ok.
 local PROGRAM = [[
@@ -24,7 +25,8 @@ local now = core.now
 
 local function run(is_plain, given)
   local dir = select(2, assert(shell.finish "mktemp -d"))
-  given.program, given.members = { "sh", "-c", PROGRAM, plain = is_plain }, 1
+  given.program = given.program or { "sh", "-c", PROGRAM }
+  given.program.plain, given.members = is_plain, 1
   local text
   local result = chaos.run(raft.scenario(given), { dir = dir,
     watch = function(handle, ended, cluster)
@@ -36,6 +38,10 @@ local function run(is_plain, given)
   return result, text
 end
 
+local function stall(seconds)
+  rawset(core, "now", function() return now() + math.floor(seconds * 1e6) end)
+end
+
 -- Runs a workload that always fails, and pretends that the host stalls in it.
 local function lagging(is_plain, seconds, detail)
   return run(is_plain, { duration = "50ms", concurrency = 1, workload = {
@@ -45,9 +51,7 @@ local function lagging(is_plain, seconds, detail)
       history:ok(history:invoke(1, "read", 1, nil, cluster:now()), 1,
         cluster:now())
       cluster:sleep "1ms"
-      rawset(core, "now", function()
-        return now() + math.floor(seconds * 1e6)
-      end)
+      stall(seconds)
     end,
     judge = function() return false, "wrong", detail end,
   } })
@@ -75,6 +79,29 @@ describe("a plain program #once", function()
       result, text = lagging(true, seconds, {})
       assert.equal("wrong", result.violation.text)
       assert.is_nil(text:find "disk_full")
+    end)
+  end
+
+  for symptom, cause in pairs {
+    storms = function(cluster)
+      unwrap(cluster).handle:program_violate("storm", "it storms")
+    end,
+    hangs = function(cluster)
+      local child = unwrap(cluster).handle.turns.running[1].code
+      child.pipe.command.timeout_us = 1000 -- it never reads its "init"
+      cluster:sleep "10s"
+    end,
+  } do
+    it("is excused after a lag if it " .. symptom, function()
+      local result = run(true, { run = function(cluster)
+        cluster:sleep "1ms"
+        stall(1.1)
+        cluster:sleep "1ms"
+        cause(cluster)
+      end, program = { "sh", "-c",
+        [[echo '{"dest":"c0","body":{"type":"init_ok"}}'; sleep 60]] } })
+      assert.is_nil(result.violation)
+      assert.matches("^the host is overloaded.*" .. symptom, result.unknown)
     end)
   end
 
