@@ -120,6 +120,7 @@ describe("transactions on registers", function()
     expect(h, 0, ": serializable (rw-register, 2000 transactions")
     expect(h, 3, "its limit, see --limit-states", "--limit-states", "5")
     expect(h, 3, "its limit, see --limit-time", "--limit-time", "1us")
+    expect(h, 3, "its limit, see --limit-memory", "--limit-memory", "1MiB")
     for reason, limit in pairs { states = 5, time = "1us" } do
       local result = check.transactions(h, { isolation = "serializable",
         [reason] = limit })
