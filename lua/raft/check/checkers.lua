@@ -35,12 +35,7 @@ checkers.linearizability = {
 }
 
 checkers.transactions = {
-  check = function (h, claim)
-    local bounds = transactions.limits(claim)
-    return ties.decide(h, function (ordered)
-      return transactions.check(ordered, claim.isolation, bounds)
-    end)
-  end,
+  check = transactions.try,
   -- The search has a limit of its own, which gives "unknown" and no failure.
   judge = function (h, claim)
     local ok, message, result
@@ -75,10 +70,9 @@ checkers.promises = {
 ---@param promised string[]? weaker promises, in place of linearizability
 ---@return Checker
 function checkers.find(model, promised)
-  local name = type(model) == "string" and model:gsub("_", "-")
   if promised then
     return checkers.promises
-  elseif name == "list-append" or name == "rw-register" then
+  elseif transactions.model_of(model) then
     return checkers.transactions
   end
   return checkers.linearizability

@@ -42,7 +42,7 @@ end
 
 local function check(txns, setting)
   ---@type table as much of a History as the check reads
-  local h = { model = transactions.REGISTERS, initial = setting.initial,
+  local h = { model = "rw-register", initial = setting.initial,
     count = function () return #txns end,
     operation = function (_, number) return txns[number] end }
   local states = setting.limits.states
