@@ -11,6 +11,7 @@
 
 local core = require "raft.core"
 local difference = require "raft.upgrade.difference"
+local is_library = require("raft.machine.code").is_library
 local keep = require "raft.upgrade.keep"
 local log_record = require "raft.support.member.log_record"
 local outdated = require "raft.upgrade.outdated"
@@ -81,18 +82,31 @@ local function hashes_of(decoded, hashes)
   return hashes
 end
 
+-- Replaces the service library in 'sources' by that of 'stored'.
+local function use_library(sources, stored)
+  for _, names in ipairs { sources, stored } do
+    for name in pairs(names) do
+      if is_library(name) then
+        sources[name] = stored[name]
+      end
+    end
+  end
+end
+
 -- Returns the number of an earlier machine version with the same code as the
 -- member's machine file, or nil if there is none. A version's hash covers its
 -- options, so the file is hashed twice: with the active version's options, and
 -- with the options that this member was started with. That version may also
--- have had another rule for words than the active one.
+-- have had another rule for words than the active one, or the active one's
+-- service library, which is older after an update of luaraft.
 ---@param given table
 ---@param code string
 ---@param now raft.upgrade.InForce
 ---@return integer? number
 local function earlier_number(given, code, now)
-  local hashes = {}
+  local hashes, with_stored = {}, {}
   local active = version.decode(now.code)
+  local stored = active.sources
   active.sources = nil -- or the file would keep their rule
   for _, in_force in ipairs { {},
     { code = version.encode(active), semantics = now.semantics } } do
@@ -101,9 +115,12 @@ local function earlier_number(given, code, now)
     if word_rule.use_first(decoded.sources) then
       hashes_of(decoded, hashes)
     end
+    use_library(decoded.sources, stored)
+    hashes_of(decoded, with_stored)
   end
+  local is_active = with_stored[now.hash] -- only the library differs
   for _, earlier in ipairs(now.earlier or {}) do
-    if hashes[earlier.hash] then
+    if hashes[earlier.hash] or with_stored[earlier.hash] and not is_active then
       return earlier.number
     end
   end
