@@ -221,6 +221,24 @@ describe("a rebuild #slow", function()
     assert.equal(1, rig:run("calls", 23))
   end)
 
+  it("charges no write for the tasks that it has stopped", function()
+    local STEPS = [[local atomic = require "raft.atomic"
+      function S.command:steps(id)
+        self.items:update(id, { other = 1 })
+        return atomic.steps()
+      end]]
+    local function steps_after(count)
+      local rig = filled(source_of("n", STEPS))
+      for key = 1, count do
+        rig:run("start", key)
+      end
+      rig:upgrade(source_of("-n", STEPS))
+      rig:run("steps", 1)
+      return (rig:run("steps", 2))
+    end
+    assert.near(steps_after(0), steps_after(20), 20)
+  end)
+
   it("disturbs no task if it changes no value", function()
     local rig = filled(source_of "{ n, n + 50 }")
     rig:run("start", "k")
