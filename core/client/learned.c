@@ -30,8 +30,7 @@ static unsigned make_room (struct client *client) {
   }
   for (unsigned i = client->endpoint_count; i-- > 0;) {
     unsigned old = client->newest[i];
-    if (old >= given && old != client->target && old != client->reader
-        && !client_awaits (client, old)) {
+    if (old >= given && !client_awaits (client, old)) {
       client_reconnect (client, old);
       return i;
     }

@@ -87,6 +87,14 @@ describe("client: learned addresses", function()
     assert.equal("b:1", (propose()))
   end)
 
+  it("keep their place in a full table while a call awaits them", function()
+    local propose, hosts = aged(32)
+    hosts["x:1"], hosts["y:1"] = { leader = "y:1" }, { leader = "y:1" }
+    assert.equal("y:1", (propose()))
+    hosts["x:1"].leader, hosts["y:1"].leader = "x:1", nil
+    assert.equal("x:1", (propose()))
+  end)
+
   it("are not dialled if the round finds a leader", function()
     local propose, hosts = aged(10)
     hosts["a:1"] = { leader = "a:1" }
