@@ -48,19 +48,14 @@ local function unless_maelstrom(one)
   end }
 end
 
-local function set_of(names)
-  local set = {}
-  for _, name in ipairs(names) do
-    set[name] = true
-  end
-  return set
-end
-
 --- Returns the argument for nemesis.mix.
 ---@param o table the checked options of nemesis.everything
 ---@return MixOptions
 function everything.mix_options(o)
-  local without, mixed = set_of(o.without), { every = o.every, weights = {} }
+  local without, mixed = {}, { every = o.every, weights = {} }
+  for _, name in ipairs(o.without) do
+    without[name] = true
+  end
   for _, row in ipairs(EVERYTHING) do
     if not without[row[1]] then
       local one = { lasts = o.lasts }
