@@ -95,6 +95,9 @@ describe("raft.scenario: a mistake in the options #long", function()
       "run = print, options = { limits = { snapshot_bytes = '16KB' } }" },
     { "FILE:1: coroutine.yield works only inside a coroutine that you made; to"
       .. " wait, use cluster:sleep", "coroutine.yield()" },
+    { "FILE:1: a simulation cannot be started inside of another one; return"
+      .. " the scenario without running it, or run this file with lua",
+      "require('raft').scenario { run = function() end }:run()" },
     { "FILE:1: raised a table", "error(setmetatable({}, { __tostring = error"
       .. " }))" },
   } do

@@ -59,7 +59,8 @@ local current -- the limits of the user code that runs now; nil: none runs
 ---@return boolean has_met_limit
 function limits.resume(limit, source, thread, ...)
   if current then
-    user_line.raise("a simulation cannot be started inside of another one")
+    user_line.raise("a simulation cannot be started inside of another one;"
+      .. " return the scenario without running it, or run this file with lua")
   end
   core.sim_watch(thread, user_line.prefix, limit, source)
   current = limit
