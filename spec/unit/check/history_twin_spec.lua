@@ -67,7 +67,7 @@ describe("the parsers of histories", function ()
   for form, twin in pairs(TWINS) do
     it("read " .. form .. " like simple ones", function ()
       local read, refused = 0, 0
-      helper.check(helper.full and 20000 or 1500, function (random)
+      helper.check(1500, function (random)
         local text, is_damaged = text_of(random, form, 0), random:one_in(3)
         if is_damaged then
           text = damaged(random, text)

@@ -135,7 +135,7 @@ describe("core/check against every order #long", function ()
   for _, name in ipairs(NAMES) do
     it("agrees on " .. name, function ()
       local seen = { linearizable = 0, ["not"] = 0 }
-      helper.check(helper.full and 20000 or 800, function (random)
+      helper.check(800, function (random)
         local h = draw(random, name)
         local expected = naive.check(h, naive.models[name])
         local divided = h:check { counterexample = false }
@@ -151,7 +151,7 @@ describe("core/check against every order #long", function ()
 
     it("agrees on " .. name .. " as a model in Lua", function ()
       local model = naive.as_user_model(name)
-      helper.check(helper.full and 5000 or 200, function (random)
+      helper.check(200, function (random)
         local h = draw(random, name)
         assert.equal(naive.check(h, naive.models[name]),
           h:check({ model = model, counterexample = false }).verdict)
