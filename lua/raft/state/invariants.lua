@@ -31,6 +31,8 @@ end
 local function judge(ok, ...)
   if not ok then
     return text_of(...)
+  elseif type((...)) == "function" then
+    return nil, true
   end
   return complaint.of(text_of, text_of, select("#", ...), ...)
 end
@@ -53,6 +55,7 @@ end
 ---@param number integer
 ---@param time_us integer? what self:time() returns
 ---@return string? message nil: the invariant holds
+---@return true? is_of_step it is a rule about a step, so a state cannot tell
 function invariants.check(instance, number, time_us)
   local library = instance["service.library"]
   local check = all_of(instance)[number].check

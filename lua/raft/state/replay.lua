@@ -209,7 +209,12 @@ function replay.check(self, on_step)
     local bytes, message = self.player.machine:look(version.encode {
       invariant = i, time_us = self.time_us })
     if bytes then
-      one.message = version.decode(bytes).mistake
+      local outcome = version.decode(bytes)
+      one.message = outcome.mistake
+      if outcome.is_of_step then
+        table.insert(self.remarks, ('"%s" is a rule about a step, and no step'
+          .. " was checked"):format(printable.line(one.name)))
+      end
     else
       one.message = "it could not be checked: " .. bare.reason(message)
     end

@@ -1,0 +1,101 @@
+-- SPDX-License-Identifier: MIT
+--
+-- steps_spec.lua - invariants that return a function: rules about a step.
+
+local watched = require "spec.lua.watch.watched"
+
+local NEVER_FALLS = [[local old = {}
+  for key, value in pairs(self.all) do old[key] = value end
+  return function () return self.all.n >= old.n, "it was " .. old.n end]]
+local TELLS = [[return function (command, ok, answer)
+  return false, tostring(command and command[1]) .. " " .. tostring(ok) .. " "
+    .. tostring(answer) end]]
+
+for _, head in ipairs { "", 'require "raft.atomic" ' } do
+  local function open(rule)
+    return watched.open(head .. watched.service([[
+      function S:init() self.all = { n = 0 } end
+      function S.command:add(by) self.all.n = self.all.n + by return by end
+      function S.command:no() self:refuse("no", "never") end
+      function S.ready:wait() return false, "never" end
+      function S.command:wait() end
+      function S.command:fill() for i = 1, 2000 do self.all[i] = i end end
+      function S.command:later() self:after("1s", "drop") end
+      function S.timer:drop() self.all.n = -1 end
+      service.invariant(S, "rule", function (self) ]] .. rule .. " end)"))
+  end
+
+  describe("a rule about a step " .. head, function ()
+    it("compares the states around a command", function ()
+      local machine = open(NEVER_FALLS)
+      machine:propose("add", 5)
+      machine:propose "no"
+      assert.is_nil(machine:broken())
+      machine:propose("add", -1)
+      assert.matches('after entry 3, {"add", %-1}: it was 5', machine:broken())
+    end)
+
+    it("judges a timer", function ()
+      local machine = open(NEVER_FALLS)
+      machine:propose "later"
+      machine:wait()
+      assert.matches("the timer drop: it was 0", machine:broken())
+    end)
+
+    for told, command in pairs {
+      ["add true 7"] = { "add", 7 },
+      ["later true nil"] = { "later" },
+      ["no false refused(no): never"] = { "no" },
+      ["add true 8"] = { "line.try", { "add", 8 } },
+      ["wait false nil"] = { "line.try", { "wait" } },
+    } do
+      it("learns of the very first entry: " .. told, function ()
+        local machine = open(TELLS)
+        machine:propose(command[1], command[2])
+        assert.equal(told, machine:broken():sub(-#told))
+      end)
+    end
+
+    it("takes a restore for no step", function ()
+      local machine, pieces = open(NEVER_FALLS), {}
+      assert(machine.handle:snapshot())
+      repeat
+        pieces[#pieces + 1] = assert(machine.handle:pull())
+      until pieces[#pieces] == ""
+      machine:propose("add", 5)
+      assert(machine.handle:restore(pieces))
+      machine:propose("add", 1)
+      assert.is_nil(machine:broken())
+    end)
+
+    it("is checked at the pace of a dry run, or not at all", function ()
+      local machine = open(NEVER_FALLS)
+      machine.handle:check_invariants "none"
+      machine:propose("add", -1)
+      assert.is_nil(machine:broken())
+      machine.handle:check_invariants "paced"
+      machine:propose("add", -1)
+      assert.matches("it was %-1", machine:broken())
+    end)
+
+    it("causes no warning about the handler", function ()
+      local machine = open("next(self.all) local _ = #{ 1, nil, 3 } "
+        .. NEVER_FALLS)
+      machine:propose "fill"
+      machine:propose("add", 1)
+      assert.same({}, machine:lines())
+    end)
+
+    for rule, message in pairs {
+      ["self.all.n = 9 return function () end"] = "changed the state",
+      ["local n = self.typo.n return function () end"] = "attempt to index",
+      ["return function () return function () end end"] = "expected true or",
+    } do
+      it("fails for its own mistake: " .. message, function ()
+        local machine = open(rule)
+        machine:propose("add", 1)
+        assert.matches(message, machine:broken())
+      end)
+    end
+  end)
+end
