@@ -71,7 +71,8 @@ describe("scripts/lib/compile #once", function ()
 
   it("compiles once and runs nothing, unless it is asked to", function ()
     local code, module, text = compile("-O2", "train.lua", "RAFT_PGO=")
-    assert.same({ 0, "" }, { code, text })
+    assert.same({ 0, "compile: 1 of 2 files\ncompile: 2 of 2 files\n" },
+      { code, text })
     assert.matches("-c bindings/b.c.*-c core/raft/a.c", module)
     assert.is_nil(module:find "%-flto" or module:find "%-fprofile")
   end)

@@ -1,0 +1,93 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The rock's scripts on hosts that lack something, or that have other tools.
+
+local shell = require "raft.support.shell"
+local whole_file = require "spec.support.whole_file"
+
+describe("the rock's scripts #once #all", function ()
+  local dir
+
+  -- The source file does not link without -fPIC.
+  before_each(function ()
+    dir = select(2, shell.finish "mktemp -d")
+    assert(shell.run([[root=$PWD && cd %s &&
+      mkdir -p scripts/lib core bindings old bin && busybox --install -s bin &&
+      cp "$root/scripts/lib/compile" scripts/lib &&
+      echo 'int n; int f (void) { return n; }' > core/a.c]], dir))
+  end)
+
+  after_each(function ()
+    assert(shell.run("rm -r %s", dir))
+  end)
+
+  local function compile(...)
+    return shell.finish("cd %s && printf '%%s\\n' %s |"
+      .. " busybox sh scripts/lib/compile . -Wall -Werror", dir,
+      { "CC=", "LD=", "RAFT_PGO=", "LUA_INCDIR=/usr/include/lua5.4", ... })
+  end
+
+  -- Returns the names in the message, which must be all that is printed.
+  local function missing(...)
+    local ok, text = compile(...)
+    assert.is_false(ok)
+    assert.is_nil(io.open(dir .. "/core/a.o"))
+    local list = text:match "^compile: [^\n]*too old:\n(.*\n)docs/[^\n]*$"
+    return (assert(list, text):gsub("  (.-) %(.-%)\n", "%1; "))
+  end
+
+  it("name a missing compiler once", function ()
+    assert.equal("a C11 compiler, as CC; ", missing "CC=absent")
+  end)
+
+  it("name all that is missing or too old", function ()
+    assert(shell.run("cd %s/old && touch uv.h xxhash.h", dir))
+    assert.equal("a linker, as LD; the headers of Lua; libuv 1.41 or newer;"
+      .. " xxHash 0.8 or newer; ",
+      missing("LD=absent", "LUA_INCDIR=", "LIBUV_INCDIR=old"))
+  end)
+
+  it("name a library that does not link", function ()
+    assert(shell.run("echo broken > %s/old/libssl.so", dir))
+    assert.equal("OpenSSL 3 or newer; ", missing "OPENSSL_LIBDIR=old")
+  end)
+
+  it("ask a library only for what the sources use", function ()
+    local count = 0
+    for name in whole_file.read "scripts/lib/compile":gmatch "%.h|([%w_]+)|" do
+      assert(shell.run("grep -rqw %s core bindings", name), name)
+      count = count + 1
+    end
+    assert.equal(7, count)
+  end)
+
+  it("compile with BusyBox, no cc and no flags, and show progress", function ()
+    assert(shell.run([[cd %s &&
+      ln -s /usr/bin/gcc /usr/bin/as /usr/bin/ld bin &&
+      for n in $(seq 19); do touch core/$n.c; done]], dir))
+    local expected = {}
+    for tenth = 1, 10 do
+      expected[tenth] = ("compile: %d of 20 files"):format(2 * tenth)
+    end
+    assert.same({ true, table.concat(expected, "\n") },
+      { compile("PATH=" .. dir .. "/bin") })
+  end)
+
+  it("stop at an error, and link no earlier objects", function ()
+    assert(shell.run([[cd %s && cc -fPIC -c core/a.c -o core/a.o &&
+      echo '#error wrong' > core/a.c]], dir))
+    local ok, text = compile()
+    assert.is_false(ok)
+    assert.matches("#error wrong", text)
+    assert.is_nil(io.open(dir .. "/raft/core.so"))
+  end)
+
+  it("install the same files with BusyBox", function ()
+    assert.same({ true, "" }, { shell.finish([[d=%s
+      folders() { printf '%%s\n' "$1/lua" "$1/doc"; }
+      folders "$d/gnu" | sh scripts/lib/install &&
+      folders "$d/busy box" | PATH=$d/bin "$d/bin/sh" scripts/lib/install &&
+      test -s "$d/gnu/lua/raft/init.lua" &&
+      diff -r --no-dereference "$d/gnu" "$d/busy box"]], dir) })
+  end)
+end)
