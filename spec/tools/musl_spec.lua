@@ -2,7 +2,6 @@
 --
 -- The C files compile with the headers of musl, the C library of Alpine.
 
-local helper = require "spec.support.helper"
 local shell = require "raft.support.shell"
 
 -- The compiler sees the headers of Linux and of our libraries, but not glibc's.
@@ -18,8 +17,11 @@ local CHECK = [[
     $(grep -rlE --include='*.c' %s core bindings)]]
 
 describe("musl #once #all", function ()
-  it("compiles the files that call the system, or all", function ()
-    local wanted = helper.full and "." or "<(unistd|sys/.*)[.]h>"
-    assert.same({ true, "" }, { shell.finish(CHECK, wanted) })
+  it("compiles the files that call the system", function ()
+    assert.same({ true, "" }, { shell.finish(CHECK, "<(unistd|sys/.*)[.]h>") })
+  end)
+
+  it("compiles all files #full", function ()
+    assert.same({ true, "" }, { shell.finish(CHECK, ".") })
   end)
 end)
