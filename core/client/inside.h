@@ -27,6 +27,7 @@
 #include "base/panic.h"
 #include "client/cancel.h"
 #include "client/client.h"
+#include "client/denied.h"
 #include "client/lanes.h"
 #include "client/learned.h"
 #include "client/timeout.h"
@@ -79,6 +80,7 @@ struct client_endpoint {
   unsigned abandoned;
   bool is_in_round;      /* see learned.h */
   char cluster[CLIENT_CLUSTER_SIZE]; /* on this connection; empty: unknown */
+  bool has_answered;     /* a call, on this connection */
   raft_time status_due;  /* when a call may bring a status request again */
 };
 
@@ -288,12 +290,6 @@ void client_unreachable (struct client *client, struct client_call *request);
 /* ---- answer.c --------------------------------------------------------- */
 void client_on_answer (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc);
-
-/* ---- denied.c ----------------------------------------------------------- */
-
-/* Handles a connection that ended because a certificate was refused. Implements
-** client_on_denied. */
-void client_deny (struct client *client, unsigned endpoint, const char *reason);
 
 RAFT_HIDDEN_END
 

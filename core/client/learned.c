@@ -103,7 +103,8 @@ void client_maybe_ask_status (struct client *client, unsigned endpoint) {
 }
 
 void client_meet (struct client *client, unsigned endpoint) {
-  const struct client_endpoint *at = &client->endpoints[endpoint];
+  struct client_endpoint *at = &client->endpoints[endpoint];
+  at->has_answered = true;
   if (!is_given (client, endpoint) || at->cluster[0] == '\0'
       || strcmp (at->cluster, client->cluster) == 0) {
     return;
@@ -172,6 +173,9 @@ void client_on_status (struct client *client, unsigned endpoint,
     return;
   }
   at->state = ENDPOINT_CONNECTED;
+  if (at->has_answered) { /* the call went before the status request */
+    client_meet (client, endpoint);
+  }
   if (client->options.is_own) {
     take_members (client, rpc->result);
   }

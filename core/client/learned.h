@@ -27,7 +27,7 @@ unsigned client_learn (struct client *client, struct wire_view address);
 bool client_must_check (const struct client *client, unsigned endpoint);
 /* Sends a status request with the id 0. */
 void client_ask_status (struct client *client, unsigned endpoint);
-/* Called before a call is sent. Asks for the status if the client needs it. */
+/* Called when a call is sent. Asks for the status if the client needs it. */
 void client_maybe_ask_status (struct client *client, unsigned endpoint);
 void client_on_status (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc);

@@ -10,6 +10,9 @@
 
 #include "client/inside.h"
 
+/* A call of this many bytes fits into one packet with a status request. */
+#define SMALL_CALL_BYTES 1024
+
 bool client_uses_session (const struct client *client,
                           const struct client_call *request) {
   return request->kind == CLIENT_PROPOSE && !client->options.no_session
@@ -80,6 +83,20 @@ static void send_one (struct client *client, struct client_call *request,
   client->options.dial->send (client->options.dial, endpoint, bytes);
 }
 
+/* A full member before 1.5 refuses the requests that it has read, and hangs up.
+** Its refusal of a status request proves nothing about a call that was still on
+** its way. So a large call goes first, and gets a refusal of its own. */
+static void send_with_status (struct client *client,
+                              struct client_call *request, unsigned endpoint) {
+  if (request->body_size <= SMALL_CALL_BYTES) {
+    client_maybe_ask_status (client, endpoint);
+    send_one (client, request, endpoint);
+  } else {
+    send_one (client, request, endpoint);
+    client_maybe_ask_status (client, endpoint);
+  }
+}
+
 /* ---- sending the waiting requests --------------------------------------- */
 
 static bool waits_for_session (const struct client *client,
@@ -148,14 +165,15 @@ static void pump_one (struct client *client, struct client_call *request) {
     return;
   }
   if (request->kind == CLIENT_INVOKE) {
-    target = client_dial (client, request->endpoint) ? request->endpoint
-                                                   : CLIENT_NO_ENDPOINT;
-  } else {
-    target = client_accepts_any_member (request) ? client_reader (client)
-                                          : client_target (client);
+    if (client_dial (client, request->endpoint)) {
+      send_one (client, request, request->endpoint);
+    }
+    return;
   }
+  target = client_accepts_any_member (request) ? client_reader (client)
+                                               : client_target (client);
   if (target != CLIENT_NO_ENDPOINT) {
-    send_one (client, request, target);
+    send_with_status (client, request, target);
   }
 }
 

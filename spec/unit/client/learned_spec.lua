@@ -80,6 +80,48 @@ local function aged(count)
   return propose, hosts
 end
 
+describe("client: a large command on a new connection", function()
+  local runtime
+
+  before_each(function()
+    runtime = Runtime.new { addresses = { "a:1" }, hosts_change = true,
+      no_session = true }
+    runtime.client:propose(Runtime.encode(("x"):rep(2000)), 5e6)
+  end)
+
+  -- Returns the endpoint, and the first request.
+  local function accept()
+    local endpoint = runtime:did_one "connect"
+    runtime.client:connected(endpoint)
+    return endpoint, runtime:did()[1][3]
+  end
+
+  local function outcome(endpoint, refused_id)
+    runtime:refuse(endpoint, refused_id, "overloaded")
+    runtime.client:disconnected(endpoint)
+    runtime.client:advance(6e6)
+    return runtime:completed_one().code
+  end
+
+  it("is refused by a full member that reads only one request", function()
+    local endpoint, request = accept()
+    assert.equal("overloaded", outcome(endpoint, request.id))
+  end)
+
+  it("stays unknown if only the status was refused", function()
+    assert.equal("unknown", outcome(accept(), 0))
+  end)
+
+  it("follows a redirect that comes before the status", function()
+    local given, request = accept()
+    runtime:refuse(given, request.id, "not_leader",
+      { leader = 1, address = "x:1" })
+    runtime:answer(given, 0, { cluster = OURS })
+    runtime:answer(accept(), 0, { cluster = OURS })
+    assert.equal("propose", select(2, runtime:did_one "send").method)
+  end)
+end)
+
 describe("client: learned addresses", function()
   it("never fill its table", function()
     local propose, hosts = aged(200)
