@@ -24,6 +24,7 @@ struct http_link {
   struct raft_client client;
   bool has_tls;
   bool is_at_http_port;
+  char address[WIRE_ADDRESS_MAX]; /* this member's, which may have moved */
   /* Used by the member's thread: */
   struct http_message open, gone;
   /* Used by the HTTP thread: */
@@ -41,7 +42,7 @@ struct http_context {
   const struct real_server_options *options;
   struct http_events *events;
   struct http_queue *to_member;
-  char address[WIRE_ADDRESS_MAX]; /* this member's advertised address */
+  char address[WIRE_ADDRESS_MAX]; /* this member's, at the first connection */
   char cluster[17];               /* the id, as the status shows it */
 };
 

@@ -19,8 +19,9 @@
 #include "base/trace.h"
 #include "wire/configuration.h"
 
-#define REAL_HTTP_HOSTS_MAX 2048 /* bytes, including the final zero */
-#define REAL_HTTP_TOKEN_MAX 257  /* bytes, including the final zero */
+/* Bytes for --http-hosts, the 64 names of --join, and that of --advertise. */
+#define REAL_HTTP_HOSTS_MAX (2048 + 65 * WIRE_ADDRESS_MAX)
+#define REAL_HTTP_TOKEN_MAX 257 /* bytes, including the final zero */
 /* The levels of trace records that the status web page shows. */
 #define REAL_HTTP_LEVELS (RAFT_TRACE_ERROR | RAFT_TRACE_WARN | RAFT_TRACE_INFO)
 

@@ -50,6 +50,21 @@ local function read_hosts(text)
   return names and table.concat(names, ","), message
 end
 
+-- Adds the host names of the options 'join' and 'advertise' to 'hosts'.
+local function with_own_names(hosts, o)
+  local addresses = { o.advertise }
+  for _, at in ipairs(o.join or {}) do
+    addresses[#addresses + 1] = at
+  end
+  for _, at in ipairs(addresses) do
+    local name = read_host(at)
+    if name then
+      hosts = name .. "," .. hosts
+    end
+  end
+  return hosts
+end
+
 --- Makes the option 'http' of core.node_start.
 ---@param o table the checked options of raft.node
 ---@return table? options
@@ -68,7 +83,8 @@ function http.options(o)
       return nil, "HTTP token: " .. message
     end
   end
-  return { listen = o.http or "", hosts = hosts, token = token or "",
+  return { listen = o.http or "", hosts = with_own_names(hosts, o),
+    token = token or "",
     pages = { path = package.path, cpath = package.cpath, tls = o.tls,
       addresses = o.addresses } }
 end

@@ -10,8 +10,11 @@ local function commands_of(path)
 end
 
 describe("the commands of #once", function ()
+  -- spec/real/http/names_spec.lua runs the last block.
   it("docs/membership.md and its reference succeed", function ()
-    local code, out = page.run(commands_of "docs/membership.md"
+    local blocks = page.blocks "docs/membership.md"
+    assert.matches("--join raft.example", table.remove(blocks), 1, true)
+    local code, out = page.run(table.concat(blocks)
       .. commands_of "docs/reference/clusters.md")
     assert.equal(0, code, out)
     assert.truthy(out:find('{"leader":4}', 1, true), out)

@@ -42,12 +42,14 @@ static bool is_host_of (const char *address, const char *host, size_t size) {
          && strncasecmp (address, host, size) == 0;
 }
 
-static bool is_known_host (const struct http_context *context,
+static bool is_known_host (const struct http_connection *connection,
                            const char *host) {
+  const struct http_context *context = connection->daemon->context;
   const struct real_server_options *options = context->options;
   size_t size = name_size (host);
   return is_numeric_host (host, size) || is_host_of ("localhost", host, size)
          || is_host_of (context->address, host, size)
+         || is_host_of (connection->link->address, host, size)
          || is_host_of (options->listen, host, size)
          || is_host_of (options->http.listen, host, size)
          || http_list_has (options->http.hosts, host, size);
@@ -88,8 +90,7 @@ bool http_check_site (struct http_connection *connection,
   bool has_site = find_site (&connection->request, site);
   /* /health is open to all, and load balancers send names of their own. */
   bool is_open = route != NULL && route->guests == HTTP_ALL_GUESTS;
-  if (has_site && !is_open
-      && !is_known_host (connection->daemon->context, site)) {
+  if (has_site && !is_open && !is_known_host (connection, site)) {
     return http_refuse (connection, MHD_HTTP_MISDIRECTED_REQUEST, RAFT_EDENIED,
                         "Host: expected a name of this member, or one from "
                         "serve --http-hosts, got %s", site);
