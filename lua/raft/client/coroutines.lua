@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- coroutines.lua - resumes a client's own coroutines, as those of client:go.
+-- coroutines.lua - starts, resumes and ends a client's own coroutines: those of
+-- client:go, and those of calls such as watches and mirrors.
 
 local shield = require("raft.client.shield")
 local waits = require("raft.client.waits")
@@ -9,11 +10,19 @@ local coroutines = {}
 
 local gethook, pcall = shield.gethook, pcall
 
--- Handles the results of coroutine.resume. A coroutine of the client inherits
--- the host's hook, and continues at once if that hook preempts it.
+local function on_ended(client, task, ok, problem)
+  local on_error = client.error_handlers[task]
+  client.tasks[task], client.error_handlers[task] = nil, nil
+  if on_error and not ok then
+    on_error(problem)
+  end
+end
+
+-- Handles the results of coroutine.resume. A coroutine of the client continues
+-- at once if a hook preempts it.
 local function on_resumed(client, task, ok, ...)
   if coroutine.status(task) == "dead" then
-    client.tasks[task] = nil
+    on_ended(client, task, ok, ...)
   elseif gethook(task) and shield.is_preempted(task) then
     return on_resumed(client, task, coroutine.resume(task))
   elseif client.tasks[task] == "running" -- the user's code called yield
@@ -25,11 +34,11 @@ local function on_resumed(client, task, ok, ...)
   end
 end
 
---- Runs a coroutine of client:go until it waits, yields or ends. An error in
--- it is raised here, with the traceback of the coroutine.
+-- Runs a coroutine until it waits, yields or ends. An error in it is raised
+-- here, with the traceback of the coroutine.
 ---@param client raft.Client
 ---@param task thread
-function coroutines.resume(client, task, ...)
+local function resume(client, task, ...)
   client.tasks[task] = "running"
   if client.scheduler then
     client.scheduler:ring()
@@ -37,15 +46,28 @@ function coroutines.resume(client, task, ...)
   on_resumed(client, task, coroutine.resume(task, ...))
 end
 
+--- Runs fn(...) in a new coroutine of the client, until it first waits.
+---@param client raft.Client
+---@param on_error fun(problem: any)? is called before an error of fn is raised
+---@param fn function
+---@param ... any
+---@return thread
+function coroutines.start(client, on_error, fn, ...)
+  local task = shield.create(fn)
+  client.error_handlers[task] = on_error
+  shield.call(resume, client, task, ...)
+  return task
+end
+
 local function resume_with_answer(client, task)
-  coroutines.resume(client, task, waits.take_answer(client, task))
+  resume(client, task, waits.take_answer(client, task))
 end
 
 --- Resumes the coroutines that are ready. An error in one propagates, and the
 -- others stay ready.
 ---@param client raft.Client
 function coroutines.resume_ready(client)
-  local fn = client.waits and resume_with_answer or coroutines.resume
+  local fn = client.waits and resume_with_answer or resume
   local queue = client.ready
   local count = #queue
   client.ready, client.spare_queue = client.spare_queue or {}, false

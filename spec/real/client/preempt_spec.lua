@@ -190,6 +190,38 @@ describe("a shared client", function()
     check(true, client:lock("nested", { ttl = "1h" }):release())
   end)
 
+  for _, module in ipairs(Cluster.CLIENTS) do
+    if module == "raft.client" or shield.protect == pcall then
+      it("ends a mirror whose function raises: " .. module, function()
+        open(module)
+        local mirror = client:mirror("fixed", function() error("bad", 0) end)
+        assert.matches("^bad", (select(2, pcall(mirror.wait, mirror))))
+        assert.is_true(mirror:is_done())
+        assert.same({ nil, "an error has ended the call: bad", "cancelled" },
+          { mirror:wait() })
+        assert.equal("closed", (select(3, mirror:sync())))
+      end)
+    end
+  end
+
+  it("wakes the waiter of a call whose function raises", function()
+    open()
+    local call = client:follow({ "get", "fixed0" }, function() error "bad" end)
+    local code
+    client:go(function() code = select(3, call:wait()) end)
+    assert.error_matches(function() client:run() end, "bad\nstack traceback")
+    client:run()
+    assert.equal("cancelled", code)
+  end)
+
+  it("keeps the results of a waiting command whose callback raises", function()
+    open()
+    local call = client:propose(add(0), { wait = "1s" },
+      function() error "bad" end)
+    assert.error_matches(function() client:run() end, "bad")
+    check(0, call:wait())
+  end)
+
   it("needs no library debug", function()
     open()
     for _, module in ipairs(Cluster.CLIENTS) do
@@ -312,16 +344,30 @@ describe("a shared client", function()
     end, one))
   end)
 
-  it("keeps a hook in C on the program's own functions", function()
+  it("keeps a hook in C on the callback of a single request", function()
     open("raft.client", Host.poll)
     local hooks = {}
     local function note() hooks[#hooks + 1] = debug.gethook() end
     host:run(start(function()
-      client:go(note)
       client:propose(add(0), note)
-      client:propose(add(0), { index = true }, note)
       client:run()
     end, many))
-    assert.equal(("external hook"):rep(3), table.concat(hooks))
+    assert.equal("external hook", table.concat(hooks))
   end)
+
+  for owner, wanted in pairs { host = 0, debugger = 2 } do
+    it("gives its coroutines only a debugger's hook: " .. owner, function()
+      open("raft.client", Host.poll)
+      local hooks, mirror = {}, nil
+      local function note() hooks[#hooks + 1] = debug.gethook() end
+      host:run(start(function()
+        require("raft.probe").preempt_every(coroutine.running(), 100000,
+          owner == "debugger")
+        client:go(note)
+        mirror = client:mirror("fixed", note)
+      end))
+      assert(mirror:sync())
+      assert.equal(wanted, #hooks)
+    end)
+  end
 end)
