@@ -58,6 +58,27 @@ describe("luaraft dev #long", function ()
     assert.equal(1, pipe("wrong\necho a\n", { "--strict" }))
   end)
 
+  it("prints a broken invariant, while that is cheap", function ()
+    Runner.edit(file, "return S", [[
+      function S:init() self.n = 0 end
+      function S.command:add(by) self.n = self.n + by return self.n end
+      function S.command:fill() self.text = ("x"):rep(20000000) end
+      local invariant = require("raft.service").invariant
+      invariant(S, "small", function (self) return self.n < 5 end)
+      invariant(S, "rises", function (self)
+        local n = self.n
+        return function () return self.n >= n end
+      end)
+      return S]])
+    local code, out = pipe("add 2\nadd -1\nadd 1\nadd 7\nfill\nadd 1\n",
+      { "--strict" })
+    assert.matches('\n2\n> add %-1\n1\ninvariant: s.lua:%d+: "rises" is broken'
+      .. '[^\n]*\n> add 1\n2\n> add 7\n9\ninvariant: [^\n]*"small"', out)
+    assert.matches("invariants are no longer checked", out)
+    assert.not_matches("\n10\ninvariant", out)
+    assert.equal(0, code)
+  end)
+
   it("tries a refused file again when it is saved again", function ()
     dev = Runner.start(dir)
     dev:type "remind"

@@ -3,6 +3,7 @@
 -- calls.lua - does what a typed line asks for, and shows the answer.
 
 local core = require "raft.core"
+local invariants = require "raft.cli.begin.dev.invariants"
 local json = require "raft.support.json"
 local line = require "raft.cli.begin.dev.line"
 local messages = require "raft.support.messages"
@@ -73,6 +74,7 @@ local function wait(session, command, text)
     session.waiting = session.waiting - 1
     if not client.handle:is_closed() then
       show(session, text .. ": ", ...)
+      invariants.check(session)
     end
   end)
   client:step() -- sends it before the next line
@@ -129,6 +131,7 @@ local function send(session, forced, text)
     return wait(session, value, text)
   end
   show(session, "", is_done, result, code, detail)
+  invariants.check(session)
 end
 
 --- Runs a line.

@@ -24,6 +24,7 @@ local version = require "raft.upgrade.version"
 ---@field is_behind boolean? the files may differ from the version in force
 ---@field complaint string? what was last said against the files
 ---@field waiting integer how many typed commands wait
+---@field checked integer? invariants are checked after this entry; nil: never
 ---@field has_quit boolean?
 ---@field failure string? why it cannot go on
 local Session = {}
@@ -146,6 +147,7 @@ function Session:start()
   end
   self.messages:begin(last == 0 and 0 or last + 1)
   self.in_force, self.page, self.is_behind = nil, nil, true
+  self.checked = last
   members:start(members, { machine = code and source.machine,
     machine_options = source.options, format = 2 })
   members:await(function()
