@@ -86,14 +86,14 @@ local function add_changes(machine, entries, list, is_shown)
       state = look(machine)
     end
     advance(scene.last)
-    local before, events = state, {}
+    local before, deeds = state, { events = {} }
     state = look(machine)
     if not (before and state) then
       return { "(the state cannot be read)" }
     elseif scene.row.kind ~= "query" then
-      events = scenes.deeds(machine, entries[scene.first].index).events
+      deeds = scenes.deeds(machine, entries[scene.first].index)
     end
-    return effects.of(before, state, events, scene.has_fired)
+    return effects.of(before, state, deeds, scene.has_fired)
   end
   for _, scene in ipairs(list) do
     if is_shown[scene.row] and not scene.is_halted then

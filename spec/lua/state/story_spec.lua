@@ -48,6 +48,18 @@ end
 describe("a story", function()
   after_each(files.remove)
 
+  it("tells the user's fields before those of a built-in part", function()
+    assert.matches("^ship %-%-> null | stock: 0 %-> %-1; .*and more", lines_of(
+      tell([[
+      local Queue = require "raft.services.queue"
+      S = require("raft.service").new(Queue)
+      function S:init() self.stock = 0 end
+      function S.command:ship()
+        self.stock = -1
+        for i = 1, 9 do Queue.command.put(self, "mail", i) end
+      end]], { { "ship" } }))[1])
+  end)
+
   it("tells callers, refusals, rollbacks, timers and events", function()
     assert.same({
       'as ann: hold 7 --> 1 | held[7] = {by: "ann"}; sets the timer expire(7);'

@@ -67,6 +67,17 @@ local function add_fields(list, place, before, after, is_shown)
   end
 end
 
+-- The list is cut, so the user's own fields come first.
+local function add_state(list, change, built_in, is_shown)
+  local old, new = {}, {}
+  for _, name in ipairs(built_in) do
+    old[name], new[name] = change.before[name], change.after[name]
+    change.before[name], change.after[name] = nil, nil
+  end
+  add_fields(list, "", change.before, change.after, is_shown)
+  add_fields(list, "", old, new, is_shown)
+end
+
 -- A timer with a duration gets its due time at the next tick, and a task
 -- advances with each batch. Neither is worth telling.
 local function add_timers(list, before, after, has_fired, is_shown)
@@ -118,10 +129,10 @@ end
 --- Lists what some entries have done.
 ---@param before raft.state.Answer
 ---@param after raft.state.Answer the next look at the same machine
----@param events { topic: string, value: any }[] that they have published
+---@param deeds { events: table[], built_in: string[]? } see deeds.lua
 ---@param has_fired table<string, true> the timers that they have run
 ---@return string[]
-function effects.of(before, after, events, has_fired)
+function effects.of(before, after, deeds, has_fired)
   local is_shown = before.is_shown or after.is_shown
   local change = { before = decoded(before, is_shown),
     after = decoded(after, is_shown) }
@@ -131,14 +142,14 @@ function effects.of(before, after, events, has_fired)
     return {}
   end
   local old, new = take_own(change.before), take_own(change.after)
-  add_fields(fields, "", change.before, change.after, is_shown)
+  add_state(fields, change, deeds.built_in or NONE, is_shown)
   for _, map in ipairs(after.large or NONE) do
     if not map.differences then
       add(fields, "(%s is too large to compare)", words.message(map.name))
     end
   end
   add_timers(timers, old.timers, new.timers, has_fired, is_shown)
-  for _, event in ipairs(events) do
+  for _, event in ipairs(deeds.events) do
     add(published, "publishes %s to %s", words.value(event.value),
       words.word(event.topic))
   end
