@@ -45,6 +45,18 @@ function private.fired(library)
   return timers
 end
 
+--- Returns how many timers of each kind are set.
+---@param instance table a service
+---@param next function Lua's own
+---@return table<string, integer>
+function private.count_timers(instance, next)
+  local own, counts = private.of(instance), {}
+  for kind, count in next, own and own.timers.kinds or {} do
+    counts[kind] = count
+  end
+  return counts
+end
+
 --- Returns the path to a field of raft.service.Timers.
 ---@param name string
 ---@return raft.state.Step[]

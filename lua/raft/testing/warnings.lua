@@ -162,14 +162,15 @@ local function handlers_of(notes)
       local handler = by_name[name]
       if not handler then
         handler = { name = name, noun = note.noun, kind = note.name,
-          file = note.file, line = note.line, count = 0 }
+          file = note.file, line = note.line, count = 0, has = {} }
         list[#list + 1], by_name[name] = handler, handler
       end
       handler.count = handler.count + note.count
-      handler.is_ok = handler.is_ok or note.outcome == "ok"
+      handler.has[note.outcome] = true
       handler.closed_by = handler.closed_by or note.closed_by
       handler.is_recurring = handler.is_recurring or note.is_recurring
-      if note.text and not handler.failure then
+      if note.text
+         and (not handler.failure or note.count > handler.failure.count) then
         handler.failure = note
       end
     end
@@ -206,14 +207,19 @@ local function why_not(handler)
   if handler.closed_by then
     return "callers.allow has no row for it; add one, with the rule false if"
       .. " no client shall call it"
+  elseif handler.failure and handler.failure.count < handler.count then
+    return handler.failure.text .. ", among other reasons"
   elseif handler.failure then
     return handler.failure.text
   elseif handler.count > 0 then
     return "it always had to wait"
+  elseif handler.has.set or handler.has.gone then
+    return ("it was never due; it was %s. If it lasts over an hour, read its"
+      .. " duration with service.option(self, NAME), and shorten it with"
+      .. " --machine-options"):format(handler.has.gone and "set and cancelled"
+        or "set")
   elseif handler.noun == "timer" then
-    return "it was never due; no command has set it, or it lasts over an hour."
-      .. " Then read its duration with service.option(self, NAME), and shorten"
-      .. " it with --machine-options"
+    return "it was never due; no command has left it set"
   end
   return "it was never called; add it to the generator, function S.commands"
 end
@@ -279,7 +285,7 @@ function warnings.of_all(notes, with_uncalled)
     add_unknown(list, notes, handlers)
   end
   for _, handler in ipairs(handlers) do
-    if not handler.is_ok and handler.closed_by ~= "false"
+    if not handler.has.ok and handler.closed_by ~= "false"
        and (handler.count > 0 or with_uncalled and not handler.is_recurring)
     then
       list[#list + 1] = { kind = "never_succeeded", count = handler.count,

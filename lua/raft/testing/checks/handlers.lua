@@ -6,11 +6,14 @@
 -- Whether a handler never succeeds is known only after the last seed, so
 -- testing/warnings.lua concludes that from the counts.
 
+local private = require "raft.machine.private"
+
 local handlers = {}
 
 local NOUNS = { "command", "question", "timer" }
+local IS_NO_CALL = { defined = true, set = true, gone = true } -- outcomes
 local SHOWN_BYTES = 200
-local TOPICS_MAX = 4 -- of one handler
+local TOPICS_MAX, REASONS_MAX = 4, 8 -- of one handler
 
 -- Returns why callers.allow lets no client call a handler, if that is so.
 ---@return "no row"|"false"|nil
@@ -26,13 +29,27 @@ local function closed_by(watcher, noun, name)
   end
 end
 
-local function count(watcher, noun, name, handler, outcome)
+-- Tells the failures of a handler apart: by their code, or else by their line.
+-- A message may quote any argument, and would fill the notes.
+local function reason_of(watcher, call, reasons)
+  local reason = string.match(call.result, "^refused%(([%w_]+)%)")
+    or tostring(watcher.host.origin(call.raised).line)
+  local known = reasons[call.handler] or {}
+  reasons[call.handler] = known
+  if not known[reason] and #known < REASONS_MAX then
+    known[#known + 1], known[reason] = reason, true
+  end
+  return known[reason] and reason
+end
+
+local function count(watcher, noun, name, handler, outcome, reason)
   local call = watcher.call
   local file, line = watcher.place_of(handler)
   local record = { kind = "calls", noun = noun, name = name, file = file,
     line = line, outcome = outcome,
     key = noun .. " " .. (name or "") .. " " .. outcome }
   if outcome == "refused" or outcome == "raised" then
+    record.key = record.key .. " " .. (reason or "")
     record.text = string.sub(call.result, 1, SHOWN_BYTES)
     record.call = watcher.show(call.value)
   elseif outcome == "defined" then
@@ -41,7 +58,7 @@ local function count(watcher, noun, name, handler, outcome)
       record.is_recurring = (watcher.library.running.is_recurring or {})[name]
     end
   end
-  watcher.host.note(record.key, record, outcome == "defined" and 0 or 1)
+  watcher.host.note(record.key, record, IS_NO_CALL[outcome] and 0 or 1)
 end
 
 local function outcome_of(call)
@@ -55,16 +72,20 @@ local function outcome_of(call)
   return "ok"
 end
 
+local function names_of(watcher, noun)
+  local names = {}
+  for name in watcher.host.next, watcher.class[noun] do
+    if type(name) == "string" then
+      names[#names + 1] = name
+    end
+  end
+  table.sort(names) -- so that equal runs have equal results
+  return names
+end
+
 local function declare(watcher)
   for _, noun in ipairs(NOUNS) do
-    local names = {}
-    for name in watcher.host.next, watcher.class[noun] do
-      if type(name) == "string" then
-        names[#names + 1] = name
-      end
-    end
-    table.sort(names) -- so that equal runs have equal results
-    for _, name in ipairs(names) do
+    for _, name in ipairs(names_of(watcher, noun)) do
       count(watcher, noun, name, rawget(watcher.class[noun], name), "defined")
     end
   end
@@ -75,6 +96,17 @@ end
 local function count_timers(watcher)
   for _, kind in ipairs(watcher.library.running.fired or {}) do
     count(watcher, "timer", kind, watcher.class.timer[kind], "ok")
+  end
+end
+
+-- A timer that is gone, and has never run, was cancelled.
+local function note_timers(watcher, before, after)
+  for _, kind in ipairs(names_of(watcher, "timer")) do
+    local change = (after[kind] or 0) - (before[kind] or 0)
+    if change ~= 0 then
+      count(watcher, "timer", kind, watcher.class.timer[kind],
+        change > 0 and "set" or "gone")
+    end
   end
 end
 
@@ -125,22 +157,26 @@ end
 ---@param watcher raft.watch.Watcher
 ---@return table check
 function handlers.new(watcher)
-  local check, counts = {}, nil
+  local check, reasons, counts, timers = {}, {}, nil, nil
   if watcher.class then
     declare(watcher)
   end
   if watcher.library then
     pass_on_init(watcher)
-    function check.before()
+    function check.before(instance)
       counts = library_counts(watcher)
+      timers = private.count_timers(instance, watcher.host.next)
     end
   end
-  function check.after(_, call)
+  function check.after(instance, call)
     if call.kind ~= "tick" then
-      count(watcher, call.kind, call.name, call.handler, outcome_of(call))
+      count(watcher, call.kind, call.name, call.handler, outcome_of(call),
+        call.handler and not call.ok and reason_of(watcher, call, reasons))
     end
     if counts then
       count_timers(watcher)
+      note_timers(watcher, timers,
+        private.count_timers(instance, watcher.host.next))
       pass_on(watcher, counts)
       if watcher.library.running.has_rules then
         note_topics(watcher, call)
