@@ -35,8 +35,8 @@ end
 
 -- Ticks as a leader does if a commit takes 'delay', and each record of the kind
 -- "a" takes 'cost'. Returns the most such records in a batch, and the last.
-local function lead(rig, ticks, cost, delay)
-  local most, size = 0, 0
+local function lead(rig, ticks, cost, delay, previous_size)
+  local most, size = 0, previous_size or 0
   for _ = 1, ticks do
     local us, before = delay + size * cost, rig:ask("done", "a")
     rig.time = rig.time + us
@@ -79,7 +79,39 @@ describe("a batch of tasks", function()
     lead(rig, 9, 0, 11 * MS)
     rig.time = rig.time + HOUR
     assert.near(125, lead(rig, 1, 0, 11 * MS), 3)
-    assert.near(125, select(2, lead(rig, 11, 0, 900 * MS)), 3)
+    assert.near(125, select(2, lead(rig, 3, 0, 900 * MS)), 3)
+  end)
+
+  it("grows again if costly commands have delayed the ticks", function()
+    local rig = started("a", 1)
+    lead(rig, 9, 0, 11 * MS)
+    assert.near(125, select(2, lead(rig, 3, 0, 300 * MS)), 3)
+  end)
+
+  it("stays short if the delay does not explain the long batches", function()
+    local rig = started("a", 1)
+    lead(rig, 9, 0, 11 * MS)
+    lead(rig, 1, 0, 400 * MS)
+    local size = select(2, lead(rig, 1, 0, 2600 * MS)) -- 65 records of 40 ms
+    assert.equal(1, size)
+    assert.near(5, lead(rig, 1, 0, 51 * MS), 1)
+  end)
+
+  it("shrinks again after a slow disk has recovered", function()
+    local rig = started("a", 1)
+    local _, size = lead(rig, 9, 40 * MS, 900 * MS)
+    assert.near(5, lead(rig, 9, 40 * MS, 11 * MS, size), 1)
+  end)
+
+  it("stays full beside a task with small batches", function()
+    for _, batch in ipairs { 1, 10 } do
+      local rig = assert(Rig.new(SOURCE .. ([[
+        records.task(S, "c", function() end, { batch = %d })]]):format(batch)))
+      rig:run "fill"
+      rig:run("start", "c", 1)
+      rig:run("start", "a", 1)
+      assert.near(125, lead(rig, 20, 0, 11 * MS), 3)
+    end
   end)
 
   it("is not limited where batches take no time", function()
