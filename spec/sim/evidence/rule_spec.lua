@@ -86,10 +86,15 @@ describe("the evidence of a simulated run #once", function()
 
   it("lacks a write, however the reads are named and sent", function()
     for _, read in ipairs { '"query", { "size" }', '"propose", GET' } do
-      expect(3, "no write succeeded.*incr", [[workload = repeating {
+      expect(0, "^remark: .*no write succeeded.*incr", [[workload = repeating {
         model = ANY, { "deposit", "propose", WRONG }, { "balance", ]]
         .. read .. " } }")
     end
+  end)
+
+  it("is inconclusive without a write if only reads succeed", function()
+    expect(3, "no write succeeded.*incr", [[workload = repeating {
+      model = ANY, { "write", "propose", WRONG }, { "read", "query", GET } }]])
   end)
 
   it("has a write that began with a query", function()
