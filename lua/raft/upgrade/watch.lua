@@ -11,16 +11,14 @@
 
 local core = require "raft.core"
 local difference = require "raft.upgrade.difference"
-local is_library = require("raft.machine.code").is_library
+local earlier = require "raft.upgrade.earlier"
 local keep = require "raft.upgrade.keep"
 local log_record = require "raft.support.member.log_record"
 local outdated = require "raft.upgrade.outdated"
-local semantics = require "raft.machine.semantics"
 local served = require "raft.upgrade.served"
 local settings = require "raft.upgrade.settings"
 local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
-local word_rule = require "raft.upgrade.word_rule"
 
 local watch = {}
 
@@ -67,77 +65,19 @@ local function report(self, status, text, kind)
   self.given.on_log(log_record.warning(status, kind or "machine.file", text))
 end
 
--- Returns the set of hashes that this code has under each revision of the
--- sandbox rules (machine/semantics.lua). The revision is part of the hash, but
--- a different revision alone must not count as a changed file.
----@param decoded raft.machine.Code
----@param hashes table<string, boolean> is added to
----@return table<string, boolean>
-local function hashes_of(decoded, hashes)
-  local has_signals = semantics.has_signals(decoded)
-  for number = 1, semantics.NEWEST do
-    semantics.set(decoded, number, has_signals)
-    hashes[core.machine_hash(version.encode(decoded))] = true
-  end
-  return hashes
-end
-
--- Replaces the service library in 'sources' by that of 'stored'.
-local function use_library(sources, stored)
-  for _, names in ipairs { sources, stored } do
-    for name in pairs(names) do
-      if is_library(name) then
-        sources[name] = stored[name]
-      end
-    end
-  end
-end
-
--- Returns the number of an earlier machine version with the same code as the
--- member's machine file, or nil if there is none. A version's hash covers its
--- options, so the file is hashed twice: with the active version's options, and
--- with the options that this member was started with. That version may also
--- have had another rule for words than the active one, or the active one's
--- service library, which is older after an update of luaraft.
----@param given table
----@param code string
----@param now raft.upgrade.InForce
----@return integer? number
-local function earlier_number(given, code, now)
-  local hashes, with_stored = {}, {}
-  local active = version.decode(now.code)
-  local stored = active.sources
-  active.sources = nil -- or the file would keep their rule
-  for _, in_force in ipairs { {},
-    { code = version.encode(active), semantics = now.semantics } } do
-    local decoded = version.decode(version.collect(given, in_force) or code)
-    hashes_of(decoded, hashes)
-    if word_rule.use_first(decoded.sources) then
-      hashes_of(decoded, hashes)
-    end
-    use_library(decoded.sources, stored)
-    hashes_of(decoded, with_stored)
-  end
-  local is_active = with_stored[now.hash] -- only the library differs
-  for _, earlier in ipairs(now.earlier or {}) do
-    if hashes[earlier.hash] or with_stored[earlier.hash] and not is_active then
-      return earlier.number
-    end
-  end
-end
-
 -- Compares the member's machine file with the active version. Sets self.code if
 -- the file should be proposed as an upgrade.
 ---@param self raft.upgrade.Watch
+---@param ask raft.upgrade.Ask
 ---@param now raft.upgrade.InForce
 ---@return string? text a warning to log; nil if the file matches
-local function compare(self, now)
+local function compare(self, ask, now)
   local given = self.given
   local code, message = version.collect(given, now)
   local text = difference.text(given.machine, code, now)
   if not code then
     return ("%s and does not load: %s"):format(text, message)
-  elseif hashes_of(version.decode(code), {})[now.hash] then
+  elseif earlier.hashes_of(version.decode(code), {})[now.hash] then
     if given.upgrade then
       served.note(given, now)
     end
@@ -146,12 +86,17 @@ local function compare(self, now)
   if given.repair == now.number then
     text = text .. " and runs in its place"
   end
-  local was = earlier_number(given, code, now)
+  local was, doubtful = earlier.find(given, code, now, ask)
   if was and not (given.upgrade and served.has_held(given, now)) then
     text = ("%s; it was version %.0f, to go back"):format(text, was)
   elseif given.upgrade then
     self.code, self.replaces = code, now
-    return text .. ": this member proposes it"
+    text = text .. ": this member proposes it"
+    if doubtful and not served.has_held(given, now) then
+      text = ("%s; it cannot tell whether version %.0f or an earlier one had"
+        .. " this file with another service library"):format(text, doubtful)
+    end
+    return text
   end
   return text .. ": " .. difference.command(given, code, now)
 end
@@ -256,7 +201,7 @@ local function advance(self, ask, status)
     return false
   elseif not self.code then
     local ok, now = ask("version", {}, ANSWER_US)
-    report(self, status, ok and compare(self, now) or nil)
+    report(self, status, ok and compare(self, ask, now) or nil)
     if not ok or self.code then
       return false
     end

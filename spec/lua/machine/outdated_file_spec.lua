@@ -29,7 +29,7 @@ local function warning_of(text, versions)
     is_reported = true, on_log = function (record) warning = record.text end }
   local handle = {
     phase = function () return "open" end,
-    order = function () return now end,
+    order = function (_, method) return method ~= "read_log" and now end,
     status = function ()
       return { id = 1, term = 1, leader = 1, last = 9, applied = 9,
         machine_version = now.number }
@@ -53,5 +53,16 @@ describe("a member with a newer service library", function ()
   it("proposes a new file, and the active one", function ()
     assert.matches("proposes it", warning_of(B, { A, A }))
     assert.matches("proposes it", warning_of(A, { A, B, A }))
+  end)
+
+  it("says when the hashes cannot tell", function ()
+    assert.matches("cannot tell whether version 1", warning_of(B, { A, A }))
+    assert.not_matches("cannot tell", warning_of(B, { A }))
+    assert.not_matches("cannot tell", warning_of(A, { B, A }))
+  end)
+
+  it("recognises a file that has used less of the library", function ()
+    assert.matches("it was version 1",
+      warning_of(A, { A, 'require "raft.records"' }))
   end)
 end)

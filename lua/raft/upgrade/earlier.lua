@@ -1,0 +1,142 @@
+-- SPDX-License-Identifier: MIT
+--
+-- earlier.lua - recognises a machine file that has been an earlier version.
+--
+-- A cluster keeps only the hash of an earlier version, which covers its service
+-- library. So the file is hashed with each library that the member can find.
+
+local core = require "raft.core"
+local input = require "raft.support.input"
+local is_library = require("raft.machine.code").is_library
+local player = require "raft.upgrade.player"
+local semantics = require "raft.machine.semantics"
+local version = require "raft.upgrade.version"
+local word_rule = require "raft.upgrade.word_rule"
+
+local earlier = {}
+
+local ANSWER_US = 5 * 1000 * 1000
+local READ_MAX = 32 -- versions from the log, since clients wait meanwhile
+
+--- Returns the set of hashes that this code has under each revision of the
+--- sandbox rules (machine/semantics.lua). The revision is part of the hash, but
+--- a different revision alone must not count as a changed file.
+---@param decoded raft.machine.Code
+---@param hashes table<string, boolean> is added to
+---@return table<string, boolean>
+function earlier.hashes_of(decoded, hashes)
+  local has_signals = semantics.has_signals(decoded)
+  for number = 1, semantics.NEWEST do
+    semantics.set(decoded, number, has_signals)
+    hashes[core.machine_hash(version.encode(decoded))] = true
+  end
+  return hashes
+end
+
+local function library_of(code)
+  local library = {}
+  for name, text in pairs(version.decode(code).sources) do
+    if is_library(name) then
+      library[name] = text
+    end
+  end
+  return library
+end
+
+-- Adds the hashes of the code with another library: with the modules that the
+-- file loads today, and with all of them.
+local function add_hashes_with(library, code, hashes)
+  local decoded = version.decode(code)
+  for _, names in ipairs { library_of(code), library } do
+    for name in pairs(names) do
+      decoded.sources[name] = library[name]
+    end
+    earlier.hashes_of(decoded, hashes)
+  end
+end
+
+-- Returns the set of the encoded libraries that the member has, and the number
+-- of the latest version that it has not read.
+local function find_libraries(dir, now, ask)
+  local found = { [version.encode(library_of(now.code))] = true }
+  for _, name in ipairs(core.file_list(dir) or {}) do
+    if name:find "^library%-%x+$" then
+      found[input.read(dir .. "/" .. name) or ""] = true
+    end
+  end
+  for i = #(now.earlier or {}), 1, -1 do
+    local one = now.earlier[i]
+    -- A version after the first is active from the entry that follows its code.
+    local index = one.number == 1 and one.index or one.index - 1
+    local ok, entries = ask("read_log", { index }, ANSWER_US)
+    local entry = ok and core.survey_entry(entries[1])
+    if not (entry and entry.intact and entry.kind == "version")
+       or now.number - one.number > READ_MAX then
+      return found, one.number
+    end
+    local stored = player.stored(index, entry.payload)
+    found[version.encode(library_of(stored.code))] = true
+  end
+  return found
+end
+
+-- Saves a library of another luaraft, which the log will lose. If that fails,
+-- the member merely recognises fewer files.
+local function save_if_other(dir, bytes, installed)
+  local path = dir .. "/library-" .. core.machine_hash(bytes)
+  for name, text in pairs(version.decode(bytes)) do
+    if (installed[name] or text) ~= text then
+      if input.read(path) ~= bytes then
+        os.remove(path)
+        core.file_store(path, bytes, false)
+      end
+      return
+    end
+  end
+end
+
+--- Finds an earlier version with the same code as the member's machine file. A
+--- version's hash covers its options, so the file is hashed with the active
+--- version's options, and with those that this member was started with. That
+--- version may also have had another rule for words than the active one.
+---@param given table the options of raft.node
+---@param code string of the file
+---@param now raft.upgrade.InForce
+---@param ask raft.upgrade.Ask
+---@return integer? number
+---@return integer? doubtful without a number: the versions up to this one may
+--- have had the file with an unknown library
+function earlier.find(given, code, now, ask)
+  local installed, libraries, unread = library_of(code), {}, nil
+  if next(installed) then
+    libraries, unread = find_libraries(given.dir, now, ask)
+  end
+  if given.upgrade then
+    for bytes in pairs(libraries) do
+      save_if_other(given.dir, bytes, installed)
+    end
+  end
+  local hashes, with_stored, active = {}, {}, version.decode(now.code)
+  active.sources = nil -- or the file would keep their rule
+  for _, in_force in ipairs { {},
+    { code = version.encode(active), semantics = now.semantics } } do
+    local collected = version.collect(given, in_force) or code
+    local decoded = version.decode(collected)
+    earlier.hashes_of(decoded, hashes)
+    if word_rule.use_first(decoded.sources) then
+      earlier.hashes_of(decoded, hashes)
+    end
+    for bytes in pairs(libraries) do
+      add_hashes_with(version.decode(bytes), collected, with_stored)
+    end
+  end
+  local is_active = with_stored[now.hash] -- only the library differs
+  for _, one in ipairs(now.earlier or {}) do
+    if hashes[one.hash] or with_stored[one.hash] and not is_active then
+      return one.number
+    end
+  end
+  return nil, not is_active and unread or nil
+end
+
+return earlier
