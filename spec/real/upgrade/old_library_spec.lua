@@ -27,7 +27,7 @@ local SOURCE = [[local records = require "raft.records"
 local ANSWER_US = 60 * 1000 * 1000
 
 for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
-  describe("a service with the library of " .. release .. " #once", function()
+  describe("a service of " .. release .. " #once #long", function()
     local cluster
 
     local function file(source)

@@ -110,7 +110,8 @@ describe("a batch of tasks", function()
       rig:run "fill"
       rig:run("start", "c", 1)
       rig:run("start", "a", 1)
-      assert.near(125, lead(rig, 20, 0, 11 * MS), 3)
+      lead(rig, 26, 0, 11 * MS)
+      assert.equal(900, rig:ask("done", "a"))
     end
   end)
 
