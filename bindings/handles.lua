@@ -73,6 +73,7 @@
 ---@field fields fun(self, like: table?): table<string, string>?
 ---@field costs fun(self): { plain: table, checked: table? }?
 ---@field usage fun(self): integer?, integer?
+---@field executed fun(self): integer # the instructions of all calls so far
 ---@field look fun(self, question: string): string?, string?, string?
 ---@field pull fun(self): string?, string?, string?
 ---@field restore fun(self, pieces: string[]): true?, string?, string?

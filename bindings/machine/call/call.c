@@ -57,6 +57,7 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
     (void)machine_steps_count (&self->steps, was_counting);
     return;
   }
+  self->executed += COUNT_STEP;
   if (!self->steps.is_counting) { /* such a handler has a limit of its own */
     self->instructions += COUNT_STEP;
   }

@@ -6,6 +6,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_HANDLE_MARSHAL_H
 #define RAFT_BINDINGS_MACHINE_HANDLE_MARSHAL_H
 
+#include "bindings/machine/inside.h"
 #include "bindings/value/field.h"
 #include "port/machine.h"
 
@@ -31,6 +32,9 @@ void machine_marshal_set_signals (lua_State *L,
 ** has them. Returns how many values that is. */
 int machine_marshal_push_usage (lua_State *L,
                                 const struct machine_report *report);
+/* Stores the status that only a Lua machine has in the table on top of the
+** stack. 'lua' is NULL for another machine. */
+void machine_marshal_set_status (lua_State *L, const struct lua_machine *lua);
 
 RAFT_HIDDEN_END
 

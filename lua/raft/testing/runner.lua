@@ -16,11 +16,12 @@ local Replicas = require "raft.testing.compare.replicas"
 local bare = require "raft.machine.bare"
 local coverage = require "raft.coverage"
 local explain = require "raft.testing.compare.explain"
+local failures = require "raft.testing.runner.failures"
 local migration = require "raft.testing.compare.migration"
-local printable = require "raft.support.printable"
 local random = require "raft.support.random"
 local restore = require "raft.testing.compare.restore"
 local warnings = require "raft.testing.warnings"
+local work = require "raft.testing.runner.work"
 
 ---@class raft.testing.Step
 ---@field verb "propose"|"query"|"advance"|"probe" a method of raft.unit. A
@@ -30,13 +31,9 @@ local warnings = require "raft.testing.warnings"
 ---@field seed integer as for unit:seed
 ---@field from_entry boolean? an advance counts from the last entry's time.
 --- That is ahead of the clock, so in raft.unit a timer may run a little early.
-
----@class raft.testing.Failure
----@field kind string such as "invariant"
----@field index integer? the position in the runner's log
----@field text string
----@field traceback string?
----@field key string the same for the same mistake
+---@field is_generated boolean? the machine's generator has made the value
+---@field is_ok boolean? in a search: the command has succeeded
+---@field answer any of that command
 
 ---@class raft.testing.Runner
 ---@field path string from subject.find
@@ -71,6 +68,9 @@ local warnings = require "raft.testing.warnings"
 ---@field wanted integer? the count at which the machine wants that tick
 ---@field seed integer of the current step
 ---@field seeded integer the last index before that step
+---@field is_searched boolean? a search has played many sequences on it
+---@field work number see runner/work.lua
+---@field executed integer the instructions of 'handle' that 'work' includes
 local Runner = {}
 Runner.__index = Runner
 
@@ -87,7 +87,7 @@ local SEED_MAX = 2147483647
 ---@return raft.testing.Runner
 function Runner.new(path, options)
   return setmetatable({ path = path, options = options, lines = {}, notes = {},
-    logs = {}, reached = {}, is_new = true, counts_lines = true,
+    logs = {}, reached = {}, is_new = true, counts_lines = true, work = 0,
     last_seed = random.new(options.seed):draw() }, Runner)
 end
 
@@ -127,23 +127,7 @@ end
 ---@param handle raft.core.Machine
 ---@return raft.testing.Failure?
 function Runner:failure_of(handle)
-  local notes, broken = handle:notes(), handle:broken()
-  if broken then
-    local note = warnings.broken(notes) or { key = "invariant" }
-    return { kind = "invariant", text = printable.line(broken), key = note.key,
-      traceback = note.traceback }
-  end
-  for _, note in ipairs(notes) do
-    local is_error = note.kind == "error" or note.kind == "answer"
-    if is_error and self.stops_at_errors or note.kind == "runaway" then
-      note.count = 0
-      return { kind = note.kind, text = printable.line(warnings.headline(note)),
-        key = is_error and note.key or note.kind,
-        traceback = note.traceback }
-    elseif note.kind == "mistake" then
-      return { kind = note.failure, key = note.failure, text = note.text }
-    end
-  end
+  return failures.of(handle, self.stops_at_errors)[1]
 end
 
 --- Looks for a failure after a query.
@@ -179,6 +163,7 @@ local function apply(self, entry)
   entry.index, entry.time = self.index, self.time
   entry.random = ("%08x%08x"):format(self.seed, self.index - self.seeded)
   local results, message = self.handle:apply { entry }
+  work.charge(self, work.ENTRY)
   if not results then
     self.image = nil
     return self:fail("halts", bare.reason(message))
@@ -258,6 +243,7 @@ function Runner:play(step)
     return nil
   end
   table.insert(self.steps, step)
+  work.charge(self, work.STEP)
   self.seed, self.seeded = step.seed, self.index
   if step.verb == "probe" then
     return nil
@@ -295,13 +281,9 @@ local function compare(self, replicas)
   end
 end
 
---- Ends a sequence. If it has reached something new, the costly checks follow.
----@param is_forced boolean? they follow in any case
----@return boolean ok
-function Runner:finish(is_forced)
-  if self.failure then
-    return false
-  end
+--- Returns whether anything new was reached since the last call.
+---@return boolean?
+function Runner:take_news()
   for _, file in ipairs(self.handle:lines()) do
     for place in pairs(file.hits) do
       self:reach(file.name .. place)
@@ -313,8 +295,19 @@ function Runner:finish(is_forced)
       self:reach(note.key)
     end
   end
-  local is_compared = is_forced or self.is_new
+  local is_new = self.is_new
   self.is_new = false
+  return is_new
+end
+
+--- Ends a sequence. If it has reached something new, the costly checks follow.
+---@param is_forced boolean? they follow in any case
+---@return boolean ok
+function Runner:finish(is_forced)
+  if self.failure then
+    return false
+  end
+  local is_compared = self:take_news() or is_forced
   if is_compared and not self.is_thorough then
     return self:replay(self.steps)
   end
@@ -360,13 +353,14 @@ end
 ---@param is_thorough boolean? load the machine, and look for all warnings
 function Runner:reset(is_thorough)
   self.failure, self.steps, self.log, self.results = nil, {}, {}, {}
-  if is_thorough or not (self.image and self.handle:restore(self.image)) then
+  if is_thorough or not (self.image and work.restore(self, self.image)) then
     self:close()
     local handle, message = self:open(1, true)
     if not handle then
       return self:fail("unusable", tostring(message))
     end
-    self.handle = handle
+    self.handle, self.executed = handle, 0
+    work.charge(self, work.LOAD)
     if not is_thorough then
       self.image = self:snapshot()
     end

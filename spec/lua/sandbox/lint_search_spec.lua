@@ -238,7 +238,7 @@ describe("the search of lint #slow", function()
   it("repeats a timed run by its count, and adds its lines", function()
     local function run(time, calls)
       return lint.run { machine = "docs/examples/locks.lua", commands = 5,
-        time = "9s", search = time, search_calls = calls }
+        time = "9s", search = time, search_steps = calls }
     end
     local now = 0
     local clock = stub(os, "clock", function()
@@ -308,7 +308,7 @@ describe("the search of lint #slow", function()
     end)
     local code, out = command_line.run { "lint", path, "--search", "1h" }
     assert.equal(1, code)
-    assert.matches("again: [^\n]* %-%-search%-calls %d", out)
+    assert.matches("again: [^\n]* %-%-search%-steps %d", out)
     assert.matches("saved: " .. second, out, 1, true)
     assert.equal("-- mine", input.read(own))
     assert.matches('unit:propose({ "go" })', input.read(second), 1, true)

@@ -31,8 +31,10 @@ local command = {
       read = parsers.duration, alias = "--time", default = "10s" },
     { "--search TIME", "After the tests, search this long for calls that fail,"
       .. " and save them as a spec.", read = parsers.duration },
-    { "--search-calls N", "Search with at most this many calls.",
+    { "--search-steps N", "Search with at most this many calls.",
       read = parsers.number() },
+    { "--search-calls N", "The same, but ignore the state. This repeats the"
+      .. " seeds of 1.5.0.", read = parsers.number() },
     { "--save", "Save the calls of a failure as a spec, as a search does." },
     { "--replay DIR", "Instead of the tests: try the machine on the state and"
       .. " the latest commands in a member's directory.",
@@ -57,6 +59,12 @@ local function locate(report, text)
   end)
 end
 
+-- Returns the option that repeats a search.
+local function search_option(report, given)
+  return ("--search-%s %d"):format(given.search_calls and "calls" or "steps",
+    math.max(report.search.calls, 1))
+end
+
 local function finding_line(report, given)
   local finding = report.finding
   local text = finding.text
@@ -73,8 +81,7 @@ local function finding_line(report, given)
       .. shell.typed(json.encode(given.machine_options.value))
   end
   if report.search then
-    options = ("%s --search-calls %d"):format(options,
-      math.max(report.search.calls, 1))
+    options = options .. " " .. search_option(report, given)
   end
   if given.min_coverage then
     options = ("%s --min-coverage %g"):format(options, given.min_coverage)
@@ -179,9 +186,10 @@ local function as_text(console, report, given)
   end
   console.out(warnings.text(report.warnings))
   if report.search then
-    console.out(("search: %d calls in %.1f s; to repeat it: --seed %d"
-      .. " --search-calls %d\n"):format(report.search.calls,
-      report.search.seconds, report.seed, math.max(report.search.calls, 1)))
+    console.out(("search: %d calls in %.1f s%s; to repeat it: --seed %d %s\n")
+      :format(report.search.calls, report.search.seconds,
+        report.search.is_too_large and "; the state was too large to read"
+          or "", report.seed, search_option(report, given)))
   end
   if report.ok or report.finding.kind == "coverage" then
     console.out(require("raft.coverage").text(report.coverage))
@@ -223,6 +231,7 @@ function command.run(console, given, context)
     time = given.limit_time, sandbox = not given.no_sandbox,
     strict = given.strict, progress = progress,
     search = given.search, search_calls = given.search_calls,
+    search_steps = given.search_steps,
     machine_options = given.machine_options and given.machine_options.value,
   }
   progress(nil)
@@ -237,7 +246,8 @@ function command.run(console, given, context)
     report.ok, report.finding = false, { kind = "coverage", text = problem }
   end
   if report.finding and report.finding.spec
-     and (given.save or given.search or given.search_calls) then
+     and (given.save or given.search or given.search_calls
+       or given.search_steps) then
     save_spec(console, report)
   end
   if given.json then

@@ -136,10 +136,11 @@ end
 --- Returns a call of a random handler.
 ---@param noun "command"|"question"
 ---@param generator raft.support.Random
+---@param mix raft.machine.Handler[]? those to choose from; default: all
 ---@return table? list nil: the machine has no such handlers
 ---@return string? caller see Samples:call
-function Handlers:guess(noun, generator)
-  local handlers = self[noun]
+function Handlers:guess(noun, generator, mix)
+  local handlers = mix or self[noun]
   if not handlers[1] then
     return nil
   end

@@ -85,6 +85,9 @@ local function fits(wanted, value)
     and (wanted.kind == "number" or value % 1 == 0)
 end
 
+--- Returns whether a string or a number is within its declared bounds.
+Samples.fits = fits
+
 local function clamp(wanted, number)
   return math.max(wanted.min, math.min(wanted.max, number))
 end

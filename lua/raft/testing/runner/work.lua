@@ -1,0 +1,36 @@
+-- SPDX-License-Identifier: MIT
+--
+-- work.lua - counts a runner's work. Unlike time, work is the same on each
+-- host. A million units take about a second.
+
+local work = { STEP = 100, ENTRY = 100, LOAD = 50000 }
+
+local RESTORE = 1200
+local BYTES_PER_UNIT, INSTRUCTIONS_PER_UNIT = 20, 70
+-- Each Lua counts instructions differently, so only a slow call pays for them.
+local FREE_INSTRUCTIONS = 20000
+
+--- Adds units, and what the machine has run since the last charge.
+---@param runner raft.testing.Runner
+---@param units number
+function work.charge(runner, units)
+  local executed = runner.handle:executed()
+  local excess = math.max(0, executed - runner.executed - FREE_INSTRUCTIONS)
+  runner.work = runner.work + units + excess / INSTRUCTIONS_PER_UNIT
+  runner.executed = executed
+end
+
+--- Restores the runner's machine, and charges for that.
+---@param runner raft.testing.Runner
+---@param image string[]
+---@return true? ok
+function work.restore(runner, image)
+  local units = RESTORE
+  for _, piece in ipairs(image) do
+    units = units + #piece / BYTES_PER_UNIT
+  end
+  work.charge(runner, units)
+  return (runner.handle:restore(image))
+end
+
+return work
