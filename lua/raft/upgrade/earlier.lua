@@ -60,8 +60,10 @@ end
 local function find_libraries(dir, now, ask)
   local found = { [version.encode(library_of(now.code))] = true }
   for _, name in ipairs(core.file_list(dir) or {}) do
-    if name:find "^library%-%x+$" then
-      found[input.read(dir .. "/" .. name) or ""] = true
+    local hash = name:match "^library%-(%x+)$"
+    local bytes = hash and input.read(dir .. "/" .. name)
+    if bytes and core.machine_hash(bytes) == hash then
+      found[bytes] = true
     end
   end
   for i = #(now.earlier or {}), 1, -1 do

@@ -15,7 +15,8 @@ local function warning_of(text, versions)
   local now = { index = 9, earlier = {} }
   for number, one in ipairs(versions) do
     if now.hash then
-      table.insert(now.earlier, { number = now.number, hash = now.hash })
+      table.insert(now.earlier, { number = now.number, hash = now.hash,
+        index = 2 * now.number })
     end
     workshop.write(Rig.file_of(one), path)
     local code = version.decode(assert(version.collect({ machine = path }, {})))

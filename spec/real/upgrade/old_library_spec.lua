@@ -74,7 +74,12 @@ for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
       local _, now = assert(ask("version", {}))
       local code = assert(version.collect(given, now))
       local function no_log() end
+      local damaged = version.encode { [""] = "return", ["raft.service"] = "" }
+      workshop.write(damaged, given.dir .. "/library-0")
+      workshop.write("", given.dir .. "/library-1")
       assert.same({ nil, 2 }, { earlier.find(given, code, now, no_log) })
+      assert.is_nil(raft.core.file_look(given.dir .. "/library-"
+        .. raft.core.machine_hash(damaged)))
       assert.equal(2, earlier.find(given, code, now, ask))
       assert.equal(2, earlier.find(given, code, now, no_log))
       file(SOURCE .. "-- another edit")
