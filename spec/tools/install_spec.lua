@@ -52,6 +52,11 @@ describe("the rock's scripts #once #all", function ()
     assert.equal("OpenSSL 3 or newer; ", missing "OPENSSL_LIBDIR=old")
   end)
 
+  it("accept linker flags that name the module's entry point", function ()
+    assert(shell.run("echo 'int luaopen_raft_core;' > %s/core/a.c", dir))
+    assert(compile "LIBFLAG=-shared -Wl,--require-defined=luaopen_raft_core")
+  end)
+
   it("ask a library only for what the sources use", function ()
     local count = 0
     for name in whole_file.read "scripts/lib/compile":gmatch "%.h|([%w_]+)|" do
