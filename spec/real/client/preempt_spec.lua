@@ -191,17 +191,15 @@ describe("a shared client", function()
   end)
 
   for _, module in ipairs(Cluster.CLIENTS) do
-    if module == "raft.client" or shield.protect == pcall then
-      it("ends a mirror whose function raises: " .. module, function()
-        open(module)
-        local mirror = client:mirror("fixed", function() error("bad", 0) end)
-        assert.matches("^bad", (select(2, pcall(mirror.wait, mirror))))
-        assert.is_true(mirror:is_done())
-        assert.same({ nil, "an error has ended the call: bad", "cancelled" },
-          { mirror:wait() })
-        assert.equal("closed", (select(3, mirror:sync())))
-      end)
-    end
+    it("ends a mirror whose function raises: " .. module, function()
+      open(module)
+      local mirror = client:mirror("fixed", function() error("bad", 0) end)
+      assert.matches("^bad", (select(2, pcall(mirror.wait, mirror))))
+      assert.is_true(mirror:is_done())
+      assert.same({ nil, "an error has ended the call: bad", "cancelled" },
+        { mirror:wait() })
+      assert.equal("closed", (select(3, mirror:sync())))
+    end)
   end
 
   it("wakes the waiter of a call whose function raises", function()
