@@ -60,6 +60,14 @@ describe("HTTP knows #once", function ()
       ("a"):rep(2034)))
   end)
 
+  it("a name of --join beside an IPv6 address", function ()
+    expect("200 ", [[
+      luaraft init --id 1 --dir d --members 1=127.0.0.1:7100 >&2
+      luaraft serve raft.kv --dir d --join '[::1]:1,Raft.Example.:7100' &
+      await write localhost
+      write raft.example]])
+  end)
+
   it("a name that an operator gives the running member", function ()
     expect("200 200 ", [[
       luaraft init --id 1 --dir d --members 1=raft.example:7100 >&2

@@ -97,6 +97,23 @@ describe("a batch of tasks", function()
     assert.near(5, lead(rig, 1, 0, 51 * MS), 1)
   end)
 
+  it("forgets a long batch once a short one has followed", function()
+    local rig = started("a", 1)
+    lead(rig, 9, 0, 11 * MS)
+    for _ = 1, 2 do
+      assert.near(88, lead(rig, 1, 0, 300 * MS), 3)
+      lead(rig, 1, 0, 11 * MS)
+    end
+  end)
+
+  it("does not grow back at once if a new kind has joined", function()
+    local rig = started("b", 1)
+    lead(rig, 9, 0, 11 * MS)
+    rig:run("start", "a", 30)
+    lead(rig, 1, 0, 11 * MS)
+    assert.near(5, lead(rig, 4, 40 * MS, 300 * MS), 5)
+  end)
+
   it("shrinks again after a slow disk has recovered", function()
     local rig = started("a", 1)
     local _, size = lead(rig, 9, 40 * MS, 900 * MS)
