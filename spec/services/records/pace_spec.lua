@@ -61,6 +61,13 @@ describe("a batch of tasks", function()
     assert.near(7, lead(rig, 20, 40 * MS, 11 * MS), 3)
   end)
 
+  it("stays short if a costly task follows many cheap ones", function()
+    local rig = started("a", 1)
+    rig:run("start", "b", 8)
+    local _, size = lead(rig, 45, 40 * MS, 11 * MS)
+    assert.near(5, lead(rig, 30, 40 * MS, 11 * MS, size), 1)
+  end)
+
   it("stays short if the last functions are costly", function()
     local rig = assert(Rig.new((SOURCE:gsub("kind, function",
       "kind, function() end, function"))))
