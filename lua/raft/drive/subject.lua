@@ -138,14 +138,24 @@ local function ceased_remark(self, seed)
 end
 
 --- Adds the report to the result. A run is inconclusive without its upgrade, or
---- if no command of its random steps has succeeded.
+--- if no command of its random steps has succeeded, or if its saved calls are
+--- out of date.
 ---@param result SimResult
-function Subject:conclude(result)
+---@param script raft.saved.Script
+function Subject:conclude(result, script)
   local counts = self.report.counts
   self.commands:close()
   result.driven = self.report
   self.report.remark = ceased_remark(self, result.seed)
-  if result.ok and self.earlier then
+  local problem, remark = script:verdict()
+  if result.ok and remark then
+    self.report.remark = { kind = "refused", key = "refused", count = 0,
+      place = self.read.machine, text = remark,
+      is_guess = not script.is_early or self.read.expect ~= nil }
+  end
+  if result.ok and problem then
+    result.ok, result.unknown = false, problem
+  elseif result.ok and self.earlier then
     result.ok = false
     result.unknown = ("the upgrade to %s never took effect: %s"):format(
       self.read.machine, self.upgrade_failure or "no step asks for it")

@@ -2,13 +2,20 @@
 --
 -- finding.lua - makes the finding of lint's report from a runner's failure.
 
+local Handlers = require "raft.testing.calls.handlers"
 local Runner = require "raft.testing.runner"
+local cut = require "raft.shrink.cut"
 local explain = require "raft.testing.compare.explain"
+local replay = require "raft.testing.shrink.replay"
 local shrink = require "raft.testing.shrink"
 local spec = require "raft.testing.spec"
 local story = require "raft.testing.story"
+local subject = require "raft.testing.subject"
 
 local finding = {}
+
+local CALL_WORK = 250 -- of a usual call, see Runner:charge
+local THOROUGH_CALLS = 1300 -- what the comparisons of a sequence count as
 
 --- Describes a failure, with the latest command before it.
 ---@param runner raft.testing.Runner
@@ -28,11 +35,79 @@ function finding.at(runner, failure)
   return found
 end
 
+--- Plays the steps of a saved spec, which are among the runner's options.
+---@param runner raft.testing.Runner
+---@param handlers raft.lint.Handlers
+---@return table? finding
+function finding.of_saved(runner, handlers)
+  local given = runner.options
+  runner:reset(true)
+  local _, script = replay.run(runner, given.steps, handlers,
+    given.checks_steps)
+  local problem = given.checks_steps and script:verdict()
+  if problem then
+    runner:fail("outdated", problem)
+  end
+  return runner.failure and finding.at(runner, runner.failure)
+end
+
+---@param runner raft.testing.Runner
+---@return raft.lint.Handlers
+---@return boolean? has_generator
+function finding.describe(runner)
+  local description = subject.describe { machine = runner.path,
+    sandbox = runner.options.sandbox }
+  return Handlers.new(description), description and description.has_commands
+end
+
+--- Shrinks steps on a bare machine.
+---@param runner raft.testing.Runner
+---@param steps raft.testing.Played[]
+---@param key string of the failure
+---@param handlers raft.lint.Handlers
+---@param is_thorough boolean?
+---@return raft.testing.Played[]? played nil: the steps do not fail
+---@return integer runs
+function finding.shrink(runner, steps, key, handlers, is_thorough)
+  local progress = runner.options.progress or function() end
+  return shrink.run(steps, handlers, function(tried)
+    local before = runner.work
+    runner:reset(is_thorough)
+    local played, script = replay.run(runner, tried, handlers, true)
+    local outcome = { has_moved = script.has_moved,
+      work = (runner.work - before) / CALL_WORK
+        + (is_thorough and THOROUGH_CALLS or 0) }
+    if runner.failure and runner.failure.key == key then
+      outcome.played = played
+      progress(("shrinking a failure: %d calls"):format(#played))
+    end
+    return outcome
+  end)
+end
+
+-- Only the search marks a generator's steps. Otherwise any step may be one.
+local function marked_steps(runner)
+  local steps, _, has_generator = {}, finding.describe(runner)
+  for at, step in ipairs(runner.steps) do
+    if step.is_generated then
+      return runner.steps
+    end
+    steps[at] = cut.shallow(step)
+    steps[at].is_generated = has_generator
+  end
+  return steps
+end
+
 --- Describes a runner's failure, with a spec of the steps that it needs.
 ---@param runner raft.testing.Runner
 ---@param handlers raft.lint.Handlers
+---@param given { progress: function?, is_whole: boolean? }? is_whole keeps all
+--- steps
 ---@return table? finding nil: the runner has not failed
-function finding.shrunk(runner, handlers)
+---@return raft.testing.Played[]? steps
+---@return integer? runs of the shrinker
+function finding.shrunk(runner, handlers, given)
+  given = given or {}
   local failure = runner.failure
   if not failure then
     return nil
@@ -40,12 +115,21 @@ function finding.shrunk(runner, handlers)
     return { kind = failure.kind, text = failure.text }
   end
   -- The lines and warnings of these attempts are no part of the report.
-  local other = Runner.new(runner.path, runner.options)
+  local other = Runner.new(runner.path, cut.shallow(runner.options))
   other.counts_lines, other.stops_at_errors = false, runner.stops_at_errors
-  local steps = shrink.run(other, runner.steps, failure.key, handlers,
-    runner.options.progress or function() end)
+  other.options.progress = given.progress or runner.options.progress
+  local steps, small, runs = marked_steps(runner), nil, 0
+  for _, is_thorough in ipairs { false, true } do
+    if not (small or given.is_whole) then
+      small, runs = finding.shrink(other, steps, failure.key, handlers,
+        is_thorough)
+    end
+  end
+  other:reset(true)
+  steps = replay.run(other, small or steps, handlers, true)
   local found = finding.at(runner, failure)
-  if runner.stops_at_errors and other.failure then -- a search has no one log
+  -- A search has no one log.
+  if (runner.is_searched or runner.stops_at_errors) and other.failure then
     found = finding.at(other, other.failure)
   end
   found.calls, found.is_confirmed = #steps, other.failure ~= nil
@@ -56,7 +140,7 @@ function finding.shrunk(runner, handlers)
   end
   found.spec = spec.of(other, steps, handlers, other.failure or failure)
   other:close()
-  return found
+  return found, steps, runs
 end
 
 return finding

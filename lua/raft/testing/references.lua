@@ -1,96 +1,238 @@
 -- SPDX-License-Identifier: MIT
 --
--- references.lua - finds the arguments from earlier answers, such as ids.
--- They must follow those answers when steps are dropped or the machine changes.
+-- references.lua - finds the arguments that came from an earlier answer or from
+-- the state, such as ids. They must follow their origin when steps are dropped
+-- or the machine changes.
+--
+-- Small values are often equal by chance, so their names must agree too. Any
+-- other value belongs to the machine, unless a client has sent it first.
 
+local Script = require "raft.saved.script"
+local cut = require "raft.shrink.cut"
 local ordered = require "raft.ordered"
 
 local references = {}
 
-local SMALL = 1000 -- smaller numbers are often equal by chance
+local SMALL, SHORT = 1000000, 7 -- a number, and the bytes of a word
+local DEPTH_MAX = 8
+local STATES_MAX = 20 -- an outdated token is looked for so many steps back
+local AMOUNTS = { amount = true, count = true, n = true, by = true, qty = true,
+  quantity = true, price = true, limit = true, size = true }
 
 ---@class raft.testing.Played: raft.testing.Step
----@field answer any of a command that has succeeded
----@field entries integer the length of the runner's log after this step
+---@field verb string on a cluster, it may also be a fault
+---@field name string? for references
+---@field is_ok boolean? nil: the call has not ended
+---@field answer any
+---@field may_fail boolean?
+---@field state (fun(): any)? the state before this step
+---@field entries integer? the length of the runner's log after this step
+---@field background boolean? on a cluster: the next step does not wait for it
 
----@alias raft.testing.Follow fun(from: integer, field: string?): any
+---@class raft.testing.Argument
+---@field holder table
+---@field key any of the value in its holder
+---@field name string?
+---@field wanted table its declaration; empty if it has none
 
--- Copies a value, with change(leaf, key) in place of each text and number.
-local function map(value, key, change)
-  if type(value) == "string" or type(value) == "number" then
-    return change(value, key)
-  elseif type(value) ~= "table" then
-    return value
+local function add_arguments(list, holder, key, name, wanted)
+  local value = holder[key]
+  table.insert(list, { holder = holder, key = key, name = name,
+    wanted = wanted })
+  if type(value) == "table" and getmetatable(value) ~= Script.REFERENCE then
+    for inner in ordered.pairs(value) do
+      add_arguments(list, value, inner, type(inner) == "string" and inner
+        or name, wanted.item or (wanted.fields or {})[inner] or {})
+    end
   end
-  local copy = {}
-  for inner, item in ordered.pairs(value) do
-    copy[inner] = map(item, inner, change)
-  end
-  return setmetatable(copy, getmetatable(value))
 end
 
--- 'key' is a field of an argument, or a position in the call.
-local function is_likely(handlers, step, key, origin)
+--- Copies a step, and lists the arguments of the copy, nested ones too.
+---@param step raft.testing.Played
+---@param handlers raft.lint.Handlers
+---@return raft.testing.Played copy
+---@return raft.testing.Argument[]
+---@return raft.machine.Handler?
+function references.open(step, handlers)
+  local copy, list = cut.shallow(step), {}
+  copy.value = Script.map(step.value, function(reference) return reference end)
   local handler = handlers:find(step.value,
     step.verb == "query" and "question" or "command")
-  if handler and type(key) == "number" then
-    local declared = handler.types and handler.types[key - 1]
-    if declared and declared.from then
-      return declared.from == origin.name
+  if handler then
+    for at = 2, math.max(#copy.value, #handler.parameters + 1) do
+      add_arguments(list, copy.value, at, handler.parameters[at - 1],
+        (handler.types or {})[at - 1] or {})
     end
-    key = handler.parameters[key - 1]
+  elseif step.verb ~= "advance" then
+    add_arguments(list, copy, "value", nil, {})
   end
-  if key == (origin.field or "id") then
-    return true
-  elseif handler and (handler.types or handler.name == origin.name) then
-    return false
-  end
-  return not origin.field or origin.field == "id"
+  return copy, list, handler
 end
 
---- Returns a function that copies the value of the step at a position. An
---- argument from an earlier answer becomes follow(from, field), unless nil.
----@param steps raft.testing.Played[]
+local function is_scalar(value)
+  return type(value) == "string" or type(value) == "number" and value == value
+end
+
+local function is_token(value)
+  if type(value) == "number" then
+    return value > SMALL
+  end
+  return #value > SHORT or value:find "%d" ~= nil
+end
+
+-- Returns the places of each string and number in a value. A place has the
+-- 'outer' place, and its 'key' there, or 'nth' if it is a key itself.
+local function places_in(value, places, place, depth)
+  if is_scalar(value) then
+    places[value] = places[value] or {}
+    table.insert(places[value], place)
+  elseif type(value) == "table" and depth < DEPTH_MAX then
+    for nth, key in ipairs(ordered.keys(value)) do
+      places_in(value[key], places, { outer = place, key = key,
+        name = type(key) == "string" and key or place.name }, depth + 1)
+      if is_scalar(key) and is_token(key) then
+        places_in(key, places, { outer = place, nth = nth }, depth)
+      end
+    end
+  end
+  return places
+end
+
+local function reference_to(place, fields)
+  fields.key = place.nth
+  while place.outer do
+    if not place.nth then
+      table.insert(fields, 1, place.key)
+    end
+    place = place.outer
+  end
+  return setmetatable(fields, Script.REFERENCE)
+end
+
+local function stem(name)
+  return name and (name:gsub("s$", ""):gsub("_id$", ""))
+end
+
+-- Rates an answer as the origin of an argument: 0 is none, 1 is a guess.
+local function rate_answer(call, argument, origin, place)
+  local name, wanted = argument.name, argument.wanted
+  local field = place.name or "id"
+  local is_id = field == "id" or field:find "_id$"
+  local is_named = stem(name) == stem(field)
+  local is_from = wanted.from and wanted.from == origin.handler.name
+  if place.nth then
+    return argument.is_token and 1 or 0
+  elseif is_from and (is_named or is_id) then
+    return is_named and 5 or 4
+  elseif argument.is_token then
+    return is_named and 3 or 2
+  elseif wanted.from or AMOUNTS[name] or argument.is_chosen then
+    return 0
+  elseif is_named or is_id and name and (name:find "_id$"
+     or name == origin.handler.name) then
+    return 2
+  elseif wanted.kind or call.handler == origin.handler then
+    return 0
+  end
+  return is_id and type(argument.value) == "number" and 1 or 0
+end
+
+local function from_answer(calls, argument)
+  local best, found = 0, nil
+  for at = #calls - 1, 1, -1 do
+    local origin = calls[at]
+    -- An answer that repeats an argument is not its origin.
+    for _, place in ipairs(origin.answers[argument.value] or {}) do
+      local rate = rate_answer(calls[#calls], argument, origin, place)
+      local sent = origin.sent[argument.value]
+      if rate > best and not (sent and (argument.is_token
+         or sent.name and sent.name == place.name)) then
+        best, found = rate, reference_to(place, { of = "answer",
+          step = origin.step.name, was = argument.value, is_guess = rate == 1 })
+      end
+    end
+  end
+  return found
+end
+
+-- The other arguments should lead to the value, as in trips[trip].call. Returns
+-- nil if the path has a key that belongs to another record.
+local function anchored(call, argument, reference, chosen)
+  for at, key in ipairs(reference) do
+    local other = call.sent[key]
+    if other and other ~= argument then
+      reference[at] = other.holder[other.key]
+    elseif (type(key) == "number" or chosen[key]) and not argument.is_token then
+      return nil
+    end
+  end
+  return reference
+end
+
+local function from_state(calls, argument, chosen)
+  if argument.is_chosen or AMOUNTS[argument.name] then
+    return nil
+  end
+  for at = #calls, math.max(#calls - STATES_MAX, 1), -1 do
+    local call = calls[at]
+    call.states = call.states
+      or places_in(call.step.state and call.step.state(), {}, {}, 0)
+    for _, place in ipairs(call.states[argument.value] or {}) do
+      local reference = (argument.is_token
+          or place.name and stem(place.name) == stem(argument.name))
+        and anchored(calls[#calls], argument, reference_to(place, {
+          of = "state", step = at < #calls and call.step.name or nil,
+          was = argument.value }), chosen)
+      if reference then
+        return reference
+      end
+    end
+  end
+end
+
+---@param chosen table<any, table> the names under which clients sent a value
+local function link_call(calls, arguments, chosen)
+  local call, open = calls[#calls], {}
+  for _, argument in ipairs(arguments) do
+    local value = argument.holder[argument.key]
+    if is_scalar(value) and not argument.wanted.choices then
+      argument.value, call.sent[value] = value, call.sent[value] or argument
+      argument.is_token = is_token(value) and not chosen[value]
+      argument.is_chosen = chosen[value] and chosen[value][argument.name]
+      local reference = from_answer(calls, argument)
+      if reference then
+        argument.holder[argument.key] = reference
+      else
+        table.insert(open, argument)
+      end
+    end
+  end
+  for _, argument in ipairs(open) do
+    local reference = call.step.state and not call.step.is_generated
+      and from_state(calls, argument, chosen)
+    if reference then
+      argument.holder[argument.key] = reference
+    elseif call.step.is_ok then
+      chosen[argument.value] = chosen[argument.value] or {}
+      chosen[argument.value][argument.name or ""] = true
+    end
+  end
+end
+
+--- Copies played steps, with names, and with references in their values.
+---@param played raft.testing.Played[]
 ---@param handlers raft.lint.Handlers
----@return fun(at: integer, follow: raft.testing.Follow): any
-function references.of(steps, handlers)
-  local origins = {} -- by value, the latest first
-  for at, step in ipairs(steps) do
-    local sent = {} -- an answer that repeats an argument is not its origin
-    map(step.value, 0, function(leaf, key)
-      sent[type(leaf) == "string" and leaf or key] = true
-    end)
-    local function add(leaf, field)
-      if leaf ~= nil and leaf == leaf and not (sent[field]
-         or type(leaf) == "string" and sent[leaf]) then
-        origins[leaf] = origins[leaf] or {}
-        table.insert(origins[leaf], 1, { at = at, field = field,
-          name = (handlers:find(step.value) or {}).name })
-      end
-    end
-    if type(step.answer) == "table" then
-      for field, leaf in ordered.pairs(step.answer) do
-        add(leaf, field)
-      end
-    else
-      add(step.answer)
-    end
+---@return raft.testing.Played[]
+function references.link(played, handlers)
+  local steps, calls, chosen = {}, {}, {}
+  for at, original in ipairs(played) do
+    local step, arguments, handler = references.open(original, handlers)
+    step.name = (handler and handler.name or "step") .. "_" .. at
+    steps[at], calls[at] = step, { step = step, handler = handler or {},
+      sent = {}, answers = places_in(step.is_ok and step.answer, {}, {}, 0) }
+    link_call(calls, arguments, chosen)
   end
-  return function(at, follow)
-    local step = steps[at]
-    if step.verb == "advance" then
-      return step.value
-    end
-    return map(step.value, 0, function(leaf, key)
-      for _, origin in ipairs(origins[leaf] or {}) do
-        if origin.at < at and (type(leaf) == "string" or leaf > SMALL
-           or is_likely(handlers, step, key, origin)) then
-          return follow(origin.at, origin.field) or leaf
-        end
-      end
-      return leaf
-    end)
-  end
+  return steps
 end
 
 return references

@@ -1,96 +1,192 @@
 -- SPDX-License-Identifier: MIT
 --
--- shrink.lua - drops the steps that a failure does not need.
+-- shrink.lua - makes failing steps fewer and simpler. The caller plays them, on
+-- a bare machine (finding.lua) or on a cluster (drive/failure.lua).
 
+local Script = require "raft.saved.script"
 local core = require "raft.core"
+local cut = require "raft.shrink.cut"
+local pauses = require "raft.testing.shrink.pauses"
 local references = require "raft.testing.references"
+local values = require "raft.testing.shrink.values"
 
 local shrink = {}
 
-local CALLS_MAX = 100000 -- a count and no time, so that a run repeats
-local THOROUGH_CALLS = 1500 -- what the loads for a thorough sequence count as
+-- Work is counted in calls and not in time, so that a run repeats.
+local CALLS_MAX = 100000 -- for dropping steps
+local REWRITE_CALLS, LOWER_CALLS = 8000, 4000
+local PAIR_DISTANCE_MAX = 10
 
--- Plays the steps, except those from 'first' to 'last', up to a failure.
----@param value_of function? from references.of; nil: all arguments stay
----@return raft.testing.Played[]
-local function play(runner, steps, first, last, value_of)
-  local played, answers = {}, {}
-  local function follow(from, field)
-    if field then
-      return type(answers[from]) == "table" and answers[from][field]
-    end
-    return answers[from]
+---@class raft.shrink.Outcome
+---@field played raft.testing.Played[]? nil: it is not the same failure
+---@field work number as if it were so many calls
+---@field has_moved boolean? a reference has changed its value
+
+---@class raft.shrink.Job
+---@field play fun(steps: raft.testing.Played[]): raft.shrink.Outcome
+---@field handlers raft.lint.Handlers
+---@field played raft.testing.Played[] the smallest failure so far
+---@field steps raft.testing.Played[] the same with references
+---@field left number the work that this phase may still do
+---@field runs integer
+local Job = {}
+Job.__index = Job
+
+local function attempt(self, steps)
+  local outcome = self.play(steps)
+  self.left, self.runs = self.left - outcome.work, self.runs + 1
+  if outcome.played then
+    self.played = outcome.played
+    self.steps = references.link(outcome.played, self.handlers)
   end
-  for at, step in ipairs(steps) do
-    if (at < first or at > last) and not runner.failure then
-      local copy = { verb = step.verb, caller = step.caller, seed = step.seed,
-        from_entry = step.from_entry,
-        value = value_of and value_of(at, follow) or step.value }
-      local ok, answer = runner:play(copy)
-      if step.verb == "advance" then
-        copy.value = answer
-      elseif ok and step.verb == "propose" then
-        copy.answer, answers[at] = answer, answer
-      end
-      copy.entries = #runner.log
-      played[#played + 1] = copy
-    end
-  end
-  if runner.is_thorough then
-    runner:finish(true)
-  end
-  return played
+  return outcome.played ~= nil, outcome.has_moved
 end
 
---- Returns fewer steps that end in the same failure. The runner has then played
---- them on a new machine, with all checks.
----@param runner raft.testing.Runner
----@param steps raft.testing.Step[]
----@param key string of the failure
----@param handlers raft.lint.Handlers
----@param progress fun(text: string)
----@return raft.testing.Played[]
-function shrink.run(runner, steps, key, handlers, progress)
-  local calls, value_of, is_thorough = 0, nil, false
-  local function fails_without(first, last, linked)
-    runner:reset(is_thorough)
-    local played = play(runner, steps, first, last, linked)
-    calls = calls + #played
-    if is_thorough then
-      calls = calls + THOROUGH_CALLS
+-- Returns a step with its old values, or nil if it has lost their origin. A
+-- generator never sends an id that no answer gave, and a machine may trust it.
+local function literal_of(step, is_kept)
+  local copy, is_orphan = cut.shallow(step), false
+  copy.value = Script.map(step.value, function(reference)
+    if step.is_generated and not reference.is_guess then
+      is_orphan = is_orphan or not is_kept[reference.step]
+      return reference
     end
-    if runner.failure and runner.failure.key == key then
-      steps, value_of = played, references.of(played, handlers)
-      progress(("shrinking a failure: %d calls"):format(#steps))
-      return true
+    return reference.was
+  end)
+  return not is_orphan and copy or nil
+end
+
+---@return boolean
+function Job:is_spent()
+  return self.left <= 0 or core.sim_interrupted()
+end
+
+--- Keeps some changes if the steps still fail with them.
+---@param changes table<integer, raft.testing.Played|false> false drops a step
+---@return boolean
+function Job:try(changes)
+  if self:is_spent() or next(changes) == nil then
+    return false
+  end
+  local linked, literal, is_kept = {}, {}, {}
+  for at, old in ipairs(self.steps) do
+    local step = changes[at] or old
+    local plain = changes[at] ~= false and literal_of(step, is_kept)
+    if plain then
+      table.insert(linked, step)
+      table.insert(literal, plain)
+      is_kept[step.name or ""] = true
     end
   end
-  is_thorough = not fails_without(0, 0)
-  local size = math.ceil(#steps / 2)
-  if is_thorough and not fails_without(0, 0) then
-    size = 0
+  local has_failed, has_moved = attempt(self, linked)
+  return has_failed or has_moved and attempt(self, literal) or false
+end
+
+local function drop(job, is_dropped)
+  local changes = {}
+  for at, step in ipairs(job.steps) do
+    if is_dropped(step, at) then
+      changes[at] = false
+    end
   end
+  return job:try(changes)
+end
+
+local function drop_chunks(job, size)
   while size > 0 do
-    local before, last = #steps, #steps - 1
-    if is_thorough then
-      last = #steps -- a comparison may not need the last step
-    end
-    while last > 0 and calls < CALLS_MAX and not core.sim_interrupted() do
+    local before, last = #job.steps, #job.steps
+    while last > 0 and not job:is_spent() do
       local first = last - size + 1
-      if not fails_without(first, last, value_of) and not is_thorough then
-        fails_without(first, last)
-      end
+      drop(job, function(_, at) return at >= first and at <= last end)
       -- Pairs overlap, since a step and its undoing can only go together.
-      last = math.min(size == 2 and last or first, #steps) - 1
+      last = math.min(size == 2 and last or first, #job.steps + 1) - 1
     end
-    if size == 3 or size == 1 and #steps < before then
+    if size == 3 or size == 1 and #job.steps < before then
       size = 2
     else
       size = math.floor(size / 2)
     end
   end
-  runner:reset(true)
-  return play(runner, steps, 0, 0)
+end
+
+-- Steps that do not overlap fail whatever the timing is.
+local function serialize(job, first, last)
+  local changes = {}
+  for at = first, math.min(last, #job.steps) do
+    if job.steps[at].background then
+      changes[at] = cut.shallow(job.steps[at])
+      changes[at].background = false
+    end
+  end
+  job:try(changes)
+end
+
+-- Tries two steps as their sum, as neither, or the later in the earlier place.
+local function join_pairs(job)
+  for second = #job.steps, 2, -1 do
+    for first = second - 1, math.max(1, second - PAIR_DISTANCE_MAX), -1 do
+      local later = job.steps[second]
+      if not later or values.add(job, first, second)
+         or second > first + 1 and job.steps[second + 1]
+           and (job:try { [first] = false, [second] = false }
+             or job:try { [first] = later, [second] = false }) then
+        break
+      end
+    end
+  end
+end
+
+-- The cheap ones come first.
+local REWRITES = { pauses.merge, pauses.replace_calls, values.raise,
+  values.unify, values.renumber, join_pairs, values.vary }
+
+local function rewrite(job)
+  repeat
+    local count = #job.steps
+    for _, change in ipairs(REWRITES) do
+      local before = job.steps
+      change(job)
+      if job.steps ~= before then
+        drop_chunks(job, 1)
+      end
+    end
+  until #job.steps == count
+end
+
+--- Shrinks steps.
+---@param steps raft.testing.Played[]
+---@param handlers raft.lint.Handlers
+---@param play fun(steps: raft.testing.Played[]): raft.shrink.Outcome
+---@return raft.testing.Played[]? played nil: the steps do not fail
+---@return integer runs
+function shrink.run(steps, handlers, play)
+  local job = setmetatable({ play = play, handlers = handlers, runs = 0,
+    left = CALLS_MAX }, Job)
+  if not attempt(job, steps) then
+    return nil, job.runs
+  end
+  drop(job, function(step, at) -- faults, and calls that had no effect
+    return at < #job.steps and step.verb ~= "advance" and step.verb ~= "upgrade"
+      and (step.verb ~= "propose" or step.is_ok == false)
+  end)
+  serialize(job, 1, #job.steps)
+  drop_chunks(job, math.ceil(#job.steps / 2))
+  for at = 1, #job.steps do
+    serialize(job, at, at)
+  end
+  if not job:is_spent() then
+    job.left = REWRITE_CALLS
+    rewrite(job)
+    job.left = LOWER_CALLS
+    pauses.round(job)
+    repeat -- small values allow further changes
+      values.lower(job)
+      local count = #job.steps
+      drop_chunks(job, 1)
+      values.vary(job)
+    until #job.steps == count
+  end
+  return job.played, job.runs
 end
 
 return shrink

@@ -5,6 +5,8 @@
 
 local references = require "raft.testing.references"
 local quantity = require "raft.support.quantity"
+local saved = require "raft.saved"
+local saved_text = require "raft.saved.text"
 local source = require "raft.schedule.source"
 local unit = require "raft.unit"
 local warnings = require "raft.testing.warnings"
@@ -15,6 +17,7 @@ local FRAME = [[
 -- Found by luaraft lint. The last call raises an error until this is fixed:
 -- %s
 local raft = require "raft"
+local saved = require "raft.saved"
 
 describe(%s, function()
   it(%s, function()
@@ -24,6 +27,7 @@ end)
 ]]
 local REPLAY = [[
 local options = %s
+    options.checks_steps = true
     options.steps = {
       %s
     }
@@ -32,36 +36,51 @@ local options = %s
 local TITLES = { invariant = "keeps its invariants", halts = "does not halt",
   error = "raises no Lua error", runaway = "ends each call" }
 
--- Returns the calls as Lua. It goes backwards, to name only the used answers.
-local function body_of(steps, handlers, has_seeds)
-  local value_of = references.of(steps, handlers)
-  local lines, names, uses = {}, {}, {}
-  local function follow(from, field)
-    names[from] = "answer" .. from
-    uses[#uses + 1] = names[from]
-    if field then
-      local key = source.value { [field] = 0 }:match "^{ ([%w_]+) = "
-      uses[#uses] = names[from]
-        .. (key and "." .. key or "[" .. source.value(field) .. "]")
+-- Returns a reference as an expression, and notes the variable that it uses.
+local function expression_of(reference, at, is_used)
+  local text = reference.of .. (reference.step and reference.step:match "%d+$"
+    or at)
+  is_used[text] = true
+  for _, key in ipairs(reference) do
+    local word = type(key) == "string"
+      and source.value { [key] = 0 }:match "^{ ([%w_]+) = "
+    if word then
+      text = text .. "." .. word
+    else
+      text = ("%s[%s]"):format(text, saved_text.value(key, function(inner)
+        return expression_of(inner, at, is_used)
+      end))
     end
-    return "\0use " .. #uses
   end
+  if reference.key then
+    return ('require("raft.ordered").keys(%s)[%d]'):format(text, reference.key)
+  end
+  return text
+end
+
+-- Returns the calls as Lua. It goes backwards, to name only the used answers.
+local function body_of(steps, has_seeds)
+  local lines, is_used = { "unit:finish()" }, {}
   for at = #steps, 1, -1 do
-    local step, value = steps[at], value_of(at, follow)
+    local step, value = steps[at], steps[at].value
     if step.verb == "advance" then
       value = quantity.duration_text(value)
     end
-    local text = source.value(value):gsub('"\\000use (%d+)"', function(number)
-      return uses[tonumber(number)]
+    local text = saved_text.value(value, function(reference)
+      return ("unit:need(%s)"):format(expression_of(reference, at, is_used))
     end)
-    if step.caller then
-      text = text .. ", " .. source.value { caller = step.caller }
+    if step.caller or step.may_fail then
+      text = text .. ", "
+        .. source.value { caller = step.caller, may_fail = step.may_fail }
     end
     text = ("unit:%s(%s)"):format(step.verb, text)
-    if names[at] then
-      text = ("local _, %s = %s"):format(names[at], text)
+    if is_used["answer" .. at] then
+      text = ("local _, answer%d = %s"):format(at, text)
     end
     table.insert(lines, 1, text)
+    if is_used["state" .. at] then
+      table.insert(lines, 1, ("local state%d = unit:state()"):format(at))
+    end
     if has_seeds then
       table.insert(lines, 1, ("unit:seed(%d)"):format(step.seed))
     end
@@ -94,7 +113,7 @@ local function fails(runner, body)
     return false -- it has more local variables than Lua allows
   end
   local ok, message = pcall(function()
-    run(require "raft", unit.open(runner.path, options))
+    run(require "raft", saved.unit(unit.open(runner.path, options)))
   end)
   local failure = runner.failure
   -- The line at which a limit is reached may differ.
@@ -108,15 +127,16 @@ local function unit_test(runner, body)
   if next(options) then
     opening = opening .. ", " .. source.value(options)
   end
-  return ("local unit = raft.unit(%s)\n    %s"):format(opening, body)
+  return ("local unit = saved.unit(raft.unit(%s))\n    %s"):format(opening,
+    body)
 end
 
 local function replay(runner, steps)
   local given, lines = runner.options, {}
   for at, step in ipairs(steps) do
-    lines[at] = source.value { verb = step.verb, value = step.value,
-      caller = step.caller, seed = step.seed,
-      from_entry = step.from_entry } .. ","
+    lines[at] = saved_text.value { verb = step.verb, value = step.value,
+      caller = step.caller, seed = step.seed, name = step.name,
+      may_fail = step.may_fail, from_entry = step.from_entry } .. ","
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,
@@ -131,11 +151,12 @@ end
 ---@param failure raft.testing.Failure
 ---@return string text
 function spec.of(runner, steps, handlers, failure)
+  steps = saved_text.prepare(references.link(steps, handlers), handlers)
   local test = replay(runner, steps)
   -- Only the failure of a comparison has an index.
   if runner.failure and TITLES[failure.kind] and not failure.index then
     for _, has_seeds in ipairs { false, true } do
-      local body = body_of(steps, handlers, has_seeds)
+      local body = body_of(steps, has_seeds)
       if fails(runner, body) then
         test = unit_test(runner, body)
         break

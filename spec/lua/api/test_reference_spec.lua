@@ -37,6 +37,7 @@ local FUNCTIONS = {
   ["raft.textbook."] = { raft.textbook },
   ["raft.chaos."] = { (require "raft.chaos") },
   ["raft.drive."] = { (require "raft.drive") },
+  ["raft.saved."] = { (require "raft.saved") },
   ["raft.lab."] = { (require "raft.lab") },
   ["raft.lint."] = { (require "raft.lint") },
   ["raft.coverage."] = { require "raft.coverage", "discount lines" },

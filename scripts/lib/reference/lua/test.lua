@@ -189,6 +189,7 @@ For an introduction, see docs/debugging.md#lint.]],
   { "lint", "lint.", as = "raft.lint." },
   { "drive", "drive.scenario", as = "raft.drive.scenario" },
   { heading = "The report of a driven run", class = "DriveReport" },
+  { "saved", "saved.", as = "raft.saved." },
   object("raft.coverage.File", "Line hits", [[
 With the option 'lines', the result of scenario:run has line_hits. raft.coverage
 sums the hits of several runs, and says

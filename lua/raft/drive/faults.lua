@@ -1,0 +1,54 @@
+-- SPDX-License-Identifier: MIT
+--
+-- faults.lua - the steps of a driven run that are faults.
+
+local nemesis = require "raft.nemesis"
+
+---@type table<string, fun(self: DriveRun, generator: raft.support.Random)>
+local STEPS = {}
+
+local LASTS = { "50ms", "1500ms" }
+
+local function inflict(self, ...)
+  local faults = { ... }
+  self:in_background(function()
+    for _, fault in ipairs(faults) do
+      fault:once(self.cluster)
+      self.cluster:sleep "50ms"
+    end
+  end)
+end
+
+local function any_member(self, generator)
+  local id = self.current.member or generator:number(self.cluster.nodes)
+  self.current.member = id
+  self.report.texts[#self.report.steps] = "member " .. id
+  return id
+end
+
+for _, name in ipairs { "crash", "pause" } do
+  STEPS[name] = function(self, generator)
+    inflict(self, nemesis[name] { target = any_member(self, generator),
+      lasts = LASTS })
+  end
+end
+
+function STEPS.partition(self, generator)
+  inflict(self, nemesis.partition { target = any_member(self, generator),
+    kind = "isolate", lasts = LASTS })
+end
+
+function STEPS.crash_all(self)
+  inflict(self, nemesis.crash_all { lasts = LASTS })
+end
+
+function STEPS.restore(self, generator)
+  if not self.cluster.takes_snapshots() then
+    return STEPS.crash(self, generator)
+  end
+  local id = any_member(self, generator)
+  inflict(self, nemesis.snapshot { target = id },
+    nemesis.crash { target = id, lasts = "10ms" })
+end
+
+return STEPS

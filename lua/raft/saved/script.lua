@@ -1,0 +1,218 @@
+-- SPDX-License-Identifier: MIT
+--
+-- script.lua - one run of saved calls. It gives their references values, and
+-- judges whether the calls still reach the situation that once failed.
+
+local ordered = require "raft.ordered"
+local show = require("raft.testing.compare.explain").show
+
+--- An argument that is looked up during a run. Its items are a path.
+---@class raft.saved.Reference
+---@field of "answer"|"state"
+---@field step string? the call with that answer, or that follows that state
+---@field key integer? it means the Nth key of the table at the path
+---@field was any the value to use if the path leads nowhere
+---@field is_guess boolean? the values may have been equal by chance
+
+---@class raft.saved.Script
+---@field answers table<string, any> by the name of the step
+---@field states table<string, fun(): any> the same for the state before it
+---@field calls integer how many have ended
+---@field refusals integer how many of those no longer succeed
+---@field has_moved boolean? a reference had another value than 'was'
+---@field is_guessing boolean? a path has led nowhere
+---@field refusal string? about the first call that no longer succeeds
+---@field is_early boolean? other calls have followed that call
+---@field outdated string? why the calls prove nothing
+local Script = { REFERENCE = {} }
+Script.__index = Script
+
+local BUILT_IN = { ["line.try"] = true, ["line.leave"] = true,
+  ["line.turn"] = true, ready = true, events = true }
+local LUA_TYPES = { text = "string", whole = "number", number = "number",
+  boolean = "boolean", object = "table", list = "table", map = "table" }
+
+---@return raft.saved.Script
+function Script.new()
+  return setmetatable({ answers = {}, states = {}, calls = 0, refusals = 0 },
+    Script)
+end
+
+--- Copies a value, with change(reference) in place of each reference.
+---@param value any
+---@param change fun(reference: raft.saved.Reference): any
+---@return any
+function Script.map(value, change)
+  if getmetatable(value) == Script.REFERENCE then
+    return change(value)
+  elseif type(value) ~= "table" then
+    return value
+  end
+  local copy = {}
+  for key, item in ordered.pairs(value) do
+    copy[key] = Script.map(item, change)
+  end
+  return setmetatable(copy, getmetatable(value))
+end
+
+--- Replaces each collection of a state by a table of its records, by their key.
+--- If the key has several fields, that table is a list.
+---@param state any
+---@return any state
+function Script.with_records(state)
+  for name, field in pairs(type(state) == "table" and state or {}) do
+    if type(field) == "table" and field.last_tag and field.rows then
+      local records, names = {}, field.key.fields
+      for _, record in ordered.pairs(field.rows) do
+        records[#names == 1 and record[names[1]] or #records + 1] = record
+      end
+      state[name] = records
+    end
+  end
+  return state
+end
+
+local function look_up(self, reference, state)
+  local value = self.answers[reference.step]
+  if reference.of == "state" then
+    value = (self.states[reference.step] or state)()
+  end
+  for _, key in ipairs(reference) do
+    if type(value) ~= "table" then
+      return nil
+    end
+    value = value[Script.map(key, function(inner)
+      return look_up(self, inner, state)
+    end)]
+  end
+  if reference.key then
+    return type(value) == "table" and ordered.keys(value)[reference.key] or nil
+  end
+  return value
+end
+
+--- Returns the value to send for a call.
+---@param step { value: any, name: string? }
+---@param state fun(): any gives the state before this call
+---@return any value
+---@return true? is_skipped a reference has no value
+function Script:resolve(step, state)
+  local missing
+  if step.name then
+    self.states[step.name] = state
+  end
+  local call = Script.map(step.value, function(reference)
+    local value = look_up(self, reference, state)
+    if value == nil and reference.was == nil then
+      missing = ("%s has no value at %s"):format(reference.step or "the state",
+        show(reference[#reference]))
+    elseif value == nil then
+      value, self.is_guessing = reference.was, true
+    end
+    self.has_moved = self.has_moved or value ~= reference.was
+    return value
+  end)
+  if missing then
+    self:skip(step, missing)
+    return nil, true
+  end
+  return call
+end
+
+-- A range is no part of a shape, since a fix may narrow it.
+local function has_shape(wanted, value)
+  if value == nil or type(value) == "userdata" then
+    return wanted.is_optional or wanted.is_nullable or wanted.kind == "any"
+  elseif type(value) ~= (LUA_TYPES[wanted.kind] or type(value)) then
+    return false
+  end
+  for name, field in pairs(wanted.fields or {}) do
+    if not has_shape(field, value[name]) then
+      return false
+    end
+  end
+  for name in pairs(wanted.fields and value or {}) do
+    if not wanted.fields[name] then
+      return false
+    end
+  end
+  for _, choice in ipairs(wanted.choices or {}) do
+    if choice == value then
+      return true
+    end
+  end
+  return not wanted.choices
+end
+
+local function is_understood(handlers, step, call)
+  local noun = step.verb == "query" and "question" or "command"
+  local handler = handlers:find(call, noun)
+  if not handler then
+    return not handlers[noun][1] or type(call) ~= "table" or BUILT_IN[call[1]]
+  elseif step.may_fail or not handler.types then
+    return true
+  end
+  local types = { { kind = "text" } }
+  for at, wanted in ipairs(handler.types) do
+    types[at + 1] = wanted
+  end
+  return has_shape({ fields = types }, call)
+end
+
+-- A fix often refuses one call, and the last call may depend on that one. If
+-- more are refused, or the first of several, another edit is the likely cause.
+local function count(self, step, refusal)
+  self.calls, self.is_early = self.calls + 1, self.refusal ~= nil
+  if self.calls == 2 or self.refusals > 1 then
+    self.outdated = self.outdated or self.refusal
+  end
+  if refusal and not step.may_fail then
+    self.refusal, self.refusals = self.refusal or refusal, self.refusals + 1
+  end
+end
+
+--- Notes a call that is not sent, because it lacks an argument.
+---@param step { may_fail: boolean? }
+---@param why string
+function Script:skip(step, why)
+  if not (self.refusal or step.may_fail) then
+    self.outdated = self.outdated or why
+  end
+  count(self, step, why)
+end
+
+--- Notes how a call has ended.
+---@param handlers raft.lint.Handlers
+---@param step { verb: string, name: string?, may_fail: boolean? }
+---@param call any what was sent
+---@param ok boolean?
+---@param answer any or the error message
+function Script:note(handlers, step, call, ok, answer)
+  local refusal
+  if not ok or answer == false then
+    refusal = ("%s is refused: %s"):format(show(call), show(answer))
+  elseif step.name then
+    self.answers[step.name] = answer
+  end
+  if not ok and not is_understood(handlers, step, call)
+     or self.is_guessing and not (self.refusal or step.may_fail) then
+    self.outdated = self.outdated or refusal
+  end
+  count(self, step, refusal)
+end
+
+--- Judges calls that have caused no failure.
+---@return string? problem they prove nothing
+---@return string? remark they pass only if a refusal is the fix
+function Script:verdict()
+  if self.outdated then
+    return ("the saved calls are out of date, and no longer reach their"
+      .. " situation: %s; edit them, or add may_fail = true to a call that your"
+      .. " fix refuses"):format(self.outdated)
+  end
+  return nil, self.refusal and ("%s; if that is your fix, add may_fail = true"
+    .. " to the call, or else it no longer reaches its situation"):format(
+    self.refusal)
+end
+
+return Script

@@ -1,0 +1,60 @@
+-- SPDX-License-Identifier: MIT
+--
+-- replay.lua - plays steps that may have references on a runner.
+
+local Script = require "raft.saved.script"
+local backend_state = require "raft.backend.state"
+local cut = require "raft.shrink.cut"
+
+local replay = {}
+
+local STATE_BYTES_MAX = 65536 -- a larger state costs too much at each step
+
+local function play(runner, step, script, handlers)
+  local ok, answer = runner:play(step)
+  if step.verb == "advance" then
+    step.value = answer
+  elseif step.verb ~= "probe" then
+    step.is_ok, step.answer = ok and answer ~= false, answer
+    script:note(handlers, step, step.value, ok, answer)
+  end
+  step.entries = #runner.log
+end
+
+--- Plays steps on a runner that was reset, up to a failure.
+---@param runner raft.testing.Runner
+---@param steps raft.testing.Played[]
+---@param handlers raft.lint.Handlers
+---@param reads_state boolean? otherwise a reference to the state finds nothing
+---@return raft.testing.Played[]
+---@return raft.saved.Script
+function replay.run(runner, steps, handlers, reads_state)
+  local script, played = Script.new(), {}
+  for _, step in ipairs(steps) do
+    if runner.failure then
+      break
+    end
+    local copy, bytes = cut.shallow(step), nil
+    if reads_state then
+      bytes = runner.handle:view "state"
+      reads_state = bytes and #bytes <= STATE_BYTES_MAX
+    end
+    function copy.state()
+      if bytes and #bytes <= STATE_BYTES_MAX then
+        return Script.with_records(backend_state.decode(bytes))
+      end
+    end
+    local value, is_skipped = script:resolve(step, copy.state)
+    if not is_skipped then
+      copy.value = value
+      play(runner, copy, script, handlers)
+      table.insert(played, copy)
+    end
+  end
+  if runner.is_thorough then
+    runner:finish(true)
+  end
+  return played, script
+end
+
+return replay
