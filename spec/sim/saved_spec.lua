@@ -1,0 +1,233 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Failures are shrunk, and saved as calls that survive edits of the machine.
+
+local Runner = require "raft.testing.runner"
+local constants = require "spec.support.constants"
+local drive = require "raft.drive"
+local failure = require "raft.drive.failure"
+local files = require "spec.lua.unit.files"
+local finding = require "raft.testing.finding"
+local output = require "raft.support.output"
+local saved = require "raft.saved"
+local scenario_subject = require "raft.scenario.result.subject"
+local whole_file = require "spec.support.whole_file"
+
+local compile = rawget(_G, "loadstring") or load
+
+local function machine(body)
+  return files.service([[
+    local args = require "raft.arguments"
+    local N = { size = args.integer { min = 3, max = 1000 } }
+    service.invariant(S, "good", function(self) return not self.bad end)
+  ]] .. body)
+end
+
+local function edit(path, old, new)
+  local text, count = whole_file.read(path):gsub(old:gsub("%p", "%%%0"), new)
+  assert(count > 0, old)
+  whole_file.write(path, text)
+end
+
+-- A number is a pause in seconds, and a function makes a call from the state.
+local function failed(path, calls)
+  local runner = Runner.new(path, { machine = path, seed = 1, sandbox = true })
+  runner:reset()
+  for _, call in ipairs(calls) do
+    if type(call) == "function" then
+      call = call(require("raft.backend.state").decode(
+        (runner.handle:view "state")))
+    end
+    runner:play(type(call) == "number" and runner:step("advance", call * 1e6)
+      or runner:step("propose", call))
+  end
+  runner:close()
+  assert(runner.failure)
+  return runner
+end
+
+local function shrunk(body, calls)
+  local runner, list = failed(machine(body), calls), {}
+  local _, steps, runs = finding.shrunk(runner, (finding.describe(runner)))
+  for at, step in ipairs(steps) do
+    list[at] = step.verb == "advance" and step.value / 1e6 or step.value
+  end
+  return list, runs
+end
+
+-- Returns the texts of the scenario and of the spec.
+local function save(path, calls)
+  local create, text = output.create, nil
+  function output.create(name, written)
+    text = written
+    return name
+  end
+  local ok, result = pcall(failure.of_search, { label = "m.lua",
+    scenario = drive.scenario { machine = path } }, failed(path, calls),
+    { nodes = 1 })
+  output.create = create
+  assert(ok, result)
+  assert.equal("m-1-small.lua", result.path)
+  return text, result.finding.spec
+end
+
+local function verdict(text, is_strict)
+  local result = assert(compile(text))():run { strict = is_strict }
+  return result.ok and "passes" or result.unknown or result.violation.text
+end
+
+local function both(pattern, scenario, spec)
+  local function call(_, body) body() end
+  local ok, message = pcall(
+    assert(compile("local describe, it = ...\n" .. spec)), call, call)
+  assert.matches(pattern, verdict(scenario))
+  assert.matches(pattern, ok and "passes" or message)
+end
+
+local SUM = [[
+  args.command(S, "add", N)
+  function S.command:add(n) self.sum = (self.sum or 0) + n end
+  args.command(S, "check", N)
+  function S.command:check() self.bad = (self.sum or 0) >= 100 end
+]]
+local ADDS = { { "add", 60 }, { "add", 70 }, { "check", 500 } }
+local TIMER = [[
+  function S.command:start() self.n = 0; self:after("50s", "late") end
+  function S.command:fail() self.n = self.n + 1; self.bad = self.n > 2 end
+  function S.timer:late() self.bad = true end
+]]
+local DESK = [[
+  function S:init() self.last, self.uses = 0, {} end
+  function S.command:open()
+    self.last = self.last + 1
+    self.uses[self.last] = 0
+    return { count = 1, ticket = { id = self.last }, waiting = 1 }
+  end
+  args.command(S, "use", { id = args.integer { min = 1, from = "open" } })
+  function S.command:use(id)
+    if not self.uses[id] then self:refuse "no" end
+    self.uses[id] = self.uses[id] + 1
+    self.bad = self.uses[id] > 2
+  end
+]]
+local USES = { { "open" }, { "open" }, { "use", 2 }, { "use", 2 },
+  { "use", 2 } }
+
+describe("the shrinker #slow", function()
+  after_each(files.remove)
+
+  it("joins calls, and lowers values within their range", function()
+    assert.same({ { "add", 100 }, { "check", 3 } }, (shrunk(SUM, ADDS)))
+  end)
+
+  it("keeps a generator's values", function()
+    assert.same(ADDS, (shrunk(SUM .. "function S.commands() end", ADDS)))
+  end)
+
+  it("keeps the call whose answer a generator has used", function()
+    local calls = { { "open" }, { "close", 7 } }
+    assert.same(calls, (shrunk([[
+      function S.commands() end
+      function S.command:open() return 7 end
+      function S.command:close(id) self.bad = id end]], calls)))
+  end)
+
+  it("makes one pause of several, or of calls", function()
+    local start, fail = { "start" }, { "fail" }
+    assert.same({ start, 60 }, (shrunk(TIMER, { start, 20, 20, 20 })))
+    assert.same({ start, 60 }, (shrunk(TIMER, { start, fail, fail, fail })))
+  end)
+
+  it("stops when its work is spent", function()
+    finally(constants.lower("raft.testing.shrink", "CALLS_MAX", 100000, 0))
+    assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
+  end)
+
+  it("keeps the fault that a seed's failure needs #once", function()
+    local path = machine [[
+      function S.command:put() self.x = true end
+      local restore = S.restore
+      function S:restore(...) restore(self, ...); self.bad = self.x end]]
+    local subject = scenario_subject.of("m.lua", drive.scenario {
+      machine = path, members = 1, steps = { { "call", 1 }, { "pause", 2 },
+        { "call", 3 }, { "sleep", "1s" }, { "restore", 4 } } }, {})
+    local text = failure.of_seed(subject, subject.run(1, nil, true),
+      function() end)
+    assert.matches('steps = {%s+{ "propose", { "put" } },%s+'
+      .. '{ "restore", member = 1 },%s+}', text)
+    assert.matches("is broken", verdict(text))
+    edit(path, "self.bad = self.x", "")
+    assert.equal("passes", verdict(text))
+  end)
+end)
+
+describe("a saved failure #slow #once", function()
+  after_each(files.remove)
+
+  it("follows an id, and passes if the fix refuses a call", function()
+    local path = machine(DESK)
+    local text, spec = save(path, USES)
+    edit(path, "= 0, {} end", "= 40, {} end function S.command.more() end")
+    both("is broken", text, spec)
+    edit(path, "not self.uses[id]", "self.uses[id] > 1")
+    assert.equal("passes", verdict(text, true))
+    edit(path, "self.uses[id] > 1", "self.uses[id] > 0")
+    both("passes", text, spec)
+    assert.matches("is refused.*may_fail", verdict(text, true))
+  end)
+
+  it("says if it no longer reaches its situation", function()
+    for _, row in ipairs {
+      { DESK, USES, "not self.uses[id]", "true" },
+      { DESK, USES, "{ id = self.last }", "{}" },
+      { SUM, ADDS, "add(n)", "add(n) self:refuse 'no'" },
+      { SUM, ADDS, "check", "verify" },
+      { SUM, ADDS, '"check", N', '"check", N, { b = args.boolean() }' },
+    } do
+      local path = machine(row[1])
+      local text, spec = save(path, row[2])
+      edit(path, row[3], row[4])
+      both("out of date", text, spec)
+    end
+  end)
+
+  it("takes a token from the state, also a replaced one", function()
+    local path, old = machine [[
+      require("raft.records").define(S, "users", { key = { "name" } })
+      function S.command:reset(name)
+        self.stale = (self.users:get(name) or {}).token
+        self.users:put { name = name, token = "t" .. math.random(1e9) }
+      end
+      function S.command:enter(token) self.bad = token == self.stale end]], nil
+    local text, spec = save(path, { { "reset", "reference1" }, function(state)
+      old = select(2, next(state.users.rows)).token
+      return { "reset", "reference1" }
+    end, function() return { "enter", old } end })
+    assert.matches("saved.state {", text)
+    edit(path, '"t" ..', '"u" ..')
+    both("is broken", text, spec)
+  end)
+
+  it("waits for a timer that an edit has made longer", function()
+    local path = machine((TIMER:gsub("50s", "3d")))
+    local text, spec = save(path, { { "start" }, 4 * 86400 })
+    edit(path, "3d", "9d")
+    both("is broken", text, spec)
+  end)
+
+  it("refuses a misspelt field or name", function()
+    for pattern, step in pairs {
+      may_fail = { "propose", 1, mayfail = true },
+      ["an earlier step"] = { "propose", saved.answer { "x" } },
+    } do
+      assert.error_matches(function()
+        drive.scenario { machine = "m.lua", steps = { step } }
+      end, "steps%[1%].*" .. pattern)
+    end
+  end)
+
+  it("runs as in the manual", function()
+    local text = whole_file.read "docs/reference/saved.md":match "```lua(.-)```"
+    assert.equal("passes", verdict((text:gsub("shop", "docs/examples/shop"))))
+  end)
+end)
