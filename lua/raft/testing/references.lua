@@ -13,7 +13,7 @@ local ordered = require "raft.ordered"
 
 local references = {}
 
-local SMALL, SHORT = 1000000, 7 -- a number, and the bytes of a word
+local SMALL, SHORT = 1000, 7 -- a number, and the bytes of a word
 local DEPTH_MAX = 8
 local STATES_MAX = 20 -- an outdated token is looked for so many steps back
 local AMOUNTS = { amount = true, count = true, n = true, by = true, qty = true,
@@ -131,10 +131,12 @@ local function rate_answer(call, argument, origin, place)
   elseif is_named or is_id and name and (name:find "_id$"
      or name == origin.handler.name) then
     return 2
+  elseif is_id and type(argument.value) == "string" then
+    return argument.is_new and 1 or 0
   elseif wanted.kind or call.handler == origin.handler then
     return 0
   end
-  return is_id and type(argument.value) == "number" and 1 or 0
+  return is_id and 1 or 0
 end
 
 local function from_answer(calls, argument)
@@ -155,18 +157,19 @@ local function from_answer(calls, argument)
   return found
 end
 
--- The other arguments should lead to the value, as in trips[trip].call. Returns
--- nil if the path has a key that belongs to another record.
-local function anchored(call, argument, reference, chosen)
+-- Puts the other arguments into a path, as in trips[trip].call, and counts
+-- them. Returns -1 if the path has a key that belongs to another record.
+local function anchor(call, argument, reference, chosen)
+  local count = 0
   for at, key in ipairs(reference) do
     local other = call.sent[key]
     if other and other ~= argument then
-      reference[at] = other.holder[other.key]
+      reference[at], count = other.holder[other.key], count + 1
     elseif (type(key) == "number" or chosen[key]) and not argument.is_token then
-      return nil
+      return -1
     end
   end
-  return reference
+  return count
 end
 
 local function from_state(calls, argument, chosen)
@@ -174,18 +177,22 @@ local function from_state(calls, argument, chosen)
     return nil
   end
   for at = #calls, math.max(#calls - STATES_MAX, 1), -1 do
-    local call = calls[at]
+    local call, best, found = calls[at], -1, nil
     call.states = call.states
       or places_in(call.step.state and call.step.state(), {}, {}, 0)
     for _, place in ipairs(call.states[argument.value] or {}) do
-      local reference = (argument.is_token
-          or place.name and stem(place.name) == stem(argument.name))
-        and anchored(calls[#calls], argument, reference_to(place, {
-          of = "state", step = at < #calls and call.step.name or nil,
-          was = argument.value }), chosen)
-      if reference then
-        return reference
+      if argument.is_token
+         or place.name and stem(place.name) == stem(argument.name) then
+        local reference = reference_to(place, { of = "state",
+          step = at < #calls and call.step.name or nil, was = argument.value })
+        local count = anchor(calls[#calls], argument, reference, chosen)
+        if count > best then
+          best, found = count, reference
+        end
       end
+    end
+    if found then
+      return found
     end
   end
 end
@@ -198,6 +205,8 @@ local function link_call(calls, arguments, chosen)
     if is_scalar(value) and not argument.wanted.choices then
       argument.value, call.sent[value] = value, call.sent[value] or argument
       argument.is_token = is_token(value) and not chosen[value]
+        and not AMOUNTS[argument.name] and value ~= argument.wanted.max
+      argument.is_new = not chosen[value]
       argument.is_chosen = chosen[value] and chosen[value][argument.name]
       local reference = from_answer(calls, argument)
       if reference then
