@@ -70,13 +70,14 @@ end
 ---@return integer runs
 function finding.shrink(runner, steps, key, handlers, is_thorough)
   local progress = runner.options.progress or function() end
+  local before = runner.work
   return shrink.run(steps, handlers, function(tried)
-    local before = runner.work
     runner:reset(is_thorough)
     local played, script = replay.run(runner, tried, handlers, true)
     local outcome = { has_moved = script.has_moved,
       work = (runner.work - before) / CALL_WORK
         + (is_thorough and THOROUGH_CALLS or 0) }
+    before = runner.work
     if runner.failure and runner.failure.key == key then
       outcome.played = played
       progress(("shrinking a failure: %d calls"):format(#played))

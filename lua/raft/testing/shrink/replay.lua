@@ -9,6 +9,7 @@ local cut = require "raft.shrink.cut"
 local replay = {}
 
 local STATE_BYTES_MAX = 65536 -- a larger state costs too much at each step
+local ENCODED_PER_WORK, SEARCHED_PER_WORK = 100, 5 -- bytes; see Runner:charge
 
 local function play(runner, step, script, handlers)
   local ok, answer = runner:play(step)
@@ -37,10 +38,12 @@ function replay.run(runner, steps, handlers, reads_state)
     local copy, bytes = cut.shallow(step), nil
     if reads_state then
       bytes = runner.handle:view "state"
+      runner.work = runner.work + #(bytes or "") / ENCODED_PER_WORK
       reads_state = bytes and #bytes <= STATE_BYTES_MAX
     end
     function copy.state()
       if bytes and #bytes <= STATE_BYTES_MAX then
+        runner.work = runner.work + #bytes / SEARCHED_PER_WORK
         return Script.with_records(backend_state.decode(bytes))
       end
     end
