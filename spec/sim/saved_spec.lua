@@ -132,6 +132,14 @@ describe("the shrinker #slow", function()
       function S.command:close(id) self.bad = id end]], calls)))
   end)
 
+  it("renumbers an id that it cannot trace", function()
+    assert.same({ { "new" }, { "get", 1 } }, (shrunk([[
+      function S.command:new() self.n = (self.n or 0) + 1 end
+      args.command(S, "get", { job = args.integer { min = 1 } })
+      function S.command:get(job) self.bad = job == self.n end]],
+      { { "new" }, { "new" }, { "get", 2 } })))
+  end)
+
   it("makes one pause of several, or of calls", function()
     local start, fail = { "start" }, { "fail" }
     assert.same({ start, 60 }, (shrunk(TIMER, { start, 20, 20, 20 })))
@@ -199,9 +207,9 @@ describe("a saved failure #slow #once", function()
         self.users:put { name = name, token = "t" .. math.random(1e9) }
       end
       function S.command:enter(token) self.bad = token == self.stale end]], nil
-    local text, spec = save(path, { { "reset", "reference1" }, function(state)
+    local text, spec = save(path, { { "reset", "ann" }, function(state)
       old = select(2, next(state.users.rows)).token
-      return { "reset", "reference1" }
+      return { "reset", "ann" }
     end, function() return { "enter", old } end })
     assert.matches("saved.state {", text)
     edit(path, '"t" ..', '"u" ..')
@@ -213,6 +221,11 @@ describe("a saved failure #slow #once", function()
     local text, spec = save(path, { { "start" }, 4 * 86400 })
     edit(path, "3d", "9d")
     both("is broken", text, spec)
+  end)
+
+  it("writes any string as a string", function()
+    assert.equal('{ "reference1", saved.answer { "a" } }',
+      require("raft.saved.text").value { "reference1", saved.answer { "a" } })
   end)
 
   it("refuses a misspelt field or name", function()
