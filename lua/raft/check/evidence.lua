@@ -155,6 +155,7 @@ end
 
 ---@class Doubt what a run has not proved
 ---@field proved integer how many of the rule's three parts hold
+---@field name string? see scenario/defaults.lua
 ---@field text string?
 ---@field is_grave boolean? inconclusive, unless another seed proves more
 ---@field is_final boolean? inconclusive, whatever other seeds prove
@@ -230,7 +231,8 @@ local function without_write(history, facts, n)
   if has_cas then -- a cas that finds another value counts as tested
     owed.cas = nil
   end
-  local doubt = { proved = 0, is_grave = next(owed) ~= nil and not is_refused,
+  local doubt = { proved = 0, name = "no_write",
+    is_grave = next(owed) ~= nil and not is_refused,
     is_final = is_bare and (has_other or n.answers == 0)
       and not facts.may_be_unlucky }
   local form = "no %s succeeded (%d tried), so nothing was tested%s"
@@ -254,13 +256,14 @@ function check_evidence.of_run(history, facts)
   if n.written == 0 then
     doubt = without_write(history, facts, n)
   elseif not n.could_see then
-    doubt = { proved = 1, text = unseen(n) }
+    doubt = { proved = 1, name = "no_read", text = unseen(n) }
   end
   local kind = check_evidence.unanswered(history, not facts.is_built_in)
   -- A user's own model or judge may expect that some operation always fails.
   local is_final = (facts.is_built_in or is_named) and not facts.may_be_unlucky
   if kind and (not doubt or is_final and not doubt.is_final) then
-    doubt = { proved = 2, text = kind .. facts.commonest, is_final = is_final }
+    doubt = { proved = 2, name = "unanswered", text = kind .. facts.commonest,
+      is_final = is_final }
   end
   return doubt
 end

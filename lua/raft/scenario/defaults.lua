@@ -1,0 +1,69 @@
+-- SPDX-License-Identifier: MIT
+--
+-- defaults.lua - what a scenario's line defaults = "1.6" changes.
+--
+-- A test without that line keeps its verdict in every release. So a better rule
+-- gets a row here, with the release that brings it, and no option of its own.
+-- The rows of a published release never change. The reference prints them.
+
+local defaults = {}
+
+--- The values of the option 'defaults', oldest first.
+defaults.VERSIONS = { "1.6" }
+
+---@class DefaultsRow
+---@field since string the first version that has the row
+---@field rule string? the name by which code asks for a behaviour
+---@field value any? of the rule; default: true. A later row overrides it.
+---@field doubt string? the name of a doubt, which becomes inconclusive
+---@field text string for the reference
+
+---@type DefaultsRow[]
+defaults.ROWS = {
+  { since = "1.6", rule = "settings", value = 4,
+    text = "Simulated members have the [settings](simulation.md#settings) of"
+      .. " that release, unless you choose others." },
+
+  { since = "1.6", doubt = "no_write",
+    text = "No write succeeded." },
+  { since = "1.6", doubt = "no_read",
+    text = "No read could have seen a write." },
+  { since = "1.6", doubt = "unanswered",
+    text = "One kind of operation never succeeded." },
+  { since = "1.6", doubt = "refused_read",
+    text = "A read was refused, which no model checks." },
+}
+
+local RANKS = {}
+for rank, version in ipairs(defaults.VERSIONS) do
+  RANKS[version] = rank
+end
+
+--- The names of all doubts.
+---@type string[]
+defaults.DOUBTS = {}
+for _, row in ipairs(defaults.ROWS) do
+  if row.doubt then
+    table.insert(defaults.DOUBTS, row.doubt)
+  end
+end
+
+--- Looks up a rule or a doubt in the defaults of a test.
+---@param version string|false|nil the option 'defaults'
+---@param name string
+---@return any value nil: these defaults do not have it
+function defaults.get(version, name)
+  local value, is_known = nil, false
+  for _, row in ipairs(defaults.ROWS) do
+    if (row.rule or row.doubt) == name then
+      is_known = true
+      if version and RANKS[row.since] <= RANKS[version] then
+        value = row.value or true
+      end
+    end
+  end
+  assert(is_known, name)
+  return value
+end
+
+return defaults

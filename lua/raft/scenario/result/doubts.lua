@@ -1,0 +1,131 @@
+-- SPDX-License-Identifier: MIT
+--
+-- doubts.lua - collects the reasons why a pass may mean nothing, and judges
+-- them over all seeds. scenario/defaults.lua lists their names.
+
+local check_evidence = require "raft.check.evidence"
+local defaults = require "raft.scenario.defaults"
+
+local doubts = {}
+
+---@class NamedDoubt
+---@field name string
+---@field text string
+---@field key string? tells apart the doubts of one name
+---@field is_certain boolean? a seed without this doubt does not dispel it
+---@field is_remark boolean? chance explains it, so it decides no verdict
+
+--- A result, or the sum of several. It has only plain values, for JSON.
+---@class Doubted
+---@field doubts NamedDoubt[]?
+---@field doubt Doubt? what the history has not proved
+
+local function find(list, doubt)
+  for _, other in ipairs(list or {}) do
+    if other.name == doubt.name and other.key == doubt.key then
+      return other
+    end
+  end
+end
+
+--- Notes a doubt, unless the run has one with that name and key.
+---@param run Cluster|SimResult the cluster, until there is a result
+---@param doubt NamedDoubt
+function doubts.raise(run, doubt)
+  run.doubts = run.doubts or {}
+  if not find(run.doubts, doubt) then
+    table.insert(run.doubts, doubt)
+  end
+end
+
+--- Returns what remains in doubt after one more seed, or group of seeds.
+---@param so_far Doubted? nil: there was no seed before
+---@param more Doubted|SimResult
+---@return Doubted
+function doubts.merge(so_far, more)
+  local before, list = so_far or {}, {}
+  for _, doubt in ipairs(before.doubts or {}) do
+    local again = find(more.doubts, doubt)
+    if again and doubt.is_remark then
+      table.insert(list, again)
+    elseif again or doubt.is_certain then
+      table.insert(list, doubt)
+    end
+  end
+  for _, doubt in ipairs(more.doubts or {}) do
+    if (doubt.is_certain or not so_far) and not find(list, doubt) then
+      table.insert(list, doubt)
+    end
+  end
+  return { doubts = list,
+    doubt = check_evidence.merge(before.doubt, more.doubt) }
+end
+
+--- Lists all doubts.
+---@param doubted Doubted|SimResult|nil
+---@return table[]
+function doubts.list(doubted)
+  local list = {}
+  if doubted and doubted.doubt and doubted.doubt.text then
+    list[1] = doubted.doubt
+  end
+  for _, doubt in ipairs(doubted and doubted.doubts or {}) do
+    table.insert(list, doubt)
+  end
+  return list
+end
+
+--- Returns whether a scenario accepts the doubt of that name.
+---@param read table the options of the scenario
+---@param name string
+---@return boolean
+function doubts.is_accepted(read, name)
+  for _, accepted in ipairs(read.accept or {}) do
+    if accepted == name then
+      return true
+    end
+  end
+  return false
+end
+
+--- Removes the doubts that the scenario accepts. A recorded run has only
+--- certain ones, since shrinking removes all that it can.
+---@param result SimResult
+---@param read table the options of the scenario
+function doubts.drop_accepted(result, read)
+  local all = result.doubts or {}
+  result.doubts = nil
+  for _, doubt in ipairs(all) do
+    if not doubts.is_accepted(read, doubt.name)
+       and (doubt.is_certain or not read.schedule) then
+      doubts.raise(result, doubt)
+    end
+  end
+end
+
+--- Returns the message for a doubt that makes a run inconclusive.
+---@param doubt NamedDoubt|Doubt
+---@param version string? the option 'defaults'
+---@return string
+function doubts.text(doubt, version)
+  if not version then
+    return doubt.text
+  end
+  return ('%s; if that is intended, add accept = { "%s" }'):format(doubt.text,
+    doubt.name)
+end
+
+--- Says why runs that have all passed are inconclusive, if they are.
+---@param doubted Doubted|SimResult|nil
+---@param version string? the option 'defaults'
+---@return string?
+function doubts.verdict(doubted, version)
+  for _, doubt in ipairs(doubts.list(doubted)) do
+    if doubt.is_grave
+       or defaults.get(version, doubt.name) and not doubt.is_remark then
+      return doubts.text(doubt, version)
+    end
+  end
+end
+
+return doubts
