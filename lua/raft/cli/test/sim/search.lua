@@ -1,0 +1,202 @@
+-- SPDX-License-Identifier: MIT
+--
+-- search.lua - runs the search (testing/search.lua) for luaraft sim MACHINE.
+--
+-- A broken invariant always fails the command. Anything else fails it only if
+-- the search is "strict": the command line has given it a budget.
+
+local core = require "raft.core"
+local coverage = require "raft.coverage"
+local exit_code = require "raft.support.exit_code"
+local jobs = require "raft.cli.test.sim.jobs"
+local printable = require "raft.support.printable"
+local prints = require "raft.support.user_code.prints"
+local processes = require "raft.scenario.processes"
+local seed_ranges = require "raft.cli.test.sim.seeds"
+local shell = require "raft.support.shell"
+local stderr = require "raft.support.warnings"
+local totals = require "raft.cli.test.sim.totals"
+
+local sim_search = {}
+
+-- These options ask for certain runs, and so omit the default search.
+local OF_RUNS = { "seed", "seeds", "time", "shard", "upgrade_from", "trace",
+  "view", "record", "history", "twice", "bug" }
+local SEED_DISTANCE = 999983 -- between the searches of two processes
+
+local function is_strict(given)
+  return (given.search or given.search_steps) ~= nil
+end
+
+local function is_asked(given)
+  return (given.search or given.search_steps or given.search_seed) ~= nil
+end
+
+--- Returns what is wrong with the options of the search, or nil.
+---@param list table[] the subjects
+---@param given table the parsed command line
+---@return string?
+function sim_search.problem(list, given)
+  if not is_asked(given) then
+    return nil
+  elseif given.no_search then
+    return "expected --no-search or an option of the search, got both"
+  end
+  for _, subject in ipairs(list) do
+    if subject.is_machine then
+      return nil
+    end
+  end
+  return "expected a machine to search, got only scenarios; use --time for them"
+end
+
+---@param subject table see subjects.lua
+---@param given table the parsed command line
+---@return boolean
+function sim_search.is_wanted(subject, given)
+  for _, name in ipairs(OF_RUNS) do
+    if given[name] and not is_asked(given) then
+      return false
+    end
+  end
+  return subject.is_machine == true and not given.no_search
+end
+
+--- Searches in this process.
+---@param subject table
+---@param given table the parsed command line
+---@param seed integer
+---@param progress fun(text: string)?
+---@return table report a raft.search.Report, reduced to plain values
+function sim_search.here(subject, given, seed, progress)
+  local options = { machine = subject.label, sandbox = not given.no_sandbox,
+    machine_options = given.machine_options and given.machine_options.value,
+    seed = seed, search = given.search, search_steps = given.search_steps,
+    strict = is_strict(given), progress = progress }
+  local report = require("raft.testing.search").machine(options) ---@type table
+  local runner = report.runner
+  report.seed, report.handlers, options.progress = seed, nil, nil
+  report.runner = runner.failure and { path = runner.path, options = options,
+    steps = runner.steps, failure = runner.failure,
+    stops_at_errors = runner.stops_at_errors }
+  return report
+end
+
+local function flags_of(seed, steps)
+  return { "--search-seed", ("%.0f"):format(seed),
+    steps and { "--search-steps", ("%.0f"):format(math.max(steps, 1)) }
+      or nil }
+end
+
+-- Returns the report of each process. A failure is in the last one.
+local function search_all(subject, given, seed, progress)
+  local count = given.search and jobs.cores(given) or 1
+  if count == 1 then
+    return { sim_search.here(subject, given, seed, progress) }
+  end
+  local lines, reports, began = {}, {}, core.now()
+  for i = 1, count do
+    lines[i] = { subject.words, "--search", ("%.0fus"):format(given.search),
+      flags_of(seed + (i - 1) * SEED_DISTANCE, given.search_steps) }
+  end
+  jobs.race(lines, function(text)
+    reports[#reports + 1] = totals.from_hex(text)
+    return reports[#reports].runner ~= nil
+  end, function()
+    progress(("searching for %.0f s in %d processes"):format(
+      (core.now() - began) / 1e6, count))
+  end)
+  return reports
+end
+
+local function add_report(total, report)
+  local sum = total.search
+  sum.calls = sum.calls + report.calls
+  total.search_us = (total.search_us or 0) + report.seconds * 1e6
+  sum.ended = report.ended
+  sum.too_large = sum.too_large or report.is_too_large
+  coverage.add(total.line_hits, report.line_hits)
+  for _, note in ipairs(total.notes) do
+    local names = report.succeeded[note.noun] or {}
+    if note.outcome == "defined" and names[note.name] then
+      note.outcome = "ok"
+    end
+  end
+  for _, remark in ipairs(report.remarks) do
+    table.insert(total.found, remark)
+  end
+end
+
+local function failure_of(subject, total, report, given, progress)
+  local saved = require("raft.drive.failure").of_search(subject, report.runner,
+    given, progress)
+  local found = saved.finding
+  if found.is_confirmed == false and not is_strict(given) then
+    table.insert(total.found, { key = "unconfirmed", calls = report.calls,
+      text = found.text .. ", but only after a restore from a snapshot" })
+    return nil
+  end
+  local violation = saved.result and saved.result.violation
+  local flags = flags_of(report.seed, is_strict(given) and report.calls)
+  local first = seed_ranges.of(subject, given).first
+  if first ~= subject.seeds.first then -- which has not run, and might fail
+    flags = { "--seed", ("%.0f"):format(first), flags }
+  end
+  return { code = exit_code.FAILED, name = found.kind, seed = report.seed,
+    text = printable.line(found.text), machine_traceback = found.traceback,
+    time = violation and violation.time or 0, saved = saved, search = flags }
+end
+
+--- Searches, and shrinks and saves a failure.
+---@param subject table
+---@param total table gets 'search', 'search_us', and the remarks as 'found'
+---@param given table the parsed command line
+---@param show fun(text: string?) shows the progress
+---@return table? failure a RunFailure with 'saved' (drive/failure.lua), and the
+--- options that repeat it as 'search'
+function sim_search.run(subject, total, given, show)
+  local function progress(text)
+    show(subject.label .. ": " .. text)
+  end
+  local first = seed_ranges.of(subject, given).first
+  local seed = math.floor((first - 1) % SEED_DISTANCE + 1)
+  if given.search_seed then
+    seed = given.search_seed + (given.shard and given.shard.number - 1 or 0)
+  end
+  total.search, total.found = { seed = seed, calls = 0 }, {}
+  local failure
+  prints.mute(true)
+  for _, report in ipairs(search_all(subject, given, seed, progress)) do
+    add_report(total, report)
+    if report.runner then
+      failure = failure_of(subject, total, report, given, progress)
+    end
+  end
+  prints.mute(false)
+  if not failure then
+    processes.check_interrupt()
+  end
+  return failure
+end
+
+--- Writes what only the search has found to stderr, and lists it for JSON.
+---@param subject table
+---@param total table
+function sim_search.remark(subject, total)
+  local is_known, texts = {}, {}
+  for _, note in ipairs(total.notes) do
+    is_known[note.key] = true
+  end
+  for _, found in ipairs(total.found) do
+    if not is_known[printable.line(found.key)] then
+      local hint = shell.line("  to shrink the search's first error: %s\n",
+        { "luaraft", "sim", subject.words,
+          flags_of(total.search.seed, found.calls) }).text
+      texts[#texts + 1] = printable.line(found.text)
+      stderr.once(texts[#texts], #texts == 1 and hint or nil, "remark")
+    end
+  end
+  total.search.remarks = texts
+end
+
+return sim_search

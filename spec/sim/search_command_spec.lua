@@ -1,0 +1,132 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The search of luaraft sim MACHINE: when it runs, and what it reports.
+
+local command_line = require "spec.support.command_line"
+local json = require "raft.support.json"
+local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
+
+-- Only the state has the token, so the seeds never open the door.
+local DOOR = [[
+local args, service = require "raft.arguments", require "raft.service"
+local S = service.new()
+function S:init() self.door = { token = 7919 * 613, is_open = false } end
+args.command(S, "knock")
+function S.command:knock() end
+args.command(S, "open", { token = args.integer { min = 1 } })
+function S.command:open(token)
+  if token ~= self.door.token then self:refuse "wrong_token" end
+  %s
+end
+function S.timer:close() end
+service.invariant(S, "shut", function(self) return not self.door.is_open end)
+return S]]
+local BREAKS, RAISES = "self.door.is_open = true", "return self.dor.token"
+local WORKS = 'self:after("1s", "close")'
+
+describe("the search of luaraft sim #once", function()
+  local command
+
+  before_each(function() command = sim_command.open() end)
+  after_each(function() command:close() end)
+
+  local function sim(body, flags)
+    command:write("door.lua", DOOR:format(body))
+    return command:sim("door.lua --members 1 " .. flags)
+  end
+
+  local function report(body, flags)
+    local code, out, err = sim(body, "--json " .. flags)
+    local ok, line = json.decode(out:match "[^\n]*")
+    assert.is_true(ok, out .. err)
+    return code, line, err
+  end
+
+  it("fails for an invariant, with each key of a seed's failure", function()
+    local code, line = report(BREAKS, "--junit a.xml")
+    assert.same({ 1, "invariant", 1, "door-1-small.lua" },
+      { code, line.failure.name, line.failure.seed, line.files.small })
+    for _, key in ipairs { "driven", "coverage", "story", "trace_hash" } do
+      assert.is_not_nil(line[key], key)
+    end
+    assert.is_number(line.failure.time_us)
+    assert.matches('<failure type="invariant".*open 4854347',
+      command:read "a.xml")
+    assert.equal(1, (command:sim "door-1-small.lua --no-shrink"))
+    local again, out = command:shell(line.command .. " --view a.html")
+    assert.equal(1, again)
+    assert.matches(line.failure.text, out, 1, true)
+    assert.matches("4854347", command:read "a.html")
+  end)
+
+  it("also runs with --no-shrink", function()
+    local code, line = report(BREAKS, "--no-shrink")
+    assert.equal(1, code)
+    assert.is_nil(line.files.small)
+  end)
+
+  for _, flags in ipairs { "--no-search", "--seed 1", "--seeds 1..2 --jobs 2",
+    "--time 1ms", "--record a.lua", "--upgrade-from door.lua" } do
+    it("is omitted with " .. flags, function()
+      local _, line = report(BREAKS, flags)
+      assert.is_nil(line.search)
+      assert.is_nil(line.failure)
+    end)
+  end
+
+  it("only remarks on a Lua error, with a command that fails", function()
+    local code, line, err = report(RAISES, "--seed 1 --search-seed 4")
+    assert.equal(0, code)
+    assert.matches("door.lua:9: Lua error", line.search.remarks[1])
+    assert.equal(1, (command:shell(err:match "first error: ([^\n]*)")))
+  end)
+
+  it("ends all processes at a failure, which one repeats", function()
+    local code, line = report(RAISES, "--search 1h --jobs 2")
+    assert.same({ 1, "error" }, { code, line.failure.name })
+    local again, out = command:shell(line.command)
+    assert.equal(1, again)
+    assert.matches(line.failure.text, out, 1, true)
+  end)
+
+  it("adds the successes and lines of all processes", function()
+    local flags = "--seed 1 --strict --min-coverage 100"
+    assert.equal(1, (sim(WORKS, flags)))
+    local code, line, err = report(WORKS,
+      flags .. " --search 1h --search-steps 500 --jobs 2")
+    assert.equal(0, code, err)
+    assert.equal(1000, line.search.calls)
+  end)
+
+  it("shows its progress, and is inconclusive after Ctrl-C", function()
+    local path = command:write("door.lua", DOOR:format(WORKS))
+    local pid, is_sent = whole_file.read "/proc/self/stat":match "%d+", false
+    local code, _, err = command_line.run({ "sim", path, "--members", "1",
+      "--search", "1h" }, nil, function(text)
+        if text and text:find "door.lua: searching" and not is_sent then
+          is_sent = io.popen("kill -INT " .. pid):close() or true
+        end
+      end)
+    assert.equal(3, code)
+    assert.matches("interrupted; 1 of 5 seeds ran", err)
+  end)
+
+  it("refuses options that would search nothing", function()
+    assert.equal(2, (sim(WORKS, "--search 1s --no-search")))
+    assert.equal(2, (command:sim "--profile quiet --search 1s"))
+  end)
+
+  it("checks the guide's rule about a step", function()
+    local rule = whole_file.read "docs/debugging.md"
+      :match "### Rules about a step.-```lua\n(.-)```"
+    local shop = whole_file.read "docs/examples/shop.lua"
+      :gsub("\nreturn Shop", "\n" .. rule .. "%0")
+    command:write("shop.lua", shop)
+    assert.equal(0,
+      (command:sim "shop.lua --seed 1 --search-steps 200 --strict"))
+    command:write("shop.lua", (shop:gsub("> count", "> count + 1")))
+    assert.matches('"a hold answers a new id" is broken',
+      (select(2, command:sim "shop.lua")))
+  end)
+end)
