@@ -35,6 +35,16 @@ for _, head in ipairs { "", 'require "raft.atomic" ' } do
       assert.matches('after entry 3, {"add", %-1}: it was 5', machine:broken())
     end)
 
+    it("may return a function only in later states", function ()
+      local machine = open("if self.all.n < 5 then return true end "
+        .. NEVER_FALLS)
+      machine:propose("add", -1)
+      machine:propose("add", 6)
+      assert.is_nil(machine:broken())
+      machine:propose("add", -1)
+      assert.matches("it was 5", machine:broken())
+    end)
+
     it("judges a timer", function ()
       local machine = open(NEVER_FALLS)
       machine:propose "later"
