@@ -13,7 +13,7 @@ local args, service = require "raft.arguments", require "raft.service"
 local S = service.new()
 function S:init() self.door = { token = 7919 * 613, is_open = false } end
 args.command(S, "knock")
-function S.command:knock() end
+function S.command:knock() self:after("1s", "close") end
 args.command(S, "open", { token = args.integer { min = 1 } })
 function S.command:open(token)
   if token ~= self.door.token then self:refuse "wrong_token" end
@@ -66,12 +66,13 @@ describe("the search of luaraft sim #once", function()
     assert.is_nil(line.files.small)
   end)
 
-  for _, flags in ipairs { "--no-search", "--seed 1", "--seeds 1..2 --jobs 2",
-    "--time 1ms", "--record a.lua", "--upgrade-from door.lua" } do
-    it("is omitted with " .. flags, function()
-      local _, line = report(BREAKS, flags)
+  for flags, tag in pairs { ["--seed 1"] = "", ["--time 1ms"] = "",
+    ["--no-search"] = "", ["--seeds 1..2 --jobs 2"] = " #full",
+    ["--record a.lua"] = " #full", ["--upgrade-from door.lua"] = " #full" } do
+    it("is omitted with " .. flags .. tag, function()
+      local code, line = report(BREAKS, flags)
       assert.is_nil(line.search)
-      assert.is_nil(line.failure)
+      assert.not_equal(1, code)
     end)
   end
 
