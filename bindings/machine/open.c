@@ -56,6 +56,7 @@ static void push_options (lua_State *L, const struct machine_job *job) {
   }
   if (options->unsteady != 0) {
     field_set_number (L, "unsteady", options->unsteady);
+    field_set_boolean (L, "paced", options->paced);
   }
   if (options->options_size > 0) {
     set_decoded (L, "options", options->options, options->options_size);

@@ -27,7 +27,7 @@ int binding_machine_from_lua (lua_State *L, int index,
   table = field_open (L, lua_absindex (L, index), "machine options",
                       "machine options sandbox memory instructions unsteady "
                       "commands unversioned semantics describes repairs "
-                      "interpreted lines ");
+                      "interpreted lines paced ");
   options.machine = field_string (&table, "machine");
   options.unversioned = field_boolean (&table, "unversioned");
   options.describes = field_boolean (&table, "describes");
@@ -43,6 +43,7 @@ int binding_machine_from_lua (lua_State *L, int index,
   options.instructions
     = field_number (&table, "instructions", 0, RAFT_INDEX_MAX);
   options.unsteady = field_number (&table, "unsteady", 0, RAFT_INDEX_MAX);
+  options.paced = field_boolean (&table, "paced");
   if (field_is_present (&table, "sandbox")) {
     options.sandbox = field_boolean (&table, "sandbox");
   }

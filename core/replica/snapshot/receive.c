@@ -258,7 +258,7 @@ static void on_block (struct replica *replica,
   receive->heard = replica->now;
   /* The sender may have been elected again. The engine refuses a snapshot of an
   ** earlier term, so the whole transfer would be repeated. */
-  if (replica->options.resumes) {
+  if ((replica->options.old_rules & RAFT_OLD_RESTARTS) == 0) {
     receive->what.term = block->term;
   }
   if (hold_block (replica, block)) {

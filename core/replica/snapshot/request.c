@@ -143,7 +143,7 @@ bool replica_snapshot_give_way (struct replica *replica) {
                        || take->state == TAKE_PAUSING;
   if (!needs_machine || take->is_interim || take->failed != RAFT_OK
       || take->cancelled == CANCELLED_MAX || replica_is_full (replica)
-      || !replica->options.resumes) {
+      || (replica->options.old_rules & RAFT_OLD_RESTARTS) != 0) {
     return false;
   }
   take->failed = RAFT_ECANCELLED;

@@ -88,13 +88,15 @@ void sim_machine_init (struct sim_machine *machine,
 }
 
 int sim_machine_start (struct sim_machine *machine) {
+  const struct sim_options *options = &machine->member->sim->options;
   struct sim_provider *provider = machine->member->sim->provider;
   raft_assert (machine->machine == NULL && machine->first == NULL);
   machine->busy_until = 0;
   machine->dies_in = 0;
   machine->lacks_file = false;
-  machine->port.has_preflight = machine->member->sim->options.forwards != 0
-                                && sim_has_editions (machine->member->sim);
+  machine->port.has_preflight /* a Lua machine would fork for it */
+    = (options->forwards != 0 || options->settings >= SIM_SETTINGS_1_6)
+      && sim_has_editions (machine->member->sim);
   if (provider != NULL) {
     machine->machine = provider->make (provider, machine->member->id);
   } else if (sim_has_editions (machine->member->sim)) {

@@ -20,7 +20,7 @@ defaults.VERSIONS = { "1.6" }
 
 ---@type DefaultsRow[]
 defaults.ROWS = {
-  { since = "1.6", rule = "settings", value = 4,
+  { since = "1.6", rule = "settings", value = 5,
     text = "Simulated members have the [settings](simulation.md#settings) of"
       .. " that release, unless you choose others." },
 

@@ -114,7 +114,9 @@ end
 
 function parts.settings(read)
   local rows = {}
-  for name, text in pairs(comments_of(read "lua/raft/sim/settings.lua")) do
+  local comments = comments_of(read "lua/raft/sim/settings.lua")
+  comments.NEWEST = nil -- another name for the last one
+  for name, text in pairs(comments) do
     local number, values = settings[name], {}
     for option, value in ordered.pairs(settings.fill { settings = number }) do
       if option ~= "settings" then
