@@ -148,6 +148,7 @@ end
 ---@field has_transactions boolean? each operation is a list of steps
 ---@field sent table<table, SentOperation> by operation
 ---@field is_calm fun(sent: SentOperation): boolean no fault excuses a failure
+---@field accepts fun(name: string): boolean whether the test accepts a doubt
 ---@field commonest string a clause that quotes the commonest error
 ---@field is_built_in boolean the workload runs on workload/clients.lua
 ---@field may_expect_failures boolean a failed command may be a refusal
@@ -155,7 +156,7 @@ end
 
 ---@class Doubt what a run has not proved
 ---@field proved integer how many of the rule's three parts hold
----@field name string? see scenario/defaults.lua
+---@field name string? see support/defaults.lua
 ---@field text string?
 ---@field is_grave boolean? inconclusive, unless another seed proves more
 ---@field is_final boolean? inconclusive, whatever other seeds prove
@@ -258,7 +259,11 @@ function check_evidence.of_run(history, facts)
   elseif not n.could_see then
     doubt = { proved = 1, name = "no_read", text = unseen(n) }
   end
-  local kind = check_evidence.unanswered(history, not facts.is_built_in)
+  if doubt and facts.accepts(doubt.name) then
+    doubt = nil
+  end
+  local kind = not facts.accepts "unanswered"
+    and check_evidence.unanswered(history, not facts.is_built_in)
   -- A user's own model or judge may expect that some operation always fails.
   local is_final = (facts.is_built_in or is_named) and not facts.may_be_unlucky
   if kind and (not doubt or is_final and not doubt.is_final) then

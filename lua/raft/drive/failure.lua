@@ -39,6 +39,7 @@ local function new_case(subject, seed, name)
   local options = cut.shallow(subject.scenario.driven)
   options.name = ("%s, seed %.0f: %s"):format(subject.label, seed, name)
   options.seed, options.bug = seed, subject.bug
+  options.defaults = subject.defaults
   options.expect, options.leaps = nil, nil
   if name == "warning" then
     options.expect = { warnings = subject.most_warnings or 0 }

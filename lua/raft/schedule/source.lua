@@ -166,7 +166,7 @@ end
 local FIELDS = { "name", "bug", "check", "of", "live", "nodes", "machine",
                  "seed", "seeds", "starts", "duration", "concurrency",
                  "faults", "expect", "machine_options", "sandbox",
-                 "unchecked" }
+                 "unchecked", "defaults" }
 
 -- Maps internal field names to the names used in scenario files.
 local NAMES = { nodes = "members", options = "sim_options" }

@@ -233,6 +233,21 @@ describe("a changed driver", function ()
     assert.matches("time_limits: .*ignored", table.remove(said))
   end)
 
+  it("gets a remark for what probably has no effect", function ()
+    local stderr, said = io.stderr, {}
+    finally(function () rawset(io, "stderr", stderr) end)
+    rawset(io, "stderr", { write = function (_, ...)
+      table.insert(said, table.concat { ... })
+    end })
+    driver.load { start = print, call = print, never_print = {} }
+    assert.matches('^remark: .*mean "never_prints"', table.remove(said))
+    driver.load { start = print, call = print, never_prints = { "a|b" } }
+    assert.matches('^remark: .*"or" in "a|b"', table.remove(said))
+    driver.load { start = print, call = print, never_prints = { "a%|b" },
+      calls = 0, parse = print }
+    assert.same({}, said)
+  end)
+
   it("gets an error for a mistake", function ()
     for text, changes in pairs {
       ["fault.*faults"] = { fault = {} },

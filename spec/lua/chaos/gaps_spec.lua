@@ -41,7 +41,8 @@ local function conclude(given)
         is_lost = asks "is_lost", excuses_exit = asks "has_exited" } } }
   local result = { ok = true, now = 1e6, violation = given.violation,
     history = { operations = operations } }
-  gaps.conclude(result, service, true, given.plan)
+  gaps.conclude(result, service, { workload = {}, defaults = given.defaults,
+    accept = given.accept }, given.plan)
   local verdict = "passes"
   if result.violation then
     verdict = "fails"
@@ -59,6 +60,10 @@ describe("a run of another service", function()
     { "crashes only a member whose files are elsewhere",
       "^unknown: the faults of disks have reached nothing: member 2 of",
       { [2] = ELSEWHERE, crashed = { 2, 2 } } },
+    { "accepts that doubt", "^passes: $",
+      { [2] = ELSEWHERE, crashed = { 2 }, accept = { "missed_fault" } } },
+    { "leaves a member's data unchecked, under defaults", "^unknown: member 2",
+      { [2] = { final_error = "not_leader" }, defaults = "1.6" } },
     { "slows only that disk", "^unknown: the faults of disks",
       { [2] = { writes_elsewhere = true, is_slow = true } } },
     { "crashes such members and another", "^passes: .*members 2, 3 of mine",

@@ -69,6 +69,12 @@ describe("a driver #once", function()
     assert.matches("panic: nil", runs:read "all.log")
   end)
 
+  it("finds a forbidden line that is no pattern", function()
+    local line = "heap-use-after-free"
+    local result = run("echo " .. line, { never_prints = { line } })
+    assert.equal(line, result.violation.printed)
+  end)
+
   it("finds a forbidden line without an end, after a flood", function()
     local result = run("seq -f %0999g 4000; printf panic",
       { never_prints = { "^panic$" } })

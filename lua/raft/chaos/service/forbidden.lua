@@ -26,7 +26,7 @@ function forbidden.follow(parts)
   end
   local poll = tail.follow(logs, function(line)
     for _, pattern in ipairs(patterns) do
-      if line:find(pattern) then
+      if line:find(pattern, 1, true) or line:find(pattern) then
         return true
       end
     end

@@ -3,7 +3,10 @@
 -- subject.lua - wraps a scenario for the code that runs many of its seeds and
 -- shrinks a failure. cli/test/sim/subjects.lua describes the fields.
 
+local defaults = require "raft.support.defaults"
+local exit_code = require "raft.support.exit_code"
 local picture = require "raft.scenario.result.picture"
+local prints = require "raft.support.user_code.prints"
 local warnings = require "raft.testing.warnings"
 local watched = require "raft.scenario.result.watched"
 
@@ -22,7 +25,7 @@ function subject.of(path, loaded, given, counts_lines)
   local own, read = loaded.options, loaded:resolved()
   return {
     label = path, words = { path }, seed = own.seed,
-    title = own.name, bug = given.bug or own.bug,
+    title = own.name, bug = given.bug or own.bug, defaults = own.defaults,
     start = own.options and own.options.start_us or subject.START_US,
     is_scenario = true, scenario = loaded, is_plain = loaded:is_plain(),
     options = own.options, workload = read.workload and read,
@@ -35,7 +38,8 @@ function subject.of(path, loaded, given, counts_lines)
                           keep_steps = watch and given.view and picture.STEPS
                             or nil,
                           story = watch ~= nil, watch = watch, record = record,
-                          lines = counts_lines }
+                          lines = counts_lines,
+                          keeps_doubts = not read.schedule }
     end,
     replay = function(given_schedule)
       return loaded:of_schedule(given_schedule):run { record = true,
@@ -62,6 +66,27 @@ function subject.warnings(of, notes, has_failed)
     list = warnings.of(notes)
   end
   return list, warnings.excess(list, of.most_warnings)
+end
+
+--- Runs a failed seed without the seeds before it, which may have left values
+--- in the variables of the scenario's file.
+---@param of table a subject
+---@param failure RunFailure
+---@param given table as for subject.of
+---@return string? text if the seed passes then
+function subject.blame_earlier(of, failure, given)
+  local reload = of.scenario and of.scenario.reload
+  if not reload or failure.is_endless or failure.code ~= exit_code.FAILED
+     or defaults.get(of.defaults, "fresh_file") then
+    return nil
+  end
+  prints.mute(true)
+  local result = subject.of(of.label, reload(), given).run(failure.seed)
+  prints.mute(false)
+  if result.ok then
+    return "this seed passes alone: an earlier seed may have changed a variable"
+      .. ' of the file; defaults = "1.6" loads the file for each seed'
+  end
 end
 
 --- Builds a name such as "bank-7" for the file bank.lua and seed 7.

@@ -3,10 +3,11 @@
 -- search.lua - runs the search (testing/search.lua) for luaraft sim MACHINE.
 --
 -- A broken invariant always fails the command. Anything else fails it only if
--- the search is "strict": the command line has given it a budget.
+-- the search is "strict": the command line has given it a budget or --defaults.
 
 local core = require "raft.core"
 local coverage = require "raft.coverage"
+local defaults = require "raft.support.defaults"
 local exit_code = require "raft.support.exit_code"
 local jobs = require "raft.cli.test.sim.jobs"
 local printable = require "raft.support.printable"
@@ -25,7 +26,8 @@ local OF_RUNS = { "seed", "seeds", "time", "shard", "upgrade_from", "trace",
 local SEED_DISTANCE = 999983 -- between the searches of two processes
 
 local function is_strict(given)
-  return (given.search or given.search_steps) ~= nil
+  return (given.search or given.search_steps
+    or defaults.get(given.defaults, "strict_search")) ~= nil
 end
 
 local function is_asked(given)

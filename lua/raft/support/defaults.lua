@@ -23,6 +23,13 @@ defaults.ROWS = {
   { since = "1.6", rule = "settings", value = 5,
     text = "Simulated members have the [settings](simulation.md#settings) of"
       .. " that release, unless you choose others." },
+  { since = "1.6", rule = "fresh_file",
+    text = "Each seed loads the scenario's file again, with new variables." },
+  { since = "1.6", rule = "strict_search",
+    text = "Any error that the search finds fails `luaraft sim MACHINE`." },
+  { since = "1.6", rule = "refuses_unused",
+    text = "A fault refuses a `target` without effect, and the options of"
+      .. " another `kind`." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },
@@ -30,6 +37,12 @@ defaults.ROWS = {
     text = "No read could have seen a write." },
   { since = "1.6", doubt = "unanswered",
     text = "One kind of operation never succeeded." },
+  { since = "1.6", doubt = "unheard_member",
+    text = "A driver's member answered no client, or no final read." },
+  { since = "1.6", doubt = "missed_fault",
+    text = "A fault or an action did not reach a driver's service." },
+  { since = "1.6", doubt = "no_last_write",
+    text = "The last writes to a driver's service failed." },
   { since = "1.6", doubt = "refused_read",
     text = "A read was refused, which no model checks." },
 }

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- doubts.lua - collects the reasons why a pass may mean nothing, and judges
--- them over all seeds. scenario/defaults.lua lists their names.
+-- them over all seeds. support/defaults.lua lists their names.
 
 local check_evidence = require "raft.check.evidence"
-local defaults = require "raft.scenario.defaults"
+local defaults = require "raft.support.defaults"
 
 local doubts = {}
 
@@ -93,6 +93,10 @@ end
 ---@param result SimResult
 ---@param read table the options of the scenario
 function doubts.drop_accepted(result, read)
+  if result.doubt
+     and (read.schedule or doubts.is_accepted(read, result.doubt.name)) then
+    result.doubt = nil
+  end
   local all = result.doubts or {}
   result.doubts = nil
   for _, doubt in ipairs(all) do
@@ -125,6 +129,17 @@ function doubts.verdict(doubted, version)
        or defaults.get(version, doubt.name) and not doubt.is_remark then
       return doubts.text(doubt, version)
     end
+  end
+end
+
+--- Withdraws the pass of a test's last run, if its defaults allow no doubt.
+---@param result SimResult
+---@param doubted Doubted|SimResult of all its runs
+---@param version string? the option 'defaults'
+function doubts.conclude(result, doubted, version)
+  local text = version and result.ok and doubts.verdict(doubted, version)
+  if text then
+    result.ok, result.unknown = false, text
   end
 end
 
