@@ -162,7 +162,7 @@ describe("the shrinker #slow", function()
     local text = failure.of_seed(subject, subject.run(1, nil, true),
       function() end)
     assert.matches('steps = {%s+{ "propose", { "put" } },%s+'
-      .. '{ "restore", member = 1 },%s+}', text)
+      .. '{ "restore", member = 1 },%s+}', (text:gsub("%-%-[^\n]*", "")))
     assert.matches("is broken", verdict(text))
     edit(path, "self.bad = self.x", "")
     assert.equal("passes", verdict(text))

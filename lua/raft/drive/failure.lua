@@ -100,9 +100,10 @@ local function text_of(case)
   end
   table.insert(lines, "  steps = {")
   for at, step in ipairs(options.steps) do
-    local comment = step[1] == "upgrade" and texts[at]
-    table.insert(lines, ("    %s,%s"):format(saved_text.value(step),
-      comment and " -- " .. comment or ""))
+    if texts[at] and not step.member then -- what happened when it failed
+      table.insert(lines, "    -- " .. printable.line(texts[at]))
+    end
+    table.insert(lines, ("    %s,"):format(saved_text.value(step)))
   end
   return table.concat(lines, "\n") .. "\n  },\n}\n"
 end

@@ -60,7 +60,7 @@ end
 
 -- Returns the calls as Lua. It goes backwards, to name only the used answers.
 local function body_of(steps, has_seeds)
-  local lines, is_used = { "unit:finish()" }, {}
+  local lines, is_used = {}, {}
   for at = #steps, 1, -1 do
     local step, value = steps[at], steps[at].value
     if step.verb == "advance" then
@@ -127,8 +127,8 @@ local function unit_test(runner, body)
   if next(options) then
     opening = opening .. ", " .. source.value(options)
   end
-  return ("local unit = saved.unit(raft.unit(%s))\n    %s"):format(opening,
-    body)
+  return ("local unit = saved.unit(raft.unit(%s))\n    %s\n    unit:finish()")
+    :format(opening, body)
 end
 
 local function replay(runner, steps)
