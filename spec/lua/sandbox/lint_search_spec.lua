@@ -26,7 +26,7 @@ local function searched(path, calls, options)
   search.run(runner)
   runner:close()
   commands:close()
-  return finding.shrunk(runner, commands.handlers)
+  return finding.shrunk(runner, commands.handlers), runner.failure
 end
 
 local write = whole_file.write
@@ -138,9 +138,9 @@ describe("the search of lint #slow", function()
       function S.commands(random)
         return { random(3) == 1 and "add" or "take" }
       end]]
-    local found = searched(path, 600)
+    local found, unshrunk = searched(path, 600)
     assert.equal("lost_wake", found.kind)
-    assert.matches("line.turn", found.text, 1, true)
+    assert.matches("line.turn", unshrunk.text, 1, true)
   end)
 
   it("keeps a waiting query once for each caller", function()
