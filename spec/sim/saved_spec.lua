@@ -73,6 +73,7 @@ end
 
 local function verdict(text, is_strict)
   local result = assert(compile(text))():run { strict = is_strict }
+  assert.is_false(result.driven.is_guessed)
   return result.ok and "passes" or result.unknown or result.violation.text
 end
 
