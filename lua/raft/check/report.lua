@@ -96,14 +96,17 @@ local function timeline(lines, counterexample, shows_keys)
     end
     wide = math.max(wide, #rows[i])
   end
-  local row = "  %-8s %-" .. wide .. "s  %s"
-  lines[#lines + 1] = row:format("process", "operation", "time ->")
+  local function row(process, text, time) -- format takes no width above 99
+    return "  " .. process .. (" "):rep(8 - #process) .. " " .. text
+      .. (" "):rep(wide - #text) .. "  " .. time
+  end
+  lines[#lines + 1] = row("process", "operation", "time ->")
   if before > 0 then
     lines[#lines + 1] = ("  … %d before"):format(before)
   end
   for i, operation in ipairs(operations) do
     local blocked = operation.number == counterexample.blocked.number
-    local line = row:format(tostring(operation.process), rows[i],
+    local line = row(tostring(operation.process), rows[i],
       bar(operation, column, last, blocked))
     lines[#lines + 1] = line .. (operation.line
       and "  line " .. operation.line or "")

@@ -33,6 +33,13 @@ local function quoted(text)
   end) .. '"'
 end
 
+--- Writes a name as a keyword, or as a string if no keyword can hold it.
+---@param name string
+---@return string
+function edn.name(name)
+  return name:find '^[^%c ,;"()%[%]{}\\@^`~]+$' and ":" .. name or quoted(name)
+end
+
 --- Converts a Lua value to EDN. Tables become vectors or maps, as in JSON.
 ---@param given any
 ---@return string

@@ -143,7 +143,7 @@ local function edn_line(event)
   local process = event.process == NEMESIS and ":nemesis"
     or edn.write(event.process)
   local parts = { ":process " .. process,
-    ":type :" .. event.type, ":f :" .. event.f }
+    ":type :" .. event.type, ":f " .. edn.name(event.f) }
   if event.key ~= nil then
     parts[#parts + 1] = ":key " .. edn.write(event.key)
   end
