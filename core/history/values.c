@@ -75,6 +75,18 @@ bool history_is_read (const struct history *history,
          || is_word (history, operation, "dequeue");
 }
 
+static bool is_integer (const struct history *history, uint32_t number) {
+  struct wire_cursor cursor = { NULL, 0, 0 };
+  struct wire_value value;
+  if (number == HISTORY_NONE) {
+    return false;
+  }
+  cursor.data = raft_pool_get (&history->values, number)->data;
+  cursor.size = raft_pool_get (&history->values, number)->size;
+  return wire_cursor_next (&cursor, &value) == RAFT_OK
+         && value.type == WIRE_INTEGER;
+}
+
 void history_complete_inputs (struct history *history, bool only_if_all) {
   for (size_t i = 0; only_if_all && i < history->count; i++) {
     if (history->operations[i].input != HISTORY_NONE
@@ -85,6 +97,8 @@ void history_complete_inputs (struct history *history, bool only_if_all) {
   for (size_t i = 0; i < history->count; i++) {
     struct history_operation *operation = &history->operations[i];
     if (operation->input == HISTORY_NONE
+        && (operation->outcome == HISTORY_OK
+            || is_integer (history, operation->output))
         && history_is_write (history, operation)) {
       operation->input = operation->output;
     }
@@ -146,6 +160,9 @@ static int split (struct history *history,
   struct elements input, output;
   int status;
   read_elements (history, operation->input, &input);
+  if (operation->outcome != HISTORY_OK) {
+    operation->output = HISTORY_NONE; /* a pair is no list of steps */
+  }
   read_elements (history, operation->output, &output);
   status = number_of (history, &input.at[0], &operation->key);
   if (status == RAFT_OK) {

@@ -33,11 +33,12 @@ end
 local function copy_all(record, number)
   local f, key, input, outcome, output, process, line, has_map
     = record:operation(number)
-  local call, finish, call_time, end_time, age, reason = record:times(number)
+  local call, finish, call_time, end_time, age, reason, listed
+    = record:times(number)
   return { number = number, f = f, key = key, input = input, outcome = outcome,
     output = output, process = process, line = line, has_map = has_map,
     call = call, finish = finish, call_time = call_time, end_time = end_time,
-    age = age, reason = reason }
+    age = age, reason = reason, listed = listed }
 end
 
 -- Builds the Lua tables of an ordinary history from its compact C
