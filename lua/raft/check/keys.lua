@@ -101,22 +101,69 @@ local function solve_hard(part, model, setting)
   return whole
 end
 
+---@class Suspect where another order of the same history has failed
+---@field index integer? of the part
+---@field elements table<string, true>? of a queue: the element that could not
+--- be dequeued, and the first few that the queue held
+
+local HEAD, ELEMENT_BYTES = 4, 4
+
+local function note_suspect(suspect, part, furthest)
+  suspect.index = part.index
+  if part.parts.model == models.queue and not part.parts.is_united
+     and furthest and furthest.blocked then
+    local state = furthest.order[1]
+      and check_search.state(furthest, models.queue, #furthest.order) or ""
+    suspect.elements = { [part:entry(furthest.blocked).first] = true }
+    for at = 1, math.min(#state, HEAD * ELEMENT_BYTES), ELEMENT_BYTES do
+      suspect.elements[state:sub(at, at + ELEMENT_BYTES - 1)] = true
+    end
+  end
+end
+
+-- A valid order of a queue stays valid without all operations on some elements.
+-- So a failure of the suspect elements alone is a failure of the part.
+local function refute_queue(part, setting)
+  local suspect, positions, count = setting.suspect, {}, part:events(1)
+  if part.index ~= suspect.index or not suspect.elements
+     or setting.initial ~= ""
+     or count * SLICE_EVENT_BYTES > setting.limits.bytes then
+    return nil
+  end
+  for _, event in ipairs(part:list(1, count)) do
+    local entry = event > 0 and part:entry(event)
+    if entry
+       and (suspect.elements[entry.first] or entry.action == "take_any") then
+      table.insert(positions, event)
+    end
+  end
+  local one = check_search.solve(part:only(positions), models.queue, setting)
+  if one.verdict == "not" then
+    return witnesses.ordered(part, positions, setting)
+  end
+end
+
 -- Searches all parts of the history (normally one part per key). Every part
 -- first gets a short search, so that a difficult part does not delay finding an
--- obvious violation in another part.
+-- obvious violation in another part. The searches begin at the suspect part.
 local function search_all(parts, model, setting)
   local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
   local limits, hard = setting.limits, {}
   local states, left = limits.states, setting.budget.hard
+  local start = setting.suspect.index or 1
   limits.states = math.min(states, FIRST_STATES)
   for i = 1, parts.count do
-    local part = parts:part(i)
+    local part = parts:part((start + i - 2) % parts.count + 1)
     setting.report(i, parts.count)
     if has_run_out(total, part, setting) then
       return total
     end
     local one = check_search.solve(part, model, setting, true)
-    if one.reason == "states" and states > FIRST_STATES then
+    local proof = one.reason == "states" and refute_queue(part, setting)
+    if proof then
+      add(total, part, { verdict = "not", counterexample = proof,
+        states = one.states, peak_bytes = one.peak_bytes })
+    elseif one.reason == "states" and states > FIRST_STATES then
       total.states = total.states + one.states
       hard[#hard + 1] = part
     else
@@ -199,7 +246,8 @@ end
 --- Decides whether all parts are linearizable.
 ---@param parts Parts
 ---@param setting table see solve in check/search.lua. Its 'budget' limits
---- the states of 'all' searches together, and those of the 'hard' ones.
+--- the states of 'all' searches together, and those of the 'hard' ones. A
+--- failure is noted in its 'suspect', for the check of the next order.
 ---@param wants_counterexample boolean
 ---@return CheckResult
 function keys.decide(parts, setting, wants_counterexample)
@@ -207,6 +255,9 @@ function keys.decide(parts, setting, wants_counterexample)
   local total = model == models.set and not parts.is_united
     and decide_sets(parts, setting, wants_counterexample)
     or search_all(parts, model, setting)
+  if total.part then
+    note_suspect(setting.suspect, total.part, total.furthest)
+  end
   if total.furthest and wants_counterexample then
     total.counterexample = check_counterexample.make(total.part, model,
       setting, total.furthest)

@@ -176,6 +176,19 @@ describe("times that go back a little", function ()
     assert.matches("fails by its times", history.read(path):check().warning)
   end)
 
+  it("say if the orders disagree, which --strict does not pass", function ()
+    for seen, expected in pairs { [1] = "^301", [false] = "^310" } do
+      write(seen or nil)
+      assert.matches(expected, codes "--strict")
+      assert.matches("^[^\n]*: linearizable [^\n]* disagree\n$",
+        (select(2, command_line.run { "check", path })))
+      assert.matches('"orders_disagree":true',
+        (select(2, command_line.run { "check", path, "--json" })))
+    end
+    write(2)
+    assert.equal("111", codes "--strict")
+  end)
+
   it("are sorted without a table for each operation", function ()
     write(2)
     local h = history.read(path)
@@ -183,11 +196,11 @@ describe("times that go back a little", function ()
     assert.is_nil(rawget(h, "operations"))
   end)
 
-  it("keep the file's verdict if the memory is too small to sort", function ()
+  it("give no verdict if the memory is too small to sort", function ()
     write(1)
     local result = ties.decide(history.read(path),
       function () return { verdict = "not" } end, { bytes = 100 })
-    assert.equal("not", result.verdict)
+    assert.equal("unknown", result.verdict)
     assert.matches("is undecided by its times", result.warning)
   end)
 
@@ -201,22 +214,66 @@ describe("times that go back a little", function ()
       end
       for value = 1, 12 do
         h:ok(h:invoke(7, "dequeue", key, nil, 2 * key + 1),
-          value < 12 and value or last, 2 * key + 1)
+          key * value < keys * 12 and value or last, 2 * key + 1)
       end
     end
     h.has_two_orders = true
     return h
   end
 
-  it("get a short search, which all keys share", function ()
+  it("are first searched where the file's order has failed", function ()
+    for _, last in ipairs { 13, 1 } do
+      local result = crowded(5, last):check { states = 20000 }
+      assert.same({ "not", 5 }, { result.verdict, result.key })
+      assert.is_true(result.states < 20000)
+      assert.matches("dequeue %-> " .. last .. ": cannot come next",
+        check_report.text(result))
+    end
+  end)
+
+  it("get a short search if the file's order passes", function ()
     local progress = 0
-    local result = assert(check.try(crowded(3, 13), { partition = true,
+    local result = assert(check.try(crowded(3, 12), { partition = true,
       states = 400000, bytes = 2 ^ 30, progress = function (what)
         progress = progress + (what == "states" and 1 or 0)
       end }))
-    assert.equal("not", result.verdict)
+    assert.same({ true }, { result.linearizable, result.orders_disagree })
     assert.matches("is undecided by its times", result.warning)
     assert.is_true(progress < 30, progress)
+  end)
+
+  -- Concurrent enqueues take effect in the reverse of the file's order. If
+  -- 'is_lost', a dequeue without an answer takes an earlier element.
+  local function reversed(keys, is_lost, initial)
+    local h = history.new { model = "queue", initial = initial }
+    for key = 1, keys do
+      if is_lost then
+        h:ok(h:invoke(9, "enqueue", key, 9, 0), nil, 0)
+        h:info(h:invoke(10, "dequeue", key, nil, 1), 1)
+      end
+      for value = 1, 8 do
+        h:ok(h:invoke(value, "enqueue", key, value, 3 * key), nil, 3 * key + 1)
+      end
+      for value = initial and 9 or 8, 1, -1 do
+        h:ok(h:invoke(9, "dequeue", key, nil, 3 * key + 2), value, 3 * key + 2)
+      end
+    end
+    h.has_two_orders = true
+    return h
+  end
+
+  it("get the full limits if the file's order fails #long", function ()
+    local result = reversed(4):check()
+    assert.same({ true, true }, { result.linearizable, result.orders_disagree })
+  end)
+
+  it("fail no correct queue that they leave undecided", function ()
+    for _, h in ipairs { reversed(1), reversed(1, true),
+                         reversed(1, false, { 9 }) } do
+      local result = h:check { states = 3000 }
+      assert.same({ "unknown", "states" }, { result.verdict, result.reason })
+      assert.matches("fails in the order of the file", result.warning)
+    end
   end)
 
   it("are decided for 50 clients whose files were joined #long", function ()

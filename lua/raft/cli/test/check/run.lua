@@ -219,14 +219,21 @@ local function report(io, path, part, given)
     local line = printer.json(checked)
     line.file, line.workload, line.verdict = path, part.name, result.verdict
     line.operations, line.notes = h:count(), h.notes
-    line.warning = result.warning
+    line.warning, line.orders_disagree = result.warning, result.orders_disagree
     io.out(json.encode(line) .. "\n")
   else
     local text, explanation = printer.text(checked)
+    if result.orders_disagree then
+      text = text:gsub("\n",
+        ", but the orders of the file and of its times disagree\n", 1)
+    end
     io.out(checked.place .. ": " .. text)
     if explanation then
       io.out("\n" .. explanation:gsub("[^\n]+", "  %0") .. "\n\n")
     end
+  end
+  if given.strict and result.orders_disagree then
+    return exit_code.UNKNOWN
   end
   return CODES[checkers.PASSES[result.verdict]] or exit_code.UNKNOWN
 end
