@@ -157,6 +157,14 @@ describe("luaraft state after an incident #slow", function ()
     assert.equal("not_found", (select(3, raft.state.check { dir = dir })))
   end)
 
+  it("says that it cannot check a rule about a step", function ()
+    serve 'service.invariant(S, "up", function () return function () end end)'
+    set(1)
+    local code, _, err = run("--check", "--dir", dir)
+    assert.equal(0, code)
+    assert.matches('"up" is a rule about a step, and no step was checked', err)
+  end)
+
   for _, line in ipairs { "", "require 'raft.atomic'" } do
     it("passes no faulty invariant " .. line, function ()
       serve(line .. [[

@@ -38,6 +38,9 @@ function result.line(failure, more)
   if failure then
     line.failure = { name = failure.name, text = failure.text,
       seed = failure.seed, time_us = failure.time, stderr = failure.stderr }
+    if failure.search and not (failure.seeds or failure.time) then
+      line.failure.time_us = 0 -- no cluster has repeated the search's failure
+    end
   end
   return json.encode(line) .. "\n"
 end

@@ -146,7 +146,7 @@ local function failure_of(subject, total, report, given, progress)
   end
   return { code = exit_code.FAILED, name = found.kind, seed = report.seed,
     text = printable.line(found.text), machine_traceback = found.traceback,
-    time = violation and violation.time or 0, saved = saved, search = flags }
+    time = violation and violation.time, saved = saved, search = flags }
 end
 
 --- Searches, and shrinks and saves a failure.
