@@ -37,6 +37,7 @@ local messages = require "raft.support.messages"
 ---@field known table? the built-in model, if one is used; history:invoke checks
 --- operation names against it
 ---@field is_cut_short boolean? Ctrl-C has ended its run
+---@field odd_verdict string? not public: see checkers.read_verdict
 ---@field no_model string? if read from a file: why no model fits its operations
 ---@field notes string[]? if read from a file: warnings for the user
 ---@field was_sorted boolean? not public: the reader has sorted the events

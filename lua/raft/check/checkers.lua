@@ -4,6 +4,7 @@
 
 local check = require "raft.check"
 local limits = require "raft.support.user_code.limits"
+local messages = require "raft.support.messages"
 local promises = require "raft.check.promises"
 local ties = require "raft.check.ties"
 local transactions = require "raft.check.transactions"
@@ -76,6 +77,23 @@ function checkers.find(model, promised)
     return checkers.transactions
   end
   return checkers.linearizability
+end
+
+--- Reads the results of a user's judge, which may return that of a checker in
+--- place of true. Any other true value passes, and is noted in h.odd_verdict.
+---@param h History
+---@return any ok, any message, any detail as from Workload:judge
+function checkers.read_verdict(h, ok, message, detail)
+  local verdict = type(ok) == "table" and rawget(ok, "verdict")
+  if checkers.PASSES[verdict] == false then
+    return false, "the judge has returned a failed check", ok
+  elseif verdict == "unknown" then
+    h.odd_verdict = "the judge has returned an undecided check"
+  elseif ok and ok ~= true and not checkers.PASSES[verdict] then
+    h.odd_verdict = "judge: "
+      .. select(2, messages.expected("true, or nil and a message", ok))
+  end
+  return ok, message, detail
 end
 
 return checkers

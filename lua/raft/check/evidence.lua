@@ -149,6 +149,7 @@ end
 ---@field sent table<table, SentOperation> by operation
 ---@field is_calm fun(sent: SentOperation): boolean no fault excuses a failure
 ---@field accepts fun(name: string): boolean whether the test accepts a doubt
+---@field judges_answers fun(): boolean a judge reads the answers of writes
 ---@field commonest string a clause that quotes the commonest error
 ---@field is_built_in boolean the workload runs on workload/clients.lua
 ---@field may_expect_failures boolean a failed command may be a refusal
@@ -158,6 +159,7 @@ end
 ---@field proved integer how many of the rule's three parts hold
 ---@field name string? see support/defaults.lua
 ---@field text string?
+---@field has_only_writes boolean?
 ---@field is_grave boolean? inconclusive, unless another seed proves more
 ---@field is_final boolean? inconclusive, whatever other seeds prove
 
@@ -256,8 +258,9 @@ function check_evidence.of_run(history, facts)
   local n, doubt = count(history, classifier(facts), is_named), nil
   if n.written == 0 then
     doubt = without_write(history, facts, n)
-  elseif not n.could_see then
-    doubt = { proved = 1, name = "no_read", text = unseen(n) }
+  elseif not (n.could_see or n.reads == 0 and facts.judges_answers()) then
+    doubt = { proved = 1, name = "no_read", text = unseen(n),
+      has_only_writes = n.reads == 0 }
   end
   if doubt and facts.accepts(doubt.name) then
     doubt = nil

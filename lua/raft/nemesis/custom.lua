@@ -9,13 +9,17 @@
 
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
+local doubts = require "raft.check.doubts"
 local options = require "raft.support.options"
+local printable = require "raft.support.printable"
 local random = require "raft.support.random"
 local user_line = require "raft.support.user_code.user_line"
 
 ---@class CustomRun one occurrence of a custom fault
 ---@field whole Process ends when the fault has ended
 ---@field acting Process? calls 'act', and then waits for the time 'lasts'
+---@field name string
+---@field failure string|false|nil the error that 'act' has returned, or false
 
 -- These refer to their cluster. In the weak table of nemesis/active.lua, they
 -- would keep it alive on Lua 5.1.
@@ -53,7 +57,11 @@ local function perform(cluster, run, o, id, length_us)
   run.acting = cluster:spawn(function()
     if cluster:is_running() then
       has_acted = true
-      o.act(cluster, id)
+      local ok, message = o.act(cluster, id)
+      run.failure = false
+      if ok == false or ok == nil and message then
+        run.failure = printable.line(tostring(message or ok))
+      end
       if o.heal then
         cycle.sleep(cluster, length_us)
       end
@@ -70,7 +78,7 @@ local function begin(cluster, o, id, recorded)
   local active, journal = active_faults.of(cluster), cluster.handle.journal
   local length_us = recorded.lasts or cycle.draw(cluster, o.lasts)
   local seed = recorded.seed or cluster:random(random.MAX)
-  local run = {}
+  local run = { name = o.name }
   run.whole = cluster:spawn(perform, cluster, run, o, id, length_us)
   cluster.generator:split(run.whole.thread, seed)
   table.insert(cluster.custom_runs, run)
@@ -139,6 +147,24 @@ function custom.end_all(cluster)
   end
   for _, run in ipairs(runs) do
     run.whole:wait()
+  end
+end
+
+--- Raises a doubt for each 'act' that has returned an error. It is only a
+--- remark if the same fault has also succeeded in this run.
+---@param cluster Cluster
+function custom.examine(cluster)
+  local has_worked = {}
+  for _, run in ipairs(cluster.custom_runs) do
+    has_worked[run.name] = has_worked[run.name] or run.failure == false
+  end
+  for _, run in ipairs(cluster.custom_runs) do
+    if run.failure then
+      doubts.raise(cluster, { name = "failed_act", key = run.name,
+        is_certain = true, is_remark = has_worked[run.name],
+        text = ('the act of the fault "%s" returned an error: %s'):format(
+          run.name, run.failure) })
+    end
   end
 end
 

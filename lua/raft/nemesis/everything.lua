@@ -40,7 +40,7 @@ local NOT_IN_MAELSTROM = { kill = true, crash = true, crash_all = true,
                            fail_sync = true }
 
 local function unless_maelstrom(one)
-  return cycle.new { pause = one.pause, lack = one.lack,
+  return cycle.new { pause = one.pause, lack = one.lack, fault = one.fault,
                      act = function (cluster)
     if not cluster.handle:expects_maelstrom() then
       one:once(cluster)

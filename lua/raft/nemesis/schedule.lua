@@ -72,6 +72,7 @@ local function follow_leader(cluster, ids, recorded)
 end
 
 local function begin(cluster, about, ids)
+  active_faults.of(cluster).struck[about] = true
   local targets = about.targets and renamed(about.targets, ids)
   local active = active_faults.of(cluster)
   active.has_unnamed = active.has_unnamed or not about.name
@@ -336,6 +337,7 @@ function schedule.new(faults, level)
   local steps = schedule_steps.read(faults, level + 1)
   local timed, strikes = separate(steps)
   local made = cycle.new { pause = { 0, 0 },
+    inner = schedule_steps.parts(steps),
     act = function(cluster)
       if strikes[1] then
         play_with_strikes(cluster, timed, strikes)

@@ -84,4 +84,22 @@ function schedule_steps.read(faults, level)
   return steps
 end
 
+local HEALS = { heal = true, heal_all = true, mend = true, restart = true,
+  resume = true }
+
+--- Describes the calls that cause faults, as parts for nemesis/idle.lua.
+---@param steps table[]
+---@return table[]
+function schedule_steps.parts(steps)
+  local parts, is_listed = {}, {}
+  for _, step in ipairs(steps) do
+    if not (is_listed[step.about] or HEALS[step.call[1]]) then
+      is_listed[step.about] = true
+      table.insert(parts, { fault = step.about, label =
+        ("the scheduled %s at %s"):format(step.call[1], step.call.at) })
+    end
+  end
+  return parts
+end
+
 return schedule_steps

@@ -30,6 +30,11 @@ defaults.ROWS = {
   { since = "1.6", rule = "refuses_unused",
     text = "A fault refuses a `target` without effect, and the options of"
       .. " another `kind`." },
+  { since = "1.6", rule = "turns",
+    text = "Parts of `nemesis.all` that need the same target take turns." },
+  { since = "1.6", rule = "prompt_end",
+    text = "After its final reads, a simulation waits for no part of"
+      .. " `nemesis.all`." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },
@@ -45,6 +50,22 @@ defaults.ROWS = {
     text = "The last writes to a driver's service failed." },
   { since = "1.6", doubt = "refused_read",
     text = "A read was refused, which no model checks." },
+  { since = "1.6", doubt = "idle_fault",
+    text = "A fault never struck. One that `mix` has not drawn gets only a"
+      .. " remark." },
+  { since = "1.6", doubt = "failed_act",
+    text = "Throughout a run, an `act` returned false, or nil and a message." },
+  { since = "1.6", doubt = "judge_result",
+    text = "A judge returned a value other than true or a decided check." },
+  { since = "1.6", doubt = "blind_judge",
+    text = "A judge read no operation's result. To find out, luaraft calls it"
+      .. " again." },
+  { since = "1.6", doubt = "blind_model",
+    text = "Your model also accepts forged answers." },
+  { since = "1.6", doubt = "no_value",
+    text = "No write has a `value`." },
+  { since = "1.6", doubt = "no_check",
+    text = "A hand-written workload has no check." },
 }
 
 local RANKS = {}

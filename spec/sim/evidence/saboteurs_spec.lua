@@ -2,6 +2,7 @@
 --
 -- Crosses each workload, built in or printed in the manual, with subjects that
 -- are broken in the plainest ways, and with correct ones.
+-- slips_spec.lua has the rows for mistakes in the test itself.
 -- spec/real/flaws/saboteurs_spec.lua has a sample for real processes.
 
 local ordered = require "raft.ordered"
@@ -87,14 +88,14 @@ local function workload_in(code)
   return coroutine.wrap(chunk)(stop).workload
 end
 
-local function run(tested, flaw, seed)
+local function run(tested, flaw, seed, defaults)
   local machine, maelstrom = tested.machine or "raft.kv", nil
   if tested.is_maelstrom then
     machine, maelstrom = "spec.sim.evidence.maelstrom_machine", tested.name
   end
   local program, close = saboteur.new(machine, flaw, maelstrom)
   local result = raft.scenario { program = program, workload = tested,
-    duration = "2s", sim_options = { settle_us = "2s" },
+    duration = "2s", sim_options = { settle_us = "2s" }, defaults = defaults,
     nemesis = raft.nemesis.crash { target = 3, every = "1500ms",
       lasts = "10ms" } }:run { seed = seed }
   close()
@@ -129,8 +130,9 @@ local function cross(name, row, make)
   end
   for _, trait in ipairs(CORRECT) do
     it(("%s passes a subject that %s"):format(name, trait), function()
-      local result = run(make(), trait, 1)
+      local result = run(make(), trait, 1, "1.6")
       assert.is_true(result.ok and not result.doubt, tostring(result))
+      assert.same({}, result.doubts or {})
     end)
   end
 end

@@ -1,0 +1,179 @@
+-- SPDX-License-Identifier: MIT
+--
+-- slips.lua - finds mistakes in a user's workload that let any subject pass.
+--
+-- To see whether a judge or a model can fail at all, it gets a forged history.
+-- A user's function may keep state, so the oldest defaults never do that.
+
+local check = require "raft.check"
+local check_evidence = require "raft.check.evidence"
+local defaults = require "raft.support.defaults"
+local doubts = require "raft.check.doubts"
+local history = require "raft.history"
+local limits = require "raft.support.user_code.limits"
+local processes = require "raft.scenario.processes"
+
+local slips = {}
+
+-- Calls user code with the limits of a judge. Returns nil after an error.
+local function attempt(fn, ...)
+  local alone = processes.new(nil, { limits = limits.LIMITS.judge })
+  local answer
+  alone:spawn("", function(...) answer = fn(...) end, ...)
+  alone:run()
+  return answer
+end
+
+-- The fields of operations and events that depend on the subject.
+local OBSERVED = {
+  operations = { output = true, outcome = true, reason = true, member = true,
+    finish = true, end_time = true },
+  list = { value = true, type = true, reason = true, member = true,
+    time = true },
+}
+local ANSWERS = { operations = { output = true }, list = { value = true } }
+
+-- Returns whether a judge passes without reading any of some fields. Its first
+-- such read ends the call. The judge may hold a reference to the history, so
+-- the lists are exchanged in place.
+local function ignores(judge, record, fields)
+  local originals, has_looked = {}, false
+  for name, hidden in pairs(fields) do
+    local trap = { __index = function(_, field)
+      if hidden[field] then
+        has_looked = true
+        error "the judge has looked"
+      end
+    end }
+    originals[name], record[name] = record[name], {}
+    for i, original in ipairs(originals[name]) do
+      record[name][i] = setmetatable({}, trap)
+      for field, value in pairs(original) do
+        if not hidden[field] then
+          record[name][i][field] = value
+        end
+      end
+    end
+  end
+  local passes = attempt(judge, record)
+  record.operations, record.list = originals.operations, originals.list
+  return passes and not has_looked
+end
+
+-- Each operation succeeds twice, with a pair of these answers. The repetition
+-- fails a model that needs no answers, such as that of a mutex.
+local FORGED = { { 2 ^ 40, -1 }, {}, { true, false }, { "forged", { -1, -1 } } }
+
+local function accepts_anything(model, record)
+  for _, answers in ipairs(FORGED) do
+    local forged = history.new { model = model, initial = record.initial }
+    for _, op in record:each() do
+      forged:ok(forged:invoke(1, op.f, op.key, op.input), answers[1])
+      forged:ok(forged:invoke(1, op.f, op.key, op.input), answers[2])
+    end
+    if not forged:check { counterexample = false }.linearizable then
+      return false
+    end
+  end
+  return true
+end
+
+-- Names a write if no write has a value. A user's own check may need none, as
+-- for an increment, but then some read returns something.
+local function write_without_value(model, record)
+  local name, is_needed = nil, check.known(model) ~= nil
+  for _, op in record:each() do
+    local role = check_evidence.ROLES[op.f]
+    if role == "write" and op.input == nil then
+      name = op.f
+    elseif role == "write" or op.output and not check.known(model) then
+      return nil
+    elseif role then
+      is_needed = true
+    end
+  end
+  return is_needed and name
+end
+
+-- Returns the history, the model and the judge of a user's workload.
+local function checks_of(cluster, workload, part)
+  local record = cluster.recorded
+  if workload.is_custom and workload.kind then
+    return part and workload.part_of(record, part) or record,
+      workload.kind.model, workload.kind.judge
+  elseif workload.judge_so_far then
+    return nil
+  end
+  return record, workload.model, workload.judge and function(forged)
+    return workload:judge(forged)
+  end
+end
+
+--- Returns whether a workload's own judge is known to read the answers.
+---@param cluster Cluster
+---@param read table the options of the scenario
+---@param part table? of workload.all
+---@return boolean
+function slips.judges_answers(cluster, read, part)
+  local record, _, judge = checks_of(cluster, (part or read).workload, part)
+  if not (judge and defaults.get(read.defaults, "blind_judge"))
+     or doubts.is_accepted(read, "blind_judge") then
+    return false
+  end
+  return not ignores(judge, record, ANSWERS)
+end
+
+local function examine(cluster, read, part)
+  local workload = (part or read).workload
+  local record, model, judge = checks_of(cluster, workload, part)
+  local function raise(name, text)
+    doubts.raise(cluster, { name = name, key = part and part.name,
+      text = (part and part.name .. ": " or "") .. text })
+  end
+  local function may_forge(name)
+    return defaults.get(read.defaults, name) and record:count() > 0
+      and not doubts.is_accepted(read, name)
+  end
+  if not record then
+    return
+  elseif not (model or judge) then
+    local may_check = workload.finish or read.observer
+      or next(read.expect or {})
+    if record:count() > 0 or not may_check then
+      raise("no_check", "the workload has no model and no judge, so nothing"
+        .. " checks its answers")
+    end
+    return
+  end
+  local write = write_without_value(model, record)
+  if write then
+    raise("no_value", ("no %s has a value in the history, so a subject that"
+      .. " stores nothing passes"):format(write))
+  end
+  if judge and may_forge "blind_judge" and ignores(judge, record, OBSERVED) then
+    raise("blind_judge", "the judge has looked at the result of no operation")
+  end
+  local is_own = type(model) == "table" or model and model:find "%.lua$"
+  if is_own and may_forge "blind_model"
+     and attempt(accepts_anything, model, record) then
+    raise("blind_model", "the model accepts any answer, even a forged one")
+  end
+end
+
+--- Raises the doubts about the workload of a run that has passed.
+---@param cluster Cluster
+---@param read table the options of the scenario
+function slips.examine(cluster, read)
+  if cluster.recorded.odd_verdict then
+    doubts.raise(cluster, { name = "judge_result", is_certain = true,
+      text = cluster.recorded.odd_verdict })
+  end
+  if not (read.workload.judge_so_far and read.workload.parts) then
+    return examine(cluster, read)
+  end
+  for _, part in ipairs(read.workload.parts) do
+    examine(cluster, read, part)
+  end
+end
+
+return slips
