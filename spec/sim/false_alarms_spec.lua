@@ -25,6 +25,16 @@ describe("sim: the checks", function()
       sim.run(sim.mix(sim.profiles.wide, { seed = 364052346 })).violation)
   end)
 
+  it("let a write that has failed earlier stop the leader", function()
+    assert.is_nil(sim.run(sim.mix(sim.profiles.disks,
+      { seed = 1090, heal = "some", settings = 4 })).violation)
+  end)
+
+  it("let a restarted member wait for a silent peer", function()
+    assert.is_nil(sim.run(sim.mix(sim.profiles.slow,
+      { seed = 1374, heal = "some", settings = 4 })).violation)
+  end)
+
   it("give a client time to notice a reset that it has missed", function()
     local result = replay(1,
       { clients = 1, timeout = "400ms", duration = "120ms" }, {

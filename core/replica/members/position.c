@@ -71,6 +71,12 @@ static bool has_heard_all (const struct replica *replica) {
   return true;
 }
 
+bool replica_awaits_peers (const struct replica *replica) {
+  const struct replica_positions *positions = &replica->members->positions;
+  return positions->is_awaiting && !has_heard_all (replica)
+         && replica->now < positions->await_until;
+}
+
 /* The member must not vote or acknowledge before the log record that identifies
 ** this process (START) is durable, because until then its messages carry no log
 ** position for peers to remember. A member with a full disk does not wait for
@@ -78,8 +84,7 @@ static bool has_heard_all (const struct replica *replica) {
 ** space. */
 bool replica_takes_part (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;
-  if (positions->is_awaiting
-      && (has_heard_all (replica) || replica->now >= positions->await_until)
+  if (positions->is_awaiting && !replica_awaits_peers (replica)
       && (replica_log_position (replica).batch != 0
           || replica_is_full (replica))) {
     positions->is_awaiting = false;
