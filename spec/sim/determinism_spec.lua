@@ -4,12 +4,14 @@
 -- recorded_spec.lua checks that all builds produce the same runs.
 
 local helper = require "spec.support.helper"
+local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local USUAL_US = 10 * 1000 * 1000 -- the default of duration_us
 
 local function run(name, seed, more)
-  return sim.run(sim.mix(sim.profiles[name], { seed = seed }, more))
+  return sim.run(sim.mix(sim.profiles[name],
+    { seed = seed, settings = settings.NEWEST }, more))
 end
 
 describe("sim: determinism #long", function ()

@@ -5,6 +5,7 @@
 
 local helper = require "spec.support.helper"
 local raft_schedule = require "raft.schedule"
+local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local COUNT = helper.full and 200 or 1
@@ -29,7 +30,8 @@ describe("sim: a schedule replayed #long", function ()
   for _, name in ipairs(sim.profiles.names) do
     it(("is the same run, for seeds of %s"):format(name), function ()
       for seed in helper.seeds(COUNT) do
-        local options = sim.mix(sim.profiles[name], { seed = seed })
+        local options = sim.mix(sim.profiles[name],
+          { seed = seed, settings = settings.NEWEST })
         if not helper.full then -- a third includes the wrap of each clock
           local whole_us = options.duration_us or USUAL_US
           options.duration_us = math.floor(whole_us / 3)

@@ -3,6 +3,7 @@
 -- Runs seeds of every profile with all checks on. The search runs more seeds.
 
 local helper = require "spec.support.helper"
+local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 -- The number of seeds per profile, in a test and in the search. In a test, a
@@ -104,12 +105,13 @@ local MUST = {
 }
 
 local function replay(name, seed)
-  return ("replay: sim.run(sim.mix(sim.profiles.%s, { seed = %d }))"):format(
-    name, seed)
+  return ("replay: sim.run(sim.mix(sim.profiles.%s, { seed = %d,"
+    .. " settings = %d }))"):format(name, seed, settings.NEWEST)
 end
 
 local function run(name, seed)
-  return sim.run(sim.mix(sim.profiles[name], { seed = seed }))
+  return sim.run(sim.mix(sim.profiles[name],
+    { seed = seed, settings = settings.NEWEST }))
 end
 
 local function add(sums, result)

@@ -263,6 +263,15 @@ describe("scripts/seeds --time #once", function ()
     has(text, "findings: 0")
   end)
 
+  it("runs most seeds with the newest settings", function ()
+    local sweep = "lua5.4 scripts/lib/search/sweep.lua 0 %d lua '' %s"
+    local flag = "--settings " .. require("raft.sim.settings").NEWEST
+    for _, subject in ipairs { "quiet", "healed:quiet" } do
+      has(select(2, Cluster.sh(sweep:format(7, subject))), flag .. " --seed 7")
+    end
+    has(select(2, Cluster.sh(sweep:format(8, "quiet"))), "quiet --seed 8")
+  end)
+
   it("refuses options that it cannot follow", function ()
     for words, message in pairs {
       ["--shard 1/2"] = "expected --time beside --shard",
