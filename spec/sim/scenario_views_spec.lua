@@ -159,7 +159,7 @@ describe("luaraft sim: what is shown #once", function()
     local code, _, err = command:sim "wrong.lua --no-shrink --history h.txt"
     assert.equal(1, code)
     assert.equal("luaraft sim: --history: expected a name that ends in .jsonl"
-      .. " or .edn, got h.txt\n", err)
+      .. " or .edn, got h.txt\n", (err:gsub("^remark: .-\n", "")))
     _, _, err = command:sim "holds.lua --history h.edn"
     assert.equal("luaraft sim: --history: the run has none\n", err)
   end)

@@ -160,7 +160,7 @@ describe("a batch of tasks", function()
       service.invariant(S, "idle", function(self) return self.done.a == 0 end)
     ]]))
     finally(function() os.remove(path) end)
-    local result = raft.scenario { members = 3, machine = path,
+    local scenario = raft.scenario { members = 3, machine = path,
       run = function(cluster)
         local client = cluster:client()
         client:propose { "fill" }
@@ -169,8 +169,11 @@ describe("a batch of tasks", function()
         end
         client:propose { "start", "a", 9 }
         cluster:sleep "1s"
-      end }:run { story = true }
-    assert.matches("0 -> 9", json.encode(result.story.rows), 1, true)
+      end }
+    for settings, change in pairs { [1] = "0 -> 9", [5] = "0 -> 4" } do
+      local result = scenario:run { story = true, settings = settings }
+      assert.matches(change, json.encode(result.story.rows), 1, true)
+    end
   end)
 
   it("is the same after restarts, snapshots and clock jumps", function()

@@ -49,6 +49,17 @@ describe("replica: the table of peers", function ()
     assert.equal("removed", greet(3, 8))
   end)
 
+  it("forgets them in a small cluster too", function ()
+    for id = 2, 5 do
+      assert(members_harness.set(made, harness.client(made, 1, 100), {
+        voters = { 1 }, learners = members_harness.members({ id }, 1),
+      }).result)
+      assert.is_nil(greet(id, 7))
+    end
+    restart()
+    assert.equal(2, status().known_peers)
+  end)
+
   it("leaves former members out of new segments", function ()
     made = members_harness.new(1, 1,
       { segment_bytes = 8192, batch_bytes = 1024 })
