@@ -285,4 +285,13 @@ add("5.4", "5 deposed", "refuse_without_effect",
 add("5.1", "5 bare_majority", "commit_when_replicated",
   "a commit needs every member", MODEL_ALL, SECOND_ALL)
 
+for id = 1, 3 do
+  add("2.4", "2 one_missing", "majority_wins",
+    ("a majority needs member %d"):format(id),
+    { "is_majority(function(id) return votes[id] end)",
+      ("votes[%d] and is_majority(function(id) return votes[id] end)")
+        :format(id) },
+    { "n * 2 > #voters", ("n * 2 > #voters and has(%d)"):format(id) })
+end
+
 return mistakes
