@@ -57,6 +57,8 @@ local trace_fault = require "raft.trace.fault"
 ---@field names table<integer, string>? of the application's processes, by id
 ---@field focus table? the times 'from' and 'to' at which the page opens
 ---@field is_program boolean?
+---@field names_from integer? not public: the number in a program's first name
+---@field lost_at integer? not public: when the decisive message was lost
 ---@field service { leaders: LeaderChange[] }?
 ---@field window { from: integer, to: integer }? the time range covered, if only
 --- a part of the run was collected
@@ -159,7 +161,7 @@ function trace.of(simulation, given)
     dropped = first - 1,
     operations = given.operations, faults = given.faults,
     notes = given.notes, is_program = handle.kind == "program",
-    steps = handle:take_steps(),
+    steps = handle:take_steps(), names_from = result.names_from,
   }
   if not run.operations then
     run.operations = {}

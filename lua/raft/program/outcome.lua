@@ -21,8 +21,10 @@ function outcome.of(host)
   if host.real_time and host.real_time.is_strict then
     result.lag_us = host.real_time.lag_us
   end
-  result.cost = type(host.read.program) == "table"
-    and result.events + START_EVENTS * #host.turns.last_states or nil
+  if type(host.read.program) == "table" then
+    result.cost = result.events + START_EVENTS * #host.turns.last_states
+    result.names_from = host.read.program.names_from or 1
+  end
   result.calls = host.real_time and host.real_time.calls or nil
   result.has_run_on = host.settled_at and result.now > host.settled_at or nil
   result.nodes = #host.turns.last_states

@@ -16,6 +16,7 @@ local reader = require "raft.report.film.reader"
 ---@field to integer
 ---@field frames Frame[]
 ---@field cut true? the beginning of the run is left out
+---@field names_from integer? see Run
 ---@field about string? what a story shows
 ---@field challenge { title: string, goal: string }?
 
@@ -81,6 +82,7 @@ local reader = require "raft.report.film.reader"
 ---@field outcome "open"|"ok"|"error"|"fail"|"unknown" "error": the machine
 --- has raised one
 ---@field result string?
+---@field mark "wrong"|"suspect"|nil its part in the counterexample
 
 local film = {}
 
@@ -93,6 +95,7 @@ function film.of(run)
   end
   local offset = run.records[1] and run.records[1].number - 1 or 0
   local own = reader.new { members = run.nodes, notes = run.notes,
+    operations = run.operations,
     is_program = run.is_program, records = function(first, last)
       local list = {}
       for number = math.max(first, offset + 1), last do
@@ -107,7 +110,15 @@ function film.of(run)
   if run.violation then
     own:add_violation(run.violation)
   end
-  return own:film(run.title or "run", run.now)
+  local made = own:film(run.title or "run", run.now)
+  made.names_from = run.names_from
+  for _, call in pairs(run.lost_at and run.violation and own.calls or {}) do
+    if call.mark == "wrong" then
+      made.about = ("%s. In the end, %d gives the wrong answer “%s”."):format(
+        run.violation.text, call.member, call.result)
+    end
+  end
+  return made
 end
 
 --- Encodes a film, or a part of one, as JSON that is safe inside <script>. It

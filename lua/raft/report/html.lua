@@ -131,6 +131,9 @@ local function data_json(run)
     '"violation":' .. encode(run.violation),
     '"names":' .. json.encode(names),
     '"focus":' .. encode(run.focus and { run.focus.from, run.focus.to }),
+    '"program":' .. encode(run.is_program),
+    '"names_from":' .. encode(run.names_from),
+    '"lost_at":' .. encode(run.lost_at),
     '"down":' .. encode(run.down),
     '"service":' .. encode(run.service),
   }, ",\n") .. "}"

@@ -105,7 +105,7 @@ local function completed(run, result, cluster)
   run.calls = cluster and cluster.counted or nil
   local found = picture.counterexample(result)
   if found then
-    picture.mark(run, found)
+    picture.mark(run, found, result.history)
   end
   guilty.show(run, result)
   return run

@@ -5,6 +5,7 @@
 -- it can give them with node:log.
 
 local member = require "raft.report.film.member"
+local message = require "raft.report.film.message"
 local words = require "raft.report.film.words"
 
 local program = {}
@@ -69,6 +70,17 @@ local function add_sent(parts, sent)
   return is_quiet
 end
 
+-- Names the messages that are lost as they are sent.
+local function losses_of(event)
+  local names = {}
+  for _, one in ipairs(event.frame.ended or {}) do
+    if one.lost then
+      table.insert(names, "the " .. message.name(event.messages[one.id]))
+    end
+  end
+  return names[1] and ". Lost: " .. words.list(names) or ""
+end
+
 --- Describes what a member did.
 ---@param event FilmEvent
 ---@param before FilmMember
@@ -85,8 +97,8 @@ function program.describe(event, before, after)
     and (not event.received or event.received.quiet)
     and (event.turn or {}).input ~= "request"
   is_quiet = add_sent(parts, event.frame.sent or {}) and is_quiet
-  return ("%d %s%s"):format(after.id, words.list(parts),
-    logged and ": " .. logged.fields.text or ""), is_quiet
+  return ("%d %s%s%s"):format(after.id, words.list(parts),
+    logged and ": " .. logged.fields.text or "", losses_of(event)), is_quiet
 end
 
 return program

@@ -27,6 +27,7 @@ local words = require "raft.report.film.words"
 ---@class FilmSource
 ---@field members integer
 ---@field is_program boolean?
+---@field operations table[]? those of the Run, by id
 ---@field notes { step: integer, time: integer, text: string }[]?
 ---@field records fun(first: integer, last: integer): table[]
 ---@field judge (fun(event: FilmEvent): string?)? returns a text if a challenge
@@ -120,13 +121,13 @@ end
 function ITEMS.call(self, event, item)
   self.latest_calls[item.client] = item.id
   self.calls[item.id] = { id = item.id, member = item.member, kind = item.kind,
-    text = words.encoded(item), outcome = "open" }
+    text = words.encoded(item, self.source.is_program), outcome = "open" }
   add(event.frame, "calls", self.calls[item.id])
 end
 
-local function outcome_of(call, item)
+local function outcome_of(call, item, is_program)
   if item.code == "ok" then
-    return "ok", words.encoded(item)
+    return "ok", words.encoded(item, is_program)
   elseif item.code == "apply_failed" then
     return "error", words.error(item)
   end
@@ -137,9 +138,11 @@ end
 function ITEMS.answer(self, event, item)
   local call = self.calls[item.id]
   if call then
-    local outcome, result = outcome_of(call, item)
+    local outcome, result = outcome_of(call, item, self.source.is_program)
+    local operation = (self.source.operations or {})[item.id] or {}
     self.calls[item.id] = { id = call.id, member = call.member,
-      kind = call.kind, text = call.text, result = result, outcome = outcome }
+      kind = call.kind, text = call.text, result = result, outcome = outcome,
+      mark = operation.wrong and "wrong" or operation.marked and "suspect" }
     add(event.frame, "calls", self.calls[item.id])
   end
 end

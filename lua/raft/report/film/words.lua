@@ -5,6 +5,7 @@
 local address = require "raft.support.address"
 local core = require "raft.core"
 local json = require "raft.support.json"
+local ordered = require "raft.ordered"
 local shorten = require "raft.support.shorten"
 
 local words = {}
@@ -36,12 +37,21 @@ end
 
 --- Returns the value in an item of a step (core/sim/trace/steps.h) as a text.
 ---@param item { value: string, size: integer }
+---@param is_program boolean? then a body is named by its type
 ---@return string
-function words.encoded(item)
+function words.encoded(item, is_program)
   if item.size == 0 then
     return "null"
   end
   local ok, value = decode(item)
+  if ok and is_program and type(value) == "table" and value.type then
+    local text = words.value { value.type }
+    value.type, value.has_member_ids = nil, nil -- see maelstrom/topology.lua
+    for name, field in ordered.pairs(value) do
+      text = ("%s %s=%s"):format(text, tostring(name), words.value(field))
+    end
+    return text
+  end
   return ok and words.value(value) or ("(%d bytes)"):format(item.size)
 end
 

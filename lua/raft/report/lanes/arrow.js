@@ -6,7 +6,7 @@
 // be unreadable. Each member's timeline then shows a histogram of the messages
 // that the member sent.
 
-/* global lanes, X, ctx, colours, FAMILIES, picked, line, drawn,
+/* global D, lanes, X, ctx, colours, FAMILIES, picked, line, drawn,
    FONT, GUTTER, text, MEMBERS, CROWDED */
 /* global haloed:writable */ // eslint-disable-line no-unused-vars
 /* exported LINES, THICK, drawArrow, labelArrows, drawDensity */
@@ -49,7 +49,7 @@ function drawHead(p, a, colour) {
   ctx.restore();
 }
 function labelOf(a) {
-  if (a.family === "other" && a.text) return a.kind;
+  if (a.family === "other" && (a.text || D.program)) return a.kind;
   if (a.family === "append") {
     return "append " + (/entries=(\d+)/.exec(a.text) || ["", "?"])[1];
   }

@@ -8,8 +8,8 @@
 
 /* exported byId, D, FAMILIES, R, DELAY, A, hidden, passes, shows, lower,
    arrowsIn, recordsIn, MEMBERS, STATES, CLIENTS, MARKED, FAULTROWS, word,
-   requestOf, answerOf, outcomeOf, ms, describeArrow, describe, appOf, laneOf,
-   clientOf, targetsOf, NEXT_FAULT, isLogLine, CROWDED */
+   requestOf, answerOf, outcomeOf, ms, describeArrow, describe, laneOf,
+   clientOf, targetsOf, NEXT_FAULT, isLogLine, CROWDED, ownName */
 
 const byId = id => document.getElementById(id);
 window.addEventListener("error", e => {
@@ -20,9 +20,12 @@ const FAMILIES = { pre_vote: "pre-vote", vote: "vote", append: "append",
 
 /* ---- names ---- */
 const appOf = id => D.names[id - 1];
-const laneOf = id => appOf(id) || "member " + id;
+const ownName = id => appOf(id)
+  || D.names_from !== null && id > 0 && "n" + (id - 1 + D.names_from);
+const laneOf = id => ownName(id) || "member " + id;
 const clientOf = id => D.focus && id === 0 ? "guilty" : "client " + id;
-const targetsOf = f => f.text || f.targets.map(id => appOf(id) || id).join(" ");
+const targetsOf = f => f.text
+  || f.targets.map(id => ownName(id) || id).join(" ");
 
 /* ---- records ---- */
 const R = D.records.map((line, at) => {
@@ -77,6 +80,10 @@ for (const m of D.messages) {
   }
 }
 A.sort((a, b) => a.t0 - b.t0);
+if (D.program) {
+  const types = new Set(A.filter(a => a.family === "other").map(a => a.kind));
+  FAMILIES.other = word([...types].join(", "));
+}
 const LATEST = new Float64Array(A.length);
 A.forEach((a, i) => {
   LATEST[i] = Math.max(a.t1, i > 0 ? LATEST[i - 1] : 0); });
@@ -131,8 +138,9 @@ const DOWN = new Set(["sim.crash", "sim.kill", "sim.stop",
 ** members are shown as running, not as followers. See LeaderChange in
 ** trace.lua. */
 const LEADERS = D.service ? D.service.leaders : [];
+const HAS_ROLES = !D.program || R.some(r => r.kind === "raft.role");
 function roleAt(member, t) {
-  if (appOf(member)) return "running";
+  if (appOf(member) || !HAS_ROLES) return "running";
   if (!D.service) return "follower";
   const led = LEADERS.filter(l => l.time <= t
     && (l.member === member || l.leads === undefined)).pop();
@@ -226,19 +234,25 @@ function word(v) {
   return text.length > 40 ? text.slice(0, 39).join("") + "\u2026"
     : text.join("");
 }
+function bodyOf(value) {
+  if (!value || !value.type) return word(value);
+  const { type, ...rest } = value;
+  return word(type) + (Object.keys(rest).length ? " " + word(rest) : "");
+}
 function requestOf(o) {
   /* Maelstrom's requests all travel as commands, and name their own type. */
   if (o.f === "write" && o.key === undefined && o.value && o.value.type) {
-    const { type, ...rest } = o.value;
-    return word(type) + (Object.keys(rest).length ? " " + word(rest) : "");
+    return bodyOf(o.value);
   }
   return [o.f, o.key, o.value].filter(v => v !== undefined).map(word)
     .join(" ");
 }
 function answerOf(o) {
   const nothing = o.is_read ? "nil" : "ok";
+  if (o.wrong) return "wrong: " + bodyOf(o.result);
   if (o.outcome === "ok") return (o.result === undefined ? nothing
-    : word(o.result)) + (o.member ? " (" + laneOf(o.member) + ")" : "");
+    : (D.program ? bodyOf : word)(o.result))
+    + (o.member ? " (" + laneOf(o.member) + ")" : "");
   return (o.outcome === "unknown" ? "unknown: " : "failed: ")
     + (o.code || "no answer");
 }
@@ -250,7 +264,8 @@ function outcomeOf(a) {
 }
 const ms = t => (t / 1000).toFixed(3);
 function describeArrow(a) {
-  return a.kind + " " + a.from + " \u2192 " + a.to
+  return a.kind + " " + [a.from, a.to].map(id => ownName(id) || id)
+    .join(" \u2192 ")
     + (a.text ? " (" + a.text + ")" : "") + ", " + outcomeOf(a);
 }
 function describe(r) {

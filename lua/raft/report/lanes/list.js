@@ -6,7 +6,7 @@
 
 /* global ticks, drawn, describeArrow, requestOf, answerOf, describe, ms,
    outcomeOf, word, byId, picked:writable, refresh, playhead, show, view, lower,
-   R, shows, passes, recordsIn, D, listOutput, canvas, appOf, laneOf, clientOf,
+   R, shows, passes, recordsIn, D, listOutput, canvas, ownName, laneOf, clientOf,
    targetsOf */
 /* exported ROWS, at, timeOf, headOf, pick, element, step, fillList */
 
@@ -56,7 +56,7 @@ function pairsOf(item) {
       list.push(["after", ms(item.to - item.from) + " ms"]);
     }
   } else {
-    list.push(["member", appOf(item.member) || item.member],
+    list.push(["member", ownName(item.member) || item.member],
       ["term", item.term],
       ["kind", item.kind], ["level", item.level]);
     for (const k of Object.keys(item.fields)) {
@@ -109,7 +109,7 @@ function step(by) {
 /* ---- the table ---- */
 function itemsInView() {
   const items = recordsIn(view).map(r => [r.t,
-    appOf(r.member) || r.member || "", r.term || "", describe(r),
+    ownName(r.member) || r.member || "", r.term || "", describe(r),
     r.arrow && r.arrow.record === r.at ? r.arrow : r]);
   for (const o of D.operations) {
     if (o.from >= view.from && o.from <= view.to) {

@@ -10,7 +10,7 @@
 /* global byId, D, view, fillList, draw, markCharts, X, W, R, fitCanvas,
    colours, MEMBERS, STATES, MARKED, hidden, THICK, LINES, element, readColours,
    A, FAMILIES, DELAY, step, pick, canvas, GUTTER, RIGHT, T, at,
-   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, appOf,
+   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, ownName,
    FORBIDDEN */
 /* exported setView, refresh, show, playhead, movePlayhead, button,
    linkedTime */
@@ -187,7 +187,7 @@ function makeTools() {
   lost.style.textDecoration = "none";
   group("", [lost]);
   group("members", MEMBERS.map(id =>
-    chip("member", id, appOf(id) || String(id))));
+    chip("member", id, ownName(id) || String(id))));
 }
 /* Shows all operations of the counterexample. */
 function markedView() {
@@ -308,6 +308,11 @@ window.addEventListener("hashchange", readLink);
 function firstView() {
   const role = R.find(r => r.kind === "raft.role");
   const bad = D.violation;
+  if (D.lost_at) {
+    const pad = Math.max(8 * DELAY, 2000);
+    setView(D.lost_at - pad, D.lost_at + pad);
+    return;
+  }
   if (MARKED.length) { markedView(); return; }
   if (A.length === 0) { fit(); return; }
   if (D.notes.length > 1) {

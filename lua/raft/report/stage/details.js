@@ -86,5 +86,6 @@ function drawCalls(moment) {
     h("span", shorten(call.text, 24), h("small",
       call.kind === "write" ? "" : " " + textOf(call.kind),
       call.member ? " to " + call.member : "")),
-    h("b", { class: call.outcome }, outcomeOf(call)))));
+    h("b", { class: call.mark || call.outcome }, outcomeOf(call),
+      call.mark && ` (${call.mark === "wrong" ? "wrong" : "counterexample"})`))));
 }

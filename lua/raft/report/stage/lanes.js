@@ -3,7 +3,7 @@
 // lanes.js - in a report, joins the stage with the lanes below it. The lanes
 // show the stage's time as a line, and what is picked there moves the stage.
 
-/* global Stage, playhead, MARKED, linkedTime, movePlayhead */
+/* global D, Stage, playhead, MARKED, linkedTime, movePlayhead */
 
 const stage = window.stage = Stage.ofPage({ onDraw: movePlayhead });
 playhead.seek = t => {
@@ -12,6 +12,7 @@ playhead.seek = t => {
 };
 stage.begin();
 if (linkedTime !== null) playhead.seek(linkedTime);
+else if (D.lost_at > stage.player.film.from) playhead.seek(D.lost_at);
 else if (MARKED.length) {
   playhead.seek(Math.max(...MARKED.map(call => call.to || call.from)));
 }

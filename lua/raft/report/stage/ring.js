@@ -107,6 +107,7 @@ function drawMember(stage, layout, id) {
   const place = layout.places.get(id), size = layout.size;
   const leads = member.role === "leader" && member.state !== "down";
   const role = roleName(member, moment), choice = { type: "member", id };
+  const first = stage.player.film.setup.names_from;
   const isAbove = place.y < RING.y;
   return h("g.member", { transform: shiftTo(place), "data-member": id,
     "data-role": role, "data-term": member.term,
@@ -119,7 +120,8 @@ function drawMember(stage, layout, id) {
   drawTimer(member, stage.player.t, size + 5),
   h("g", { transform: `scale(${size / 35})` },
     leads && h("path.crown", { d: "M-11-21l-2-12 7 5 6-8 6 8 7-5-2 12z" }),
-    h("text.id", { y: member.term ? 4 : 9 }, id),
+    h("text.id", { y: member.term ? 4 : 9 },
+      first === undefined ? id : "n" + (id - 1 + first)),
     member.term > 0 && h("text.term", { y: 20 },
       (member.term < 1000 ? "term " : "") + member.term)),
   member.state === "paused" && h("g.badge",

@@ -42,12 +42,51 @@ local function fits_better(call, other)
   return (call.to or math.huge) > (other.to or math.huge)
 end
 
+-- Operations that begin together make their calls in the same order. Returns
+-- the call of an operation, if each of them has made just one at that time.
+local function call_in_order(run, history, operation)
+  local calls, count, place = {}, 0, nil
+  for _, call in ipairs(run.operations) do
+    if call.from == operation.call_time then
+      table.insert(calls, call)
+    end
+  end
+  for _, other in ipairs(history and history.operations or {}) do
+    if other.call_time == operation.call_time then
+      count = count + 1
+      place = other.process == operation.process and count or place
+    end
+  end
+  local call = count == #calls and calls[place]
+  return call and is_within(call, operation) and call or nil
+end
+
+-- Returns when the first message since a write was lost, if possible on its way
+-- to the member that lacks the write.
+local function time_of_loss(run, write, member)
+  local first
+  for _, message in ipairs(trace.messages(run)) do
+    if message.lost and message.sent >= write.call_time then
+      if message.to == member then
+        return message.lost_at
+      end
+      first = first or message.lost_at
+    end
+  end
+  return first
+end
+
 --- For each operation of a counterexample, finds the client call in the trace
 --- and sets call.marked, so that reports highlight it. The calls are matched by
 --- start and end time.
 ---@param run Run
----@param counterexample table
-function picture.mark(run, counterexample)
+---@param counterexample table 'wrong' is the operation to blame, if known
+---@param history History?
+function picture.mark(run, counterexample, history)
+  local wrong = counterexample.wrong
+  if wrong and counterexample.fates then
+    run.lost_at = time_of_loss(run, counterexample.operations[1], wrong.member)
+  end
   run.fates, run.anomalies = counterexample.fates, counterexample.examples
   for _, operation in ipairs(counterexample.operations) do
     local best
@@ -57,8 +96,9 @@ function picture.mark(run, counterexample)
         best = call
       end
     end
+    best = call_in_order(run, history, operation) or best
     if best then
-      best.marked = true
+      best.marked, best.wrong = true, operation == wrong or nil
     end
   end
 end
@@ -80,7 +120,7 @@ function picture.again(title, repeat_run)
   end)
   local counterexample = picture.counterexample(result)
   if counterexample then
-    picture.mark(run, counterexample)
+    picture.mark(run, counterexample, result.history)
   end
   guilty.show(run, result)
   if run then
