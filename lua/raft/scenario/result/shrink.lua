@@ -246,10 +246,8 @@ local function faults_of_code(subject, small)
         #lines == LISTED_MAX and "--   …\n" or "")
 end
 
--- A scenario of raft.drive has a way of its own.
-local function run_own(subject, result, path, watch)
-  local text, summary, told, steps = subject.scenario.shrink(subject, result,
-    watch)
+-- Scenarios of raft.drive and raft.maelstrom have ways of their own.
+local function save_own(path, text, summary, told, steps)
   if not text then
     return true, "not shrunk: its steps do not repeat the failure"
   end
@@ -277,7 +275,11 @@ function shrink_command.run(subject, failure, path, watch)
   end
   local result = subject.run(failure.seed, nil, true)
   if subject.scenario and subject.scenario.shrink then
-    return run_own(subject, result, path, watch)
+    local text, summary, told, steps = subject.scenario.shrink(subject, result,
+      watch, path)
+    if text or subject.scenario.driven then
+      return save_own(path, text, summary, told, steps or "")
+    end
   end
   local first = result.schedule
   local small, info = shrink_command.smallest(subject, result, watch)

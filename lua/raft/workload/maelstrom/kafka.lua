@@ -9,6 +9,8 @@ local objects = require "raft.check.promises.objects"
 local ordered = require "raft.ordered"
 
 local kafka = {
+  fields = { send = "offset", poll = "msgs",
+    list_committed_offsets = "offsets" },
   model = { looks = { poll = true, list_committed_offsets = true } } }
 
 -- ---- clients ---------------------------------------------------------------
@@ -72,7 +74,7 @@ function kafka.generate(draw, run, o, own)
     local before = own.positions or {}
     own.positions = {}
     for _ = 1, draw(4) do
-      local key = ("%d"):format(run:fresh_key(draw, o))
+      local key = ("%d"):format(run:fresh_key(draw, o) + o.shift)
       own.positions[key] = before[key] or 0
     end
     local keys = ordered.keys(own.positions)
@@ -81,7 +83,8 @@ function kafka.generate(draw, run, o, own)
   elseif draw(2) == 1 then
     return poll(own)
   end
-  local key, value = ("%d"):format(run:fresh_key(draw, o, true)), run:unique()
+  local key = ("%d"):format(run:fresh_key(draw, o, true) + o.shift)
+  local value = run:unique()
   local function on_ok(offset)
     run.unread[key] = math.max(run.unread[key] or offset, offset)
   end

@@ -14,6 +14,8 @@ local shown = objects.shown
 --- table makes an operation; 'own' is the state of its client
 ---@field seen table<string, fun(answer: table): any, string?> by operation;
 --- returns the output for the history, and what it has expected if that is bad
+---@field fields table<string, string> the one field of each operation's answer
+---@field add (fun(value: integer): table)? makes the operation "add"
 ---@field judge fun(history: History, o: table): boolean?, string?, table?
 ---@field final fun(perform: function, run: WorkloadRun, share: number)? reads
 --- one member; 'share' is its id divided by the number of members
@@ -56,7 +58,7 @@ end
 
 kinds.echo = {
   availability = 1,
-  seen = { echo = field "echo" },
+  seen = { echo = field "echo" }, fields = { echo = "echo" },
   generate = function(_, run)
     local text = "echo " .. run:unique()
     return { f = "echo", value = text,
@@ -74,7 +76,7 @@ kinds.echo = {
 }
 
 kinds["unique-ids"] = {
-  seen = { generate = field "id" },
+  seen = { generate = field "id" }, fields = { generate = "id" },
   generate = function()
     return { f = "generate", command = { type = "generate" } }
   end,
@@ -102,6 +104,7 @@ local function judge_set(history)
     for _, read in ipairs(objects.of(history.operations)[1].finals) do
       if not objects.set_of(read.output)[lost[1].input] then
         table.insert(lost, read)
+        detail.counterexample.wrong = read
         break
       end
     end
@@ -153,6 +156,7 @@ local function judge_counter(history)
     return true
   end
   local detail = judges.pointing_at("sum", wrong)
+  detail.counterexample.wrong = wrong
   detail.is_liveness = wrong.output >= lowest and wrong.output <= highest
   return false, ("%s read %s in the end, but the additions make %s"):format(
     objects.member_of(wrong.process), shown(wrong.output),
@@ -167,28 +171,33 @@ local function read_once(perform)
 end
 
 local function set(verb, argument, list)
+  local function add(value)
+    return { f = "add", value = value,
+      command = { type = verb, [argument] = value } }
+  end
   return { model = "set", judge = judge_set, final = read_once, add_type = verb,
-    seen = { read = field(list, "table") },
-    generate = function(draw, run)
+    seen = { read = field(list, "table") }, fields = { read = list }, add = add,
+    generate = function(draw, run, o)
       if draw(2) == 1 then
         return READ
       end
-      local value = run:unique()
-      return { f = "add", value = value,
-        command = { type = verb, [argument] = value } }
+      return add(run:unique() + o.shift)
     end }
+end
+
+local function add_delta(delta)
+  return { f = "add", value = delta, command = { type = "add", delta = delta } }
 end
 
 local function counter(least, most)
   return { model = "counter", judge = judge_counter, final = read_once,
-    seen = { read = field("value", "number") },
+    seen = { read = field("value", "number") }, fields = { read = "value" },
+    add = add_delta,
     generate = function(draw)
       if draw(2) == 1 then
         return READ
       end
-      local delta = least + draw(most - least + 1) - 1
-      return { f = "add", value = delta,
-        command = { type = "add", delta = delta } }
+      return add_delta(least + draw(most - least + 1) - 1)
     end }
 end
 
@@ -204,19 +213,21 @@ local NO_KEY, OTHER_VALUE = 20, 22
 kinds["lin-kv"] = {
   model = "cas-register",
   timeout_ms = 1000,
+  fields = { read = "value" },
   errors = { read = { [NO_KEY] = true },
     cas = { [NO_KEY] = true, [OTHER_VALUE] = true } },
   seen = { read = function(answer) return answer.value end,
     cas = function(answer) return answer.type == "cas_ok" end },
   generate = function(draw, run, o)
     local f = draw { "read", "read", "write", "cas" }
-    local body = { type = f, key = run:fresh_key(draw, o, f ~= "read") }
+    local body = { type = f,
+      key = run:fresh_key(draw, o, f ~= "read") + o.shift }
     local value
     if f == "write" then
-      body.value = draw(5)
+      body.value = draw(5) + o.shift
       value = body.value
     elseif f == "cas" then
-      body.from, body.to = draw(5), draw(5)
+      body.from, body.to = draw(5) + o.shift, draw(5) + o.shift
       value = { body.from, body.to }
     end
     return { f = f, key = body.key, value = value, is_read = f == "read",
@@ -275,12 +286,13 @@ end
 
 local function transactions(verb)
   return { has_transactions = true, judge = judge_transactions,
-    seen = { txn = field("txn", "table") },
+    seen = { txn = field("txn", "table") }, fields = { txn = "txn" },
     generate = function(draw, run, o)
       local steps = {}
       for i = 1, draw(o.max_txn_length) do
-        steps[i] = draw(2) == 1 and { "r", run:fresh_key(draw, o), NULL }
-          or { verb, run:fresh_key(draw, o, true), run:unique() }
+        local writes = draw(2) == 2
+        local key = run:fresh_key(draw, o, writes) + o.shift
+        steps[i] = writes and { verb, key, run:unique() } or { "r", key, NULL }
       end
       return { f = "txn", value = steps,
         command = { type = "txn", txn = steps } }
