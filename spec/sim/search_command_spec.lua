@@ -83,6 +83,12 @@ describe("the search of luaraft sim #once", function()
     assert.equal(1, (command:shell(err:match "first error: ([^\n]*)")))
   end)
 
+  it("fails for a Lua error with --defaults, and saves them", function()
+    local code, line = report(RAISES, "--defaults 1.6")
+    assert.same({ 1, "error" }, { code, line.failure.name })
+    assert.matches('defaults = "1.6"', command:read(line.files.small))
+  end)
+
   it("ends all processes at a failure, which one repeats", function()
     local code, line = report(RAISES, "--search 1h --jobs 2")
     assert.same({ 1, "error" }, { code, line.failure.name })

@@ -6,7 +6,7 @@ local raft = require "raft"
 local nemesis = raft.nemesis
 
 return raft.scenario {
-  machine = "shop.lua",
+  defaults = "1.6", machine = "shop.lua",
   apps = { api = { "python3", "api.py", ready = "/orders" },
            worker = { "python3", "worker.py", count = 2 } },
   concurrency = 2, strikes = 6, duration = "2min",
