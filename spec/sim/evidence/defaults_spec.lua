@@ -12,15 +12,15 @@ local LINE = 'defaults = "1.6",'
 
 -- It writes, and reads only if the condition holds.
 local function writer(condition)
-  return ([[duration = "1s", concurrency = 1, workload = {
+  return ([[duration = "500ms", concurrency = 1, workload = {
     model = "register", client = function(_, cluster)
       local client, history = cluster:client(), cluster:history()
-      local write = history:invoke(1, "write", 1)
+      local write = history:invoke(1, "write", "x", 1)
       client:propose { "set", "x", 1 }
       history:ok(write, 1)
       if %s then
-        local read = history:invoke(1, "read")
-        history:ok(read, client:query { "get", "x" })
+        local read = history:invoke(1, "read", "x")
+        history:ok(read, (client:query { "get", "x" }))
       end
     end }]]):format(condition)
 end
@@ -126,6 +126,13 @@ describe("the option defaults", function()
       load(COUNTS):check { seeds = "1..2", dir = command.folder }
     end, "passes alone")
     expect(1, "passes alone", "sim a.lua --seeds 1..2 --no-shrink")
+    local once = [[name = (function(shared)
+      assert(not shared.seen)
+      shared.seen = true
+    end)(require "raft.ordered"),]]
+    write(once .. COUNTS)
+    expect(1, "failures: scenario 1", "sim a.lua --seeds 1..2 --no-shrink")
+    expect(0, "failures: none", "sim a.lua --defaults 1.6")
   end)
 
   it("refuses an option without effect #once", function()

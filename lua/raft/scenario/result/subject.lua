@@ -81,9 +81,11 @@ function subject.blame_earlier(of, failure, given)
     return nil
   end
   prints.mute(true)
-  local result = subject.of(of.label, reload(), given).run(failure.seed)
+  local ran, result = pcall(function() -- the file may not load a second time
+    return subject.of(of.label, reload(), given).run(failure.seed)
+  end)
   prints.mute(false)
-  if result.ok then
+  if ran and result.ok then
     return "this seed passes alone: an earlier seed may have changed a variable"
       .. ' of the file; defaults = "1.6" loads the file for each seed'
   end
