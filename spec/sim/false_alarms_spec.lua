@@ -35,6 +35,11 @@ describe("sim: the checks", function()
       { seed = 1374, heal = "some", settings = 4 })).violation)
   end)
 
+  it("see a snapshot beside more than 64 segments", function()
+    assert.is_nil(
+      sim.run(sim.mix(sim.profiles.swarm, { seed = 1003789 })).violation)
+  end)
+
   it("give a client time to notice a reset that it has missed", function()
     local result = replay(1,
       { clients = 1, timeout = "400ms", duration = "120ms" }, {

@@ -38,6 +38,9 @@ struct files {
   const char *names[FILES_MAX]; /* segments first, oldest first */
   size_t count;
   size_t segments;
+  /* These two include the files beyond FILES_MAX. */
+  size_t all_segments;
+  bool has_snapshot;
 };
 
 static void add_file (struct files *files, const char *name) {
@@ -55,6 +58,10 @@ static void list_files (const struct raft_buffer *names,
   for (const char *name = first; name < end; name += strlen (name) + 1) {
     if (wal_segment_number (name) != 0) {
       add_file (files, name);
+      files->all_segments++;
+    } else if (strncmp (name, WAL_SNAPSHOT_PREFIX,
+                        sizeof WAL_SNAPSHOT_PREFIX - 1) == 0) {
+      files->has_snapshot = true;
     }
   }
   files->segments = files->count;
@@ -146,14 +153,7 @@ static bool damage_other (struct sim_disk *disk, const char *name,
 ** function assumes so if any snapshot file exists. The last segment is always
 ** necessary, because it also stores the term and vote. */
 static bool is_covered (const struct files *files, size_t which) {
-  size_t at = files->segments;
-  while (at < files->count
-         && strncmp (files->names[at], WAL_SNAPSHOT_PREFIX,
-                     sizeof WAL_SNAPSHOT_PREFIX - 1)
-              != 0) {
-    at++;
-  }
-  return at < files->count && which + 1 < files->segments;
+  return files->has_snapshot && which + 1 < files->all_segments;
 }
 
 static bool damage (struct sim_member *member, const struct files *files,
