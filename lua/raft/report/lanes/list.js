@@ -6,8 +6,8 @@
 
 /* global ticks, drawn, describeArrow, requestOf, answerOf, describe, ms,
    outcomeOf, word, byId, picked:writable, refresh, playhead, show, view, lower,
-   R, shows, passes, recordsIn, D, listOutput, canvas, ownName, laneOf, clientOf,
-   targetsOf */
+   R, shows, passes, recordsIn, D, listOutput, canvas, ownName, laneOf,
+   clientOf, targetsOf */
 /* exported ROWS, at, timeOf, headOf, pick, element, step, fillList */
 
 const ROWS = 200;

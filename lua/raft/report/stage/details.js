@@ -87,5 +87,5 @@ function drawCalls(moment) {
       call.kind === "write" ? "" : " " + textOf(call.kind),
       call.member ? " to " + call.member : "")),
     h("b", { class: call.mark || call.outcome }, outcomeOf(call),
-      call.mark && ` (${call.mark === "wrong" ? "wrong" : "counterexample"})`))));
+      { wrong: " (wrong)", suspect: " (counterexample)" }[call.mark]))));
 }
