@@ -42,13 +42,15 @@ end
 --- Wraps a unit, so that a [saved spec](docs/reference/saved.md#specs) raises
 --- an error if it is out of date.
 ---@param unit table from raft.unit
----@return table unit also has the methods need(value) and finish()
+---@return table unit also has the methods need(value, KEY...)
+--- and finish()
 function saved.unit(unit)
   local script, is_message, is_lacking, pause = Script.new(), {}, false, nil
   local handlers = Handlers.new((subject.describe(unit.machine)))
   local function call(verb, value, given)
     given = cut.shallow(given or {})
-    local step = { verb = verb, may_fail = given.may_fail }
+    local step = { verb = verb, may_fail = given.may_fail,
+      caller = given.caller, name = verb } -- a spec may use any answer
     given.may_fail, pause = nil, nil
     local ok, answer, code, detail = nil, "an argument is missing", nil, nil
     if is_lacking then
@@ -58,11 +60,11 @@ function saved.unit(unit)
       script:note(handlers, step, value, ok, answer)
     end
     is_lacking = false
-    if not ok then
+    if not ok or answer == false then
       is_message[answer] = true
     end
     if script.outdated then
-      user_line.raise((assert(script:verdict())))
+      user_line.raise((assert(script:verdict(unit.machine))))
     end
     return ok, answer, code, detail
   end
@@ -74,7 +76,10 @@ function saved.unit(unit)
     unit:advance(duration)
     pause = quantity.duration(duration)
   end
-  function wrapper.need(_, value)
+  function wrapper.need(_, value, ...)
+    for at = 1, select("#", ...) do
+      value = type(value) == "table" and value[(select(at, ...))] or nil
+    end
     is_lacking = is_lacking or value == nil or is_message[value]
     return value
   end
@@ -82,8 +87,10 @@ function saved.unit(unit)
     if pause then
       unit:advance(quantity.duration_text(OVERTIME * pause))
     end
-    local _, remark = script:verdict()
-    if remark then
+    local problem, remark = script:verdict(unit.machine)
+    if problem then
+      user_line.raise(problem)
+    elseif remark then
       stderr.once((user_line.place() or "") .. remark, nil, "remark")
     end
   end

@@ -11,6 +11,7 @@ local finding = require "raft.testing.finding"
 local output = require "raft.support.output"
 local saved = require "raft.saved"
 local scenario_subject = require "raft.scenario.result.subject"
+local stderr = require "raft.support.warnings"
 local whole_file = require "spec.support.whole_file"
 
 local compile = rawget(_G, "loadstring") or load
@@ -56,7 +57,7 @@ local function shrunk(body, calls)
 end
 
 -- Returns the texts of the scenario and of the spec.
-local function save(path, calls)
+local function save(path, calls, file)
   local create, text = output.create, nil
   function output.create(name, written)
     text = written
@@ -67,7 +68,7 @@ local function save(path, calls)
     { nodes = 1 })
   output.create = create
   assert(ok, result)
-  assert.equal("m-1-small.lua", result.path)
+  assert.equal(file or "m-1-small.lua", result.path)
   return text, result.finding.spec
 end
 
@@ -77,12 +78,16 @@ local function verdict(text, is_strict)
   return result.ok and "passes" or result.unknown or result.violation.text
 end
 
-local function both(pattern, scenario, spec)
+local function spec_verdict(spec)
   local function call(_, body) body() end
   local ok, message = pcall(
     assert(compile("local describe, it = ...\n" .. spec)), call, call)
+  return ok and "passes" or message
+end
+
+local function both(pattern, scenario, spec)
   assert.matches(pattern, verdict(scenario))
-  assert.matches(pattern, ok and "passes" or message)
+  assert.matches(pattern, spec_verdict(spec))
 end
 
 local SUM = [[
@@ -152,6 +157,16 @@ describe("the shrinker #slow", function()
     assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
   end)
 
+  it("stops when its time is spent", function()
+    finally(constants.lower("raft.testing.shrink", "BACKSTOP_SECONDS", 40, 0))
+    assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
+  end)
+
+  it("takes no table of the user's for a collection", function()
+    assert.equal(2, #shrunk(SUM .. [[
+      function S:init() self.grid = { rows = {}, last_tag = "a" } end]], ADDS))
+  end)
+
   it("keeps the fault that a seed's failure needs #once", function()
     local path = machine [[
       function S.command:put() self.x = true end
@@ -183,6 +198,40 @@ describe("a saved failure #slow #once", function()
     edit(path, "self.uses[id] > 1", "self.uses[id] > 0")
     both("passes", text, spec)
     assert.matches("is refused.*may_fail", verdict(text, true))
+  end)
+
+  it("passes if the fix refuses the first call's arguments", function()
+    local path = machine(DESK .. 'args.command(S, "open", N)')
+    edit(path, "open()", "open(n)")
+    local use = { "use", 1 }
+    local text, spec = save(path, { { "open", 3 }, use, use, use })
+    edit(path, "open(n)", "open(n) if n == 3 then self:refuse 'no' end")
+    both("passes", text, spec)
+    assert.matches("is refused.*may_fail", verdict(text, true))
+    text = text:gsub('name = "open_1"', "%0, may_fail = true")
+    assert.equal("passes", verdict(text, true))
+  end)
+
+  it("is judged as the steps of lint too", function()
+    local path, once = machine(SUM), stub(stderr, "once")
+    finally(function() once:revert() end)
+    local function run(call)
+      return require("raft.lint").run { machine = path, checks_steps = true,
+        steps = { { verb = "propose", value = call, seed = 1 } } }
+    end
+    assert.is_true(run { "add", 2 }.ok)
+    assert.matches("is refused.*may_fail", once.calls[1].vals[1])
+    assert.matches("out of date", run { "plus", 3 }.finding.text)
+  end)
+
+  it("is a spec if no cluster repeats it", function()
+    local path = machine [[
+      function S.command:put()
+        self.bad, self.last = self:time() - 1 == self.last, self:time()
+      end]]
+    local text, spec = save(path, { { "put" }, { "put" } }, "m_found_spec.lua")
+    assert.equal(spec, text)
+    assert.matches("is broken", spec_verdict(text))
   end)
 
   it("says if it no longer reaches its situation", function()

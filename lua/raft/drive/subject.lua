@@ -147,13 +147,16 @@ function Subject:conclude(result, script)
   self.commands:close()
   result.driven = self.report
   self.report.remark = ceased_remark(self, result.seed)
-  local problem, remark = script:verdict()
-  if result.ok and remark then
+  local problem, remark
+  if result.ok then
+    problem, remark = script:verdict(self.cluster.versions.machine)
+  end
+  if remark then
     self.report.remark = { kind = "refused", key = "refused", count = 0,
       place = self.read.machine, text = remark,
       is_guess = not script.is_early or self.read.expect ~= nil }
   end
-  if result.ok and problem then
+  if problem then
     result.ok, result.unknown = false, problem
   elseif result.ok and self.earlier then
     result.ok = false

@@ -5,6 +5,7 @@
 
 local ordered = require "raft.ordered"
 local show = require("raft.testing.compare.explain").show
+local trial = require "raft.saved.trial"
 
 --- An argument that is looked up during a run. Its items are a path.
 ---@class raft.saved.Reference
@@ -23,6 +24,8 @@ local show = require("raft.testing.compare.explain").show
 ---@field is_guessing boolean? a path has led nowhere
 ---@field refusal string? about the first call that no longer succeeds
 ---@field is_early boolean? other calls have followed that call
+---@field first { call: any, caller: string? }? that call, if none preceded it
+---@field has_lost_answer boolean? a call with a name was refused
 ---@field outdated string? why the calls prove nothing
 local Script = { REFERENCE = {} }
 Script.__index = Script
@@ -61,7 +64,8 @@ end
 ---@return any state
 function Script.with_records(state)
   for name, field in pairs(type(state) == "table" and state or {}) do
-    if type(field) == "table" and field.last_tag and field.rows then
+    if type(field) == "table" and field.last_tag and field.rows
+       and type(field.key) == "table" and field.key.fields then
       local records, names = {}, field.key.fields
       for _, record in ordered.pairs(field.rows) do
         records[#names == 1 and record[names[1]] or #records + 1] = record
@@ -104,8 +108,10 @@ function Script:resolve(step, state)
   local call = Script.map(step.value, function(reference)
     local value = look_up(self, reference, state)
     if value == nil and reference.was == nil then
-      missing = ("%s has no value at %s"):format(reference.step or "the state",
-        show(reference[#reference]))
+      missing = (reference.step or "the state") .. " has no value"
+      if reference[1] then
+        missing = missing .. " at " .. show(reference[#reference])
+      end
     elseif value == nil then
       value, self.is_guessing = reference.was, true
     end
@@ -160,10 +166,10 @@ local function is_understood(handlers, step, call)
 end
 
 -- A fix often refuses one call, and the last call may depend on that one. If
--- more are refused, or the first of several, another edit is the likely cause.
+-- more are refused, another edit is the likely cause.
 local function count(self, step, refusal)
   self.calls, self.is_early = self.calls + 1, self.refusal ~= nil
-  if self.calls == 2 or self.refusals > 1 then
+  if self.refusals > 1 then
     self.outdated = self.outdated or self.refusal
   end
   if refusal and not step.may_fail then
@@ -171,19 +177,21 @@ local function count(self, step, refusal)
   end
 end
 
---- Notes a call that is not sent, because it lacks an argument.
+--- Notes a call that is not sent, because it lacks an argument. After a
+--- refusal that is expected, and is no further refusal.
 ---@param step { may_fail: boolean? }
 ---@param why string
 function Script:skip(step, why)
-  if not (self.refusal or step.may_fail) then
+  if not (self.refusal or self.has_lost_answer or step.may_fail) then
     self.outdated = self.outdated or why
   end
-  count(self, step, why)
+  count(self, step, nil)
 end
 
 --- Notes how a call has ended.
 ---@param handlers raft.lint.Handlers
----@param step { verb: string, name: string?, may_fail: boolean? }
+---@param step { verb: string, name: string?, may_fail: boolean?,
+--- caller: string? }
 ---@param call any what was sent
 ---@param ok boolean?
 ---@param answer any or the error message
@@ -191,6 +199,10 @@ function Script:note(handlers, step, call, ok, answer)
   local refusal
   if not ok or answer == false then
     refusal = ("%s is refused: %s"):format(show(call), show(answer))
+    self.has_lost_answer = self.has_lost_answer or step.name ~= nil
+    if self.calls == 0 and not step.may_fail then
+      self.first = { call = call, caller = step.caller }
+    end
   elseif step.name then
     self.answers[step.name] = answer
   end
@@ -202,9 +214,15 @@ function Script:note(handlers, step, call, ok, answer)
 end
 
 --- Judges calls that have caused no failure.
+---@param machine { machine: string, sandbox: boolean?, options: any }
 ---@return string? problem they prove nothing
 ---@return string? remark they pass only if a refusal is the fix
-function Script:verdict()
+function Script:verdict(machine)
+  if self.first and self.is_early and not self.outdated
+     and not trial.accepts_others(machine, self.first.call, self.first.caller)
+  then
+    self.outdated = self.refusal
+  end
   if self.outdated then
     return ("the saved calls are out of date, and no longer reach their"
       .. " situation: %s; edit them, or add may_fail = true to a call that your"

@@ -9,12 +9,13 @@ local explain = require "raft.testing.compare.explain"
 local replay = require "raft.testing.shrink.replay"
 local shrink = require "raft.testing.shrink"
 local spec = require "raft.testing.spec"
+local stderr = require "raft.support.warnings"
 local story = require "raft.testing.story"
 local subject = require "raft.testing.subject"
 
 local finding = {}
 
-local CALL_WORK = 250 -- of a usual call, see Runner:charge
+local CALL_WORK = 250 -- of a usual call, see runner/work.lua
 local THOROUGH_CALLS = 1300 -- what the comparisons of a sequence count as
 
 --- Describes a failure, with the latest command before it.
@@ -44,9 +45,14 @@ function finding.of_saved(runner, handlers)
   runner:reset(true)
   local _, script = replay.run(runner, given.steps, handlers,
     given.checks_steps)
-  local problem = given.checks_steps and script:verdict()
-  if problem then
-    runner:fail("outdated", problem)
+  if given.checks_steps and not runner.failure then
+    local problem, remark = script:verdict { machine = runner.path,
+      sandbox = given.sandbox, options = given.machine_options }
+    if problem then
+      runner:fail("outdated", problem)
+    elseif remark then
+      stderr.once(given.machine .. ": " .. remark, nil, "remark")
+    end
   end
   return runner.failure and finding.at(runner, runner.failure)
 end

@@ -15,6 +15,8 @@ local shrink = {}
 -- Work is counted in calls and not in time, so that a run repeats.
 local CALLS_MAX = 100000 -- for dropping steps
 local REWRITE_CALLS, LOWER_CALLS = 8000, 4000
+-- Work does not include the time in C functions, such as string.rep.
+local BACKSTOP_SECONDS = 40
 local PAIR_DISTANCE_MAX = 10
 
 ---@class raft.shrink.Outcome
@@ -28,6 +30,7 @@ local PAIR_DISTANCE_MAX = 10
 ---@field played raft.testing.Played[] the smallest failure so far
 ---@field steps raft.testing.Played[] the same with references
 ---@field left number the work that this phase may still do
+---@field deadline number of os.clock
 ---@field runs integer
 local Job = {}
 Job.__index = Job
@@ -58,7 +61,7 @@ end
 
 ---@return boolean
 function Job:is_spent()
-  return self.left <= 0 or core.sim_interrupted()
+  return self.left <= 0 or os.clock() >= self.deadline or core.sim_interrupted()
 end
 
 --- Keeps some changes if the steps still fail with them.
@@ -161,7 +164,7 @@ end
 ---@return integer runs
 function shrink.run(steps, handlers, play)
   local job = setmetatable({ play = play, handlers = handlers, runs = 0,
-    left = CALLS_MAX }, Job)
+    left = CALLS_MAX, deadline = os.clock() + BACKSTOP_SECONDS }, Job)
   if not attempt(job, steps) then
     return nil, job.runs
   end

@@ -42,20 +42,15 @@ local function expression_of(reference, at, is_used)
     or at)
   is_used[text] = true
   for _, key in ipairs(reference) do
-    local word = type(key) == "string"
-      and source.value { [key] = 0 }:match "^{ ([%w_]+) = "
-    if word then
-      text = text .. "." .. word
-    else
-      text = ("%s[%s]"):format(text, saved_text.value(key, function(inner)
-        return expression_of(inner, at, is_used)
-      end))
-    end
+    text = text .. ", " .. saved_text.value(key, function(inner)
+      return expression_of(inner, at, is_used)
+    end)
   end
   if reference.key then
-    return ('require("raft.ordered").keys(%s)[%d]'):format(text, reference.key)
+    text = ('require("raft.ordered").keys(unit:need(%s) or {}), %d'):format(
+      text, reference.key)
   end
-  return text
+  return ("unit:need(%s)"):format(text)
 end
 
 -- Returns the calls as Lua. It goes backwards, to name only the used answers.
@@ -67,7 +62,7 @@ local function body_of(steps, has_seeds)
       value = quantity.duration_text(value)
     end
     local text = saved_text.value(value, function(reference)
-      return ("unit:need(%s)"):format(expression_of(reference, at, is_used))
+      return expression_of(reference, at, is_used)
     end)
     if step.caller or step.may_fail then
       text = text .. ", "
@@ -88,7 +83,7 @@ local function body_of(steps, has_seeds)
   return table.concat(lines, "\n    ")
 end
 
--- Other warnings would fail the spec early, and still after the mend.
+-- Other warnings would fail the spec early, and still after the fix.
 local function options_of(runner)
   local given, seen = runner.options, { error = runner.stops_at_errors }
   local options = { machine_options = given.machine_options }

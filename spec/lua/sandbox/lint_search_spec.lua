@@ -65,9 +65,9 @@ local TICKETS = [[
 -- Each row: a name, the kind of finding, the calls of the spec, a part of the
 -- spec, and the service.
 local MISTAKES = {
-  { "counted ids", "invariant", 6, "answer1.id", TICKETS:format "self.n" },
-  { "tokens", "invariant", 6, "answer1.id", TICKETS:format "self:token()" },
-  { "random ids", "invariant", 6, "answer1.id",
+  { "counted ids", "invariant", 6, 'answer1, "id"', TICKETS:format "self.n" },
+  { "tokens", "invariant", 6, 'answer1, "id"', TICKETS:format "self:token()" },
+  { "random ids", "invariant", 6, 'answer1, "id"',
     TICKETS:format '"t" .. math.random(1e9)' },
   { "a rare random number", "error", 1, "unit:seed(", [[
     function S.command:roll() assert(math.random(300) > 1 or not WRONG) end]] },

@@ -9,7 +9,7 @@ local cut = require "raft.shrink.cut"
 local replay = {}
 
 local STATE_BYTES_MAX = 65536 -- a larger state costs too much at each step
-local ENCODED_PER_WORK, SEARCHED_PER_WORK = 100, 5 -- bytes; see Runner:charge
+local ENCODED_PER_WORK, SEARCHED_PER_WORK = 100, 5 -- bytes; see runner/work.lua
 
 local function play(runner, step, script, handlers)
   local ok, answer = runner:play(step)
