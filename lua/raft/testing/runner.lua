@@ -70,7 +70,6 @@ local work = require "raft.testing.runner.work"
 ---@field seeded integer the last index before that step
 ---@field is_searched boolean? a search has played many sequences on it
 ---@field work number see runner/work.lua
----@field executed integer the instructions of 'handle' that 'work' includes
 local Runner = {}
 Runner.__index = Runner
 
@@ -359,7 +358,7 @@ function Runner:reset(is_thorough)
     if not handle then
       return self:fail("unusable", tostring(message))
     end
-    self.handle, self.executed = handle, 0
+    self.handle = handle
     work.charge(self, work.LOAD)
     if not is_thorough then
       self.image = self:snapshot()

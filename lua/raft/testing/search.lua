@@ -18,8 +18,8 @@ local search = {}
 
 local SECOND = 1000000
 local CLOCK_EVERY = 16 -- steps
-local WORK = 8000000 -- the default budget; see runner/work.lua
-local LINES_WORK = 400000
+local WORK = 8500000 -- the default budget; see runner/work.lua
+local LINES_WORK = 300000
 -- Work does not include the time in C functions, such as string.rep.
 local BACKSTOP_US = 40 * SECOND
 local REPLAY_EVERY = 500 -- steps, which take about as long as a thorough replay
@@ -73,7 +73,7 @@ local function run(runner, after_round)
   until runner.failure or state.ended or not runner.steps[1]
   commands:close()
   return { calls = state.calls, seconds = os.clock() - start,
-    ended = not runner.failure and state.ended or "failure",
+    ended = runner.failure and "failure" or state.ended or "stale",
     is_too_large = state.guide.is_too_large or nil,
     interrupted = core.sim_interrupted() or nil }, state
 end
@@ -140,9 +140,15 @@ function search.machine(given)
   local remarks, is_known, firsts, novel, news = {}, {}, {}, {}, 0
   runner.counts_lines, runner.stops_at_errors = false, given.strict
   local report, state = run(runner, function(state)
+    for _, note in ipairs(runner.handle and runner.handle:notes() or {}) do
+      if note.noun == "timer" then
+        state.succeeded.timer[note.name] = true
+        runner:reach(note.key)
+      end
+    end
     if runner.is_new or state.guide.news > news then
       table.insert(runner.is_new and firsts or novel, runner.steps)
-      runner.is_new, news = false, state.guide.news
+      runner.is_new, news = false, math.max(news, state.guide.news)
     end
     local failure = runner.failure
     if given.strict or failure and failure.kind == "invariant" then

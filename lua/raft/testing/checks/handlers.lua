@@ -158,7 +158,9 @@ end
 ---@return table check
 function handlers.new(watcher)
   local check, reasons, counts, timers = {}, {}, nil, nil
-  if watcher.class then
+  if watcher.host.is_brief then -- a search sees the other outcomes itself
+    return { after = watcher.library and function() count_timers(watcher) end }
+  elseif watcher.class then
     declare(watcher)
   end
   if watcher.library then

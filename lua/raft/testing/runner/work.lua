@@ -10,14 +10,19 @@ local BYTES_PER_UNIT, INSTRUCTIONS_PER_UNIT = 20, 70
 -- Each Lua counts instructions differently, so only a slow call pays for them.
 local FREE_INSTRUCTIONS = 20000
 
+local charged = setmetatable({}, { __mode = "k" }) -- instructions, by instance
+
 --- Adds units, and what the machine has run since the last charge.
 ---@param runner raft.testing.Runner
 ---@param units number
-function work.charge(runner, units)
-  local executed = runner.handle:executed()
-  local excess = math.max(0, executed - runner.executed - FREE_INSTRUCTIONS)
-  runner.work = runner.work + units + excess / INSTRUCTIONS_PER_UNIT
-  runner.executed = executed
+---@param handle raft.core.Machine? another instance than the runner's
+function work.charge(runner, units, handle)
+  handle = handle or runner.handle
+  local executed = handle:executed()
+  local excess = executed - (charged[handle] or 0) - FREE_INSTRUCTIONS
+  runner.work = runner.work + units
+    + math.max(0, excess) / INSTRUCTIONS_PER_UNIT
+  charged[handle] = executed
 end
 
 --- Restores the runner's machine, and charges for that.

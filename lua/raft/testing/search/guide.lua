@@ -5,40 +5,44 @@
 -- prefers the commands that have had rare effects.
 
 local Rows = require "raft.testing.search.rows"
-local Slots = require "raft.testing.search.slots"
-local marks = require "raft.testing.runner.marks"
+local Parameters = require "raft.testing.search.parameters"
+local checkpoints = require "raft.testing.runner.checkpoints"
 local signs = require "raft.testing.search.signs"
 local work = require "raft.testing.runner.work"
 
 ---@class raft.search.Goal
 ---@field seen integer how many steps had its sign
 ---@field visits integer how many rounds have begun at it
----@field point { mark: table, depth: integer, bounds: table } where they begin
+---@field least integer the lowest depth at which it was seen
+---@field point { saved: table, depth: integer, bounds: table }
 
 ---@class raft.search.Guide
 ---@field runner raft.testing.Runner
 ---@field commands raft.lint.Commands
 ---@field rows raft.search.Rows
----@field slots raft.search.Slots
+---@field parameters raft.search.Parameters
 ---@field goals table<string, raft.search.Goal[]> by family
 ---@field by_sign table<integer, raft.search.Goal>
 ---@field tries table<integer, integer> by command name, and by case
 ---@field gains table<integer, number> the rarity of what those have done
----@field drawn table? the latest command, with its 'places' and its 'case'
+---@field drawn table? the latest command, with its 'arguments' and its 'case'
 ---@field depth integer how many steps of this sequence have changed the state
----@field news integer how many signs are known
+---@field news integer how many effects and changes are known
+---@field bytes integer of all states that were read
 ---@field is_blind boolean? this sequence's state is too large, or unreadable
 ---@field is_too_large boolean? so was a state near the start
 local Guide = {}
 Guide.__index = Guide
 
 local BYTES_MAX = 65536 -- reading such a state takes as long as 30 commands
-local GOALS_MAX = 2000 -- of a family; each may hold a snapshot
+local GOALS_MAX = 600 -- of a family; each may hold a snapshot
 local STEPS_MAX = 300 -- before a goal, so that a round has room after it
 local SHALLOW = 8 -- steps
-local RIVALS = 24 -- goals, of which a round takes the rarest
+local DETOUR = 2 -- steps; a slightly longer way replaces a goal's, for variety
+local RIVALS = 16 -- goals, of which a round takes the rarest
+local DRAW_WORK = 200
 local CANDIDATES = 3 -- commands, of which a step takes the most promising
-local BYTES_PER_WORK = 10
+local BYTES_PER_WORK = 6
 
 ---@param runner raft.testing.Runner
 ---@param commands raft.lint.Commands
@@ -49,13 +53,14 @@ function Guide.new(runner, commands)
     goals[family] = {}
   end
   return setmetatable({ runner = runner, commands = commands, rows = rows,
-    slots = Slots.new(rows, commands.generator), goals = goals, by_sign = {},
-    tries = {}, gains = {}, news = 0 }, Guide)
+    parameters = Parameters.new(rows, commands.generator), goals = goals,
+    by_sign = {}, tries = {}, gains = {}, news = 0, bytes = 0 }, Guide)
 end
 
 local function read(self)
   local bytes = self.runner.handle:view "state"
   work.charge(self.runner, #(bytes or "") / BYTES_PER_WORK + #self.rows.columns)
+  self.bytes = self.bytes + #(bytes or "")
   if bytes and #bytes > BYTES_MAX then
     bytes, self.is_too_large = nil, self.is_too_large or self.depth <= SHALLOW
   end
@@ -64,7 +69,10 @@ local function read(self)
 end
 
 local function choose_goal(self)
-  local goals = self.goals[self.commands:pick(signs.FAMILIES)]
+  local goals = self.goals[self.commands:pick(signs.SHARES)]
+  if not goals[1] then
+    goals = self.goals.effects
+  end
   local best, least = nil, math.huge
   for _ = 1, math.min(RIVALS, #goals) do
     local goal = self.commands:pick(goals)
@@ -81,12 +89,12 @@ end
 ---@return boolean has_returned
 function Guide:begin(may_return)
   local goal = may_return and choose_goal(self)
-  self.depth, self.slots.bounds = 0, {}
+  self.depth, self.parameters.bounds = 0, {}
   if goal then
-    marks.resume(self.runner, goal.point.mark)
+    checkpoints.resume(self.runner, goal.point.saved)
     goal.visits, self.depth = goal.visits + 1, goal.point.depth
     if self.commands.generator:number(3) > 1 then
-      self.slots.bounds = goal.point.bounds
+      self.parameters.bounds = goal.point.bounds
     end
   else
     self.runner:reset()
@@ -110,7 +118,8 @@ local function draw_candidate(self)
     caller = commands:caller(), is_generated = commands.is_generated, case = 0 }
   local handler = not is_question and commands.handlers:find(value)
   if handler and not drawn.is_generated then
-    drawn.value, drawn.places, drawn.case = self.slots:fill(handler, value)
+    drawn.value, drawn.arguments, drawn.case =
+      self.parameters:fill(handler, value)
   elseif type(value) == "table" then
     for _, argument in next, value do
       drawn.case = drawn.case + (self.rows.view.shapes[argument] or 0)
@@ -125,6 +134,7 @@ end
 ---@return raft.search.Drawn
 function Guide:draw()
   local tries, gains, most = self.tries, self.gains, -1
+  work.charge(self.runner, DRAW_WORK)
   for i = 1, CANDIDATES do
     local drawn = draw_candidate(self)
     if drawn.message or drawn.is_question and i == 1 then
@@ -132,7 +142,7 @@ function Guide:draw()
     end
     local hope = ((gains[drawn.name] or 0) + 1) / ((tries[drawn.name] or 0) + 1)
     local score = self.commands.generator:draw()
-      * ((gains[drawn.case] or 0) + math.sqrt(hope))
+      * ((gains[drawn.case] or 0) + hope)
       / ((tries[drawn.case] or 0) + 1)
     if score > most and not drawn.is_question then
       self.drawn, most = drawn, score
@@ -141,7 +151,7 @@ function Guide:draw()
   return self.drawn
 end
 
--- Keeps a short way to each sign. Returns how often the rarest was seen.
+-- Keeps a way to each sign. Returns how often the rarest effect was seen.
 local function keep(self, found)
   local by_sign, depth, fewest, point = self.by_sign, self.depth, math.huge, nil
   for _, family in ipairs(signs.FAMILIES) do
@@ -150,35 +160,38 @@ local function keep(self, found)
     for _, sign in ipairs(found[family]) do
       local goal = by_sign[sign]
       if not goal and #goals < GOALS_MAX then
-        goal, self.news = { seen = 0, visits = 0 }, self.news + 1
+        goal = { seen = 0, visits = 0, least = depth }
         by_sign[sign], goals[#goals + 1] = goal, goal
       end
       if goal then
-        goal.seen = goal.seen + 1
-        fewest = math.min(fewest, goal.seen)
-        if not goal.point or depth <= goal.point.depth then
-          point = point or { mark = marks.take(self.runner), depth = depth,
-            bounds = self.slots.bounds }
+        goal.seen, goal.least = goal.seen + 1, math.min(goal.least, depth)
+        if family == "effects" then
+          fewest = math.min(fewest, goal.seen)
+        end
+        if depth <= goal.least + DETOUR then
+          point = point or { saved = checkpoints.take(self.runner),
+            depth = depth, bounds = self.parameters.bounds }
           goal.point = point
         end
       end
     end
   end
+  self.news = #self.goals.effects + #self.goals.changes
   return fewest
 end
 
 -- What a client has chosen is a name, although it may look like a field.
 local function note_names(rows, step, drawn)
   local names = { step.caller }
-  for _, place in ipairs(drawn.places or {}) do
-    if place.slot and not place.row then
-      table.insert(names, place.holder[place.key])
+  for _, arg in ipairs(drawn.arguments or {}) do
+    if arg.param and not arg.row then
+      table.insert(names, arg.holder[arg.key])
     end
   end
   for _, name in ipairs(names) do
     rows.is_field[name], rows.is_word[name] = false, false
   end
-  if not drawn.places and type(drawn.value) == "table" then
+  if not drawn.arguments and type(drawn.value) == "table" then
     for key, argument in next, drawn.value do
       if key ~= 1 and type(argument) == "string" then
         rows.is_field[argument] = false
@@ -204,10 +217,10 @@ function Guide:observe(step, ok, is_kept)
     has_worked = found.effects[1] ~= nil
     self.depth = self.depth + (has_worked and 1 or 0)
     if is_kept and not self.is_blind and #self.runner.steps <= STEPS_MAX then
-      gain = 1 / math.sqrt(keep(self, found))
+      gain = 1 / keep(self, found)
     end
   end
-  self.slots:learn(drawn.places or {}, before, has_worked)
+  self.parameters:learn(drawn.arguments or {}, before, has_worked)
   for _, key in ipairs { drawn.case, ok and drawn.name or nil } do
     self.tries[key] = (self.tries[key] or 0) + 1
     self.gains[key] = (self.gains[key] or 0) + gain

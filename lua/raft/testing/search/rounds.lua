@@ -13,6 +13,7 @@
 -- random draws of a long round must never change.
 
 local Guide = require "raft.testing.search.guide"
+local work = require "raft.testing.runner.work"
 
 local rounds = {}
 
@@ -26,13 +27,15 @@ local SECOND = 1000000
 local JUMPS = { 1000, SECOND, SECOND, 60 * SECOND, 3600 * SECOND,
   86400 * SECOND }
 local JUMP_MAX = 50 * 86400 * SECOND -- STEPS_MAX of them fit raft.unit's clock
-local BRANCHES, TRUNK = { 3, 5, 8, 30 }, 40 -- successes in a short round
+local BRANCHES, TRUNK = { 3, 6, 12 }, 12 -- successes in a short round
 local REFUSAL = 0.34 -- what a refusal counts among those
 local TRUNK_ODDS = 12 -- of a short round on a new state
 local BUILT_IN_ODDS = 8 -- of a short round that calls built-in services too
-local LONG_EVERY = 10 -- long rounds get one of so many steps
--- A search is stale while so many steps show fewer than so many new signs.
-local STALE_STEPS, STALE_NEWS = 2000, 4
+-- Long rounds get one of so many steps, and more if reading the state is slow.
+local LONG_EVERY, BYTES_PER_STEP = 24, 1000
+-- A search is stale after so many steps without a new sign.
+local STALE_STEPS, STALE_STEPS_PER_SIGN = 800, 50
+local GUIDE_STEPS = 100000 -- then a new guide begins, which bounds the memory
 
 ---@class raft.search.Drawn
 ---@field value any a command or a question
@@ -53,7 +56,10 @@ local STALE_STEPS, STALE_NEWS = 2000, 4
 ---@field own raft.machine.Handler[]? the commands that are not built in
 ---@field is_long boolean? this round
 ---@field long_calls integer
----@field news integer the guide's count when staleness was last judged
+---@field news integer the guide's count of signs
+---@field news_at integer 'calls' when that last changed
+---@field guide_at integer 'calls' when the guide was made
+---@field memory "values"|"order"|nil see Commands:memory
 ---@field is_stale boolean?
 ---@field succeeded table<string, table<string, true>> by noun and name
 ---@field limit fun(calls: integer, is_stale: boolean?): string?
@@ -70,9 +76,13 @@ end
 
 local function count_call(self)
   self.calls = self.calls + 1
-  if self.calls % STALE_STEPS == 0 then
-    self.is_stale = self.guide.news - self.news < STALE_NEWS
-    self.news = self.guide.news
+  if self.news ~= self.guide.news then
+    self.news, self.news_at = self.guide.news, self.calls
+  end
+  self.is_stale = not self.guide.is_too_large and self.calls - self.news_at
+    > STALE_STEPS + STALE_STEPS_PER_SIGN * self.news
+  if self.commands.source then
+    work.charge(self.runner, 0, self.commands.source)
   end
   self.ended = self.limit(self.calls, self.is_stale)
 end
@@ -96,7 +106,7 @@ local function draw_query(self)
   local commands, caller = self.commands, self.commands:caller()
   local handler = commands.handlers:find(question, "question")
   if handler and not self.is_long and not commands.asked then
-    question = self.guide.slots:fill(handler, question)
+    question = self.guide.parameters:fill(handler, question)
   end
   local step = self.runner:step("query", question, caller)
   step.is_generated = commands.asked and true
@@ -127,7 +137,9 @@ local function draw(self)
     if kind == 32 then
       value = { "line.leave", waiter.ticket }
     end
-    return self.runner:step("propose", value, waiter.caller)
+    local step = self.runner:step("propose", value, waiter.caller)
+    step.is_generated = waiter.is_generated
+    return step
   elseif kind > (self.is_long and 25 or 27) and kind <= 28 then
     return draw_query(self)
   end
@@ -162,10 +174,11 @@ local function note_success(self, step, answer)
     name = command[1]
   end
   if name == "line.try" and answer.ticket then
-    table.insert(self.waiters,
-      { command = command[2], ticket = answer.ticket, caller = step.caller })
+    table.insert(self.waiters, { command = command[2], ticket = answer.ticket,
+      caller = step.caller, is_generated = step.is_generated })
   elseif name == "line.try" then
     self.commands:note(command[2], answer.result, step.caller)
+    self.succeeded.command[command[2][1]] = true
   elseif name ~= "line.leave" then
     self.commands:note(command, answer, step.caller)
     local handler = reach(self, "command", command)
@@ -228,8 +241,9 @@ local function repeat_step(self)
     play(self, draw_query(self))
   end
   for _ = 1, count do
-    if not play(self, self.runner:step(step.verb, step.value, step.caller))
-       or step.verb ~= "propose" then
+    local again = self.runner:step(step.verb, step.value, step.caller)
+    again.is_generated = step.is_generated
+    if not play(self, again) or step.verb ~= "propose" then
       return
     end
   end
@@ -238,7 +252,7 @@ end
 local function play_long(self)
   local commands = self.commands
   self.runner:reset()
-  if number(self, 2) == 1 then
+  if not self.memory and number(self, 2) == 1 then
     for _, handler in ipairs(commands.handlers.command) do
       self.quotas[handler] = commands:pick(QUOTAS)
     end
@@ -276,20 +290,39 @@ local function play_short(self)
   end
 end
 
+-- A short round skips some of a generator's calls, as if they had been lost.
+-- One that follows a plan of its own is played only from its start, in order.
+local function is_long_due(self)
+  if self.runner.options.search_calls or self.memory == "order" then
+    return true
+  elseif self.is_stale or self.memory then
+    return self.long_calls * 3 <= self.calls
+  end
+  return (self.long_calls + LENGTHS[2]) * LONG_EVERY
+    < self.calls + self.guide.bytes / BYTES_PER_STEP
+    or self.guide.is_too_large and self.news == 0
+end
+
 --- Plays one round. The runner then has its steps, and perhaps a failure.
 ---@param self raft.search.Rounds
 function rounds.play(self)
   local before = self.calls
   self.commands:forget()
   self.rounds, self.waiters, self.quotas = self.rounds + 1, {}, {}
-  local every = (self.is_stale or self.guide.is_too_large) and 2 or LONG_EVERY
-  self.is_long = self.runner.options.search_calls ~= nil
-    or (self.long_calls + TRUNK) * every < self.calls
-  if self.is_long then
-    play_long(self)
-    self.long_calls = self.long_calls + self.calls - before
-  else
+  if self.calls - self.guide_at > GUIDE_STEPS then
+    self.guide, self.guide_at = Guide.new(self.runner, self.commands), before
+  end
+  self.is_long = is_long_due(self)
+  if not self.is_long then
     play_short(self)
+  elseif self.memory then
+    self.runner.work = self.runner.work + work.LOAD
+    self.commands:with_new_generator(function() play_long(self) end)
+  else
+    play_long(self)
+  end
+  if self.is_long then
+    self.long_calls = self.long_calls + self.calls - before
   end
   if self.calls == before and self.runner.steps[1] then
     count_call(self) -- a return that always fails must use up the budget too
@@ -302,9 +335,10 @@ end
 ---@return raft.search.Rounds
 function rounds.new(runner, commands, limit)
   return { runner = runner, commands = commands, limit = limit, calls = 0,
-    long_calls = 0, rounds = 0, news = 0, own = commands:own(),
-    guide = Guide.new(runner, commands),
-    succeeded = { command = {}, question = {} } }
+    long_calls = 0, rounds = 0, news = 0, news_at = 0, guide_at = 0,
+    memory = not runner.options.search_calls and commands:memory() or nil,
+    own = commands:own(), guide = Guide.new(runner, commands),
+    succeeded = { command = {}, question = {}, timer = {} } }
 end
 
 return rounds

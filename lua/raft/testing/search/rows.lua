@@ -6,7 +6,7 @@
 -- itself. The values at one path, such as shards.*.owner, form a column. A key
 -- of letters is a field, unless a client has sent it. Other keys name items.
 --
--- A trait is the hash of a coarse fact, such as "a shard's state is closing".
+-- A row's shape is a hash of its flags, its words and the signs of its numbers.
 -- Hashes are combined by addition, so that the order of 'next' cannot matter.
 
 local core = require "raft.core"
@@ -24,12 +24,15 @@ local private = require "raft.machine.private"
 ---@field parent raft.search.Row?
 ---@field kind raft.search.Column
 ---@field cells table<raft.search.Column, string|number>
----@field shape integer a hash of its traits
+---@field shape integer
+---@field id integer a hash of the keys that lead to it
 
 ---@class raft.search.View
 ---@field rows table<raft.search.Column, raft.search.Row[]> by their kind
----@field traits table<integer, integer> how many rows have each
----@field sums table<raft.search.Column, number> of its numbers and hashes
+---@field by_id table<integer, raft.search.Row>
+---@field has table<raft.search.Column, true> those with a value
+---@field counts table<integer, integer> of shapes, and of names by column
+---@field may_widen boolean unknown keys may be fields
 ---@field peaks table<raft.search.Column, number> its greatest number
 ---@field roles table<string, integer> a hash of the columns that have a name
 ---@field shapes table<any, integer> of the rows with each key
@@ -39,15 +42,16 @@ local private = require "raft.machine.private"
 ---@field columns raft.search.Column[] all that have had a value, by their hash
 ---@field is_field table<any, boolean> by key
 ---@field is_word table<string, boolean> a constant such as "open", and no name
----@field hashes table<string, integer>
+---@field hashes table<any, integer>
 ---@field view raft.search.View the latest state
 local Rows = {}
 Rows.__index = Rows
 
 local DEPTH_MAX = 8
-local WORD_BYTES = 32
+local COLUMNS_MAX = 300 -- so many suggest that random names pass for fields
+local WORD_BYTES, CACHED_BYTES = 32, 128
 local PRIME = 67108859 -- products stay below 2^53
-local MANY = 3 -- items; more make no other trait
+local MANY = 3 -- items; more make no other shape
 local TRUE, OTHER, NAME, ZERO, POSITIVE, NEGATIVE = 11, 12, 13, 14, 15, 16
 
 --- Combines two hashes, or other small integers.
@@ -60,7 +64,8 @@ function Rows.mix(a, b)
 end
 local mix = Rows.mix
 
-local function hash_of(text)
+local function hash_of(key)
+  local text = type(key) == "number" and ("%.17g"):format(key) or tostring(key)
   local hash = #text
   for at = math.max(1, #text - WORD_BYTES), #text do
     hash = hash * 257 % PRIME + text:byte(at)
@@ -79,8 +84,11 @@ end
 
 local function memoized(compute)
   return setmetatable({}, { __index = function(known, key)
-    known[key] = compute(key)
-    return known[key]
+    local value = compute(key)
+    if type(key) ~= "string" or #key <= CACHED_BYTES then
+      known[key] = value
+    end
+    return value
   end })
 end
 
@@ -98,14 +106,8 @@ local function add_path(self, path, key)
   return path.inner[key]
 end
 
-local function add_trait(view, row, path, class)
-  local trait = mix(path.hash, class)
-  view.traits[trait] = (view.traits[trait] or 0) + 1
-  row.shape = row.shape + trait
-end
-
 local function add_cell(self, row, path, value, kind)
-  local view, class, amount = self.view, NAME, value
+  local view, class = self.view, NAME
   if not path.kind then
     path.kind, path.type = row.kind, kind
     table.insert(self.columns, path)
@@ -115,16 +117,17 @@ local function add_cell(self, row, path, value, kind)
     if value > (view.peaks[path] or 0) then
       view.peaks[path] = value
     end
+  elseif self.is_word[value] then
+    class = self.hashes[value]
   else
-    amount = self.hashes[value]
-    if self.is_word[value] then
-      class = amount
-    else
+    local use = path.hash * PRIME + self.hashes[value]
+    view.counts[use] = (view.counts[use] or 0) + 1
+    if view.counts[use] < MANY then
       view.roles[value] = (view.roles[value] or 0) + path.hash
     end
   end
-  row.cells[path], view.sums[path] = value, (view.sums[path] or 0) + amount
-  add_trait(view, row, path, class)
+  row.cells[path], view.has[path] = value, true
+  row.shape = row.shape + path.hash * class % PRIME
 end
 
 local function is_before(a, b)
@@ -134,10 +137,10 @@ local function is_before(a, b)
   return a < b
 end
 
-local function add_row(view, parent, kind)
-  local row = { parent = parent, kind = kind, cells = {}, shape = 0 }
+local function add_row(view, parent, kind, id)
+  local row = { parent = parent, kind = kind, cells = {}, shape = 0, id = id }
   local list = view.rows[kind] or {}
-  view.rows[kind], list[#list + 1] = list, row
+  view.rows[kind], list[#list + 1], view.by_id[id] = list, row, row
   return row
 end
 
@@ -146,15 +149,15 @@ local function walk(self, row, path, value, depth)
   if kind == "number" or kind == "string" then
     return add_cell(self, row, path, value, kind)
   elseif kind ~= "table" or depth > DEPTH_MAX then
-    view.sums[path] = (view.sums[path] or 0) + (value and 2 or 1)
-    return add_trait(view, row, path, value == true and TRUE or OTHER)
+    row.shape = row.shape + mix(path.hash, value == true and TRUE or OTHER)
+    return
   end
   local is_records, keys = value.last_tag and type(value.rows) == "table", nil
   if is_records then
     value = value.rows
   end
   for key, item in next, value do
-    if self.is_field[key] then
+    if self.is_field[key] and (view.may_widen or path.inner[key]) then
       walk(self, row, path.inner[key] or add_path(self, path, key), item,
         depth + 1)
     elseif type(key) == "string" or type(key) == "number" then
@@ -168,20 +171,24 @@ local function walk(self, row, path, value, depth)
   table.sort(keys, is_before)
   local items = path.inner["*"] or add_path(self, path, "*")
   for _, key in ipairs(keys) do
-    local item, inner = value[key], add_row(view, row, items)
+    local item, inner = value[key], add_row(view, row, items,
+      mix(row.id + items.hash, self.hashes[key]))
     walk(self, inner, items, item, depth + 1)
     if not is_records then
       add_cell(self, inner, path.inner["#"] or add_path(self, path, "#"), key,
         type(key))
     end
+    view.counts[inner.shape] = (view.counts[inner.shape] or 0) + 1
     local id = is_records and type(item) == "table" and item.id or key
-    view.shapes[id] = (view.shapes[id] or 0) + inner.shape
+    if id == id then -- not NaN
+      view.shapes[id] = (view.shapes[id] or 0) + inner.shape
+    end
     if row.parent and type(item) == "string" and self.is_word[item] then
       row.shape = row.shape + inner.shape -- such as the stages of a workflow
     end
   end
   view.peaks[path] = math.max(view.peaks[path] or 0, #keys)
-  add_trait(view, row, path, math.min(#keys, MANY))
+  row.shape = row.shape + mix(path.hash, math.min(#keys, MANY))
 end
 
 -- Keeps those parts of the library's state that decide what happens next.
@@ -193,15 +200,15 @@ local function summary_of(own)
     end
   end
   local timer = own.timers.due[first]
-  return { _timers = own.timers.kinds, _serial = own.timers.serial,
+  return { _serial = own.timers.serial,
     _waiters = own.lines.count, _next = timer and { [timer[1]] = timer[2] } }
 end
 
 --- Reads a state into self.view.
 ---@param bytes string? the encoded state; nil: the view becomes empty
 function Rows:read(bytes)
-  local view = { rows = {}, traits = {}, sums = {}, peaks = {}, roles = {},
-    shapes = {} }
+  local view = { rows = {}, by_id = {}, has = {}, peaks = {}, roles = {},
+    shapes = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX }
   local state, known = bytes and select(2, core.decode(bytes)), #self.columns
   local own = private.of(state)
   if own then
@@ -211,7 +218,7 @@ function Rows:read(bytes)
     end
   end
   self.view = view
-  walk(self, add_row(view, nil, self.root), self.root, state, 0)
+  walk(self, add_row(view, nil, self.root, 0), self.root, state, 0)
   if #self.columns > known then
     table.sort(self.columns, function(a, b) return a.hash < b.hash end)
   end

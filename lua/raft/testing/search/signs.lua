@@ -1,71 +1,82 @@
 -- SPDX-License-Identifier: MIT
 --
 -- signs.lua - describes what a step has brought about, as hashes. A state is
--- rare if one of its signs is.
+-- rare if one of its signs is. There are these families of signs:
+--
+--   effects  the command, with a column that it has changed, or a kind of row
+--            that it has added or removed
+--   changes  the shape into which a row has changed
+--   shapes   the shape of a new row, or one that two rows now have
+--   roles    the columns in which a name stands
+--   peaks    the value to which a counter or a size has climbed
 
 local Rows = require "raft.testing.search.rows"
 
 local signs = {}
 
---- Each family gets the same share of the search, however many signs it has.
-signs.FAMILIES = { "shapes", "effects" }
+signs.FAMILIES = { "effects", "changes", "shapes", "roles", "peaks" }
+--- How the rounds are shared, however many signs each family has.
+signs.SHARES = { "effects", "effects", "effects", "effects", "changes",
+  "changes", "changes", "shapes", "roles", "roles", "peaks" }
 
 local mix = Rows.mix
+local ADDED, REMOVED, RESHAPED, TWIN = 2, 3, 4, 5
 local EXACT, STRIDE, PEAK_MAX = 8, 4, 128 -- which values of a counter are signs
 
--- The shapes that one or two rows have, and the roles of names.
-local function shapes_of(view)
-  local found = {}
-  for _, rows in next, view.rows do
-    for i = 1, #rows do
-      local shape = rows[i].shape
-      found[found[shape] and shape + 1 or shape] = true
+-- Returns the parts of the effect, as a set.
+local function compare_rows(before, view, found)
+  local parts = {}
+  for id, row in next, view.by_id do
+    local old = before.by_id[id]
+    if not old then
+      parts[row.kind.hash * ADDED] = true
+      table.insert(found.shapes, row.shape)
+    else
+      for column, value in next, row.cells do
+        if old.cells[column] ~= value then
+          parts[column.hash] = true
+        end
+      end
+      if old.shape ~= row.shape then
+        parts[row.kind.hash * RESHAPED] = true
+        table.insert(found.changes, row.shape + RESHAPED)
+      end
+    end
+    if view.counts[row.shape] == 2 and before.counts[row.shape] == 1 then
+      table.insert(found.shapes, row.shape + TWIN)
     end
   end
-  for _, role in next, view.roles do
-    found[role] = true
-  end
-  return found
-end
-
--- The set of columns that have changed, and each counter that has climbed.
-local function effects_of(before, view, cause)
-  local list, effect = {}, 0
-  for column, sum in next, view.sums do
-    if sum ~= before.sums[column] then
-      effect = effect + column.hash
+  for id, old in next, before.by_id do
+    if not view.by_id[id] then
+      parts[old.kind.hash * REMOVED] = true
     end
   end
-  for column in next, before.sums do
-    if not view.sums[column] then
-      effect = effect + column.hash
-    end
-  end
-  for column, peak in next, view.peaks do
-    if peak - 1 == before.peaks[column] and peak % 1 == 0
-       and (peak <= EXACT or peak % STRIDE == 0 and peak <= PEAK_MAX) then
-      list[#list + 1] = mix(column.hash, peak)
-    end
-  end
-  if effect ~= 0 then
-    list[#list + 1] = effect + cause
-  end
-  return list
+  return parts
 end
 
 --- Returns the signs of a step, in no particular order.
 ---@param before raft.search.View
 ---@param view raft.search.View
 ---@param cause integer a hash of the command's name
----@return table<string, integer[]> by family; no effects: nothing has changed
+---@return table<string, integer[]> by family; no effect: nothing has changed
 function signs.of(before, view, cause)
-  local old, shapes = shapes_of(before), {}
-  for shape in next, shapes_of(view) do
-    if not old[shape] then
-      shapes[#shapes + 1] = shape
+  local found = { effects = {}, changes = {}, shapes = {}, roles = {},
+    peaks = {} }
+  for part in next, compare_rows(before, view, found) do
+    table.insert(found.effects, mix(cause, part))
+  end
+  for name, role in next, view.roles do
+    if role ~= before.roles[name] then
+      table.insert(found.roles, -role)
     end
   end
-  return { shapes = shapes, effects = effects_of(before, view, cause) }
+  for column, peak in next, view.peaks do
+    if peak - 1 == before.peaks[column] and peak % 1 == 0
+       and (peak <= EXACT or peak % STRIDE == 0 and peak <= PEAK_MAX) then
+      table.insert(found.peaks, mix(column.hash, peak))
+    end
+  end
+  return found
 end
 
 return signs

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- places.lua - finds the strings and numbers among the arguments of a call.
+-- arguments.lua - finds the strings and numbers among the arguments of a call.
 
-local places = {}
+local arguments = {}
 
 local ITEMS_MAX = 8 -- of a list
 
----@class raft.testing.Place
+---@class raft.search.Argument
 ---@field holder table the value is holder[key]
 ---@field key string|integer
 ---@field wanted raft.arguments.Type? if it is declared
@@ -39,12 +39,12 @@ local function gather(list, holder, key, wanted, name, path)
   end
 end
 
---- Copies a call, and lists the places in the copy.
+--- Copies a call, and lists the arguments in the copy.
 ---@param handler raft.machine.Handler
 ---@param call table
 ---@return table copy
----@return raft.testing.Place[]
-function places.open(handler, call)
+---@return raft.search.Argument[]
+function arguments.open(handler, call)
   local copy, list = copy_of(call), {}
   for i, name in ipairs(handler.parameters) do
     gather(list, copy, i + 1, handler.types and handler.types[i], name,
@@ -53,4 +53,4 @@ function places.open(handler, call)
   return copy, list
 end
 
-return places
+return arguments

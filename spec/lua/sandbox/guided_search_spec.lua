@@ -1,0 +1,135 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The search that luaraft sim runs: what it finds, what it must not send to a
+-- correct machine, and when it ends.
+
+local constants = require "spec.support.constants"
+local files = require "spec.lua.unit.files"
+local search = require "raft.testing.search"
+
+local function run(text, steps)
+  return search.machine { seed = 1, sandbox = true, search_steps = steps,
+    machine = files.service('local args = require "raft.arguments"\n' .. text) }
+end
+
+local HOLDS = [[
+  service.invariant(S, "holds", function(self) return not self.is_wrong end)]]
+
+local function assert_passes(text, steps)
+  local report = run(text .. HOLDS, steps)
+  assert.same({ "steps", {} }, { report.ended, report.remarks })
+  return report
+end
+
+describe("the guided search #slow", function()
+  after_each(files.remove)
+
+  it("takes from a record what no answer carries, alike in each Lua", function()
+    local report = run([[
+      require("raft.records").define(S, "doors", {})
+      function S.command:build()
+        self.doors:put { code = math.random(1e9), turns = 0 }
+      end
+      args.command(S, "turn", { id = args.integer() }, { pin = args.integer() })
+      function S.command:turn(id, pin)
+        local door = self.doors:get(id)
+        if not door or door.code ~= pin then self:refuse "wrong" end
+        door.code, door.turns = math.random(1e9), door.turns + 1
+        self.doors:put(door)
+        self.is_wrong = door.turns == 4
+      end]] .. HOLDS, 2000)
+    assert.same({ "failure", 156 }, { report.ended, report.calls })
+  end)
+
+  it("returns to the rare states of a plain machine", function()
+    local report = search.machine { seed = 1, sandbox = true, strict = true,
+      search_steps = 6000, machine = files.machine [[
+        local M = {}
+        M.__index = M
+        function M.new() return setmetatable({ right = 1 }, M) end
+        function M:apply(digit)
+          self.right = digit == self.right % 4 + 1 and self.right + 1 or 1
+          assert(self.right < 10)
+        end
+        function M:snapshot() return { right = self.right } end
+        function M:restore(state) self.right = state.right end
+        function M.commands(random) return random(4) end
+        return M]] }
+    local runner = report.runner
+    assert.equal("failure", report.ended)
+    runner:replay(runner.steps)
+    runner:close()
+    assert.equal("error", runner.failure.kind)
+  end)
+
+  it("stays within declared ranges", function()
+    assert_passes([[
+      local apply = S.apply
+      function S:init() self.sizes = { 4, 8, 5.5, -6 } end
+      args.command(S, "set", { size = args.integer { min = 5, max = 7 } })
+      function S.command:set(size) self.size = size end
+      function S:apply(command, entry)
+        assert(command[2] == 5 or command[2] == 6 or command[2] == 7)
+        return apply(self, command, entry)
+      end]], 200)
+  end)
+
+  it("neither changes nor repeats a generator's unique ids", function()
+    assert_passes([[
+      local last = 0
+      function S.commands() last = last + 1; return { "add", last } end
+      function S:init() self.id = 0 end
+      function S.command:add(id) self.is_wrong, self.id = id <= self.id, id end
+    ]], 1500)
+  end)
+
+  it("keeps the order of a generator that follows a plan", function()
+    assert_passes([[
+      local is_open = false
+      function S.commands()
+        is_open = not is_open
+        return { is_open and "open" or "shut" }
+      end
+      function S.command:open() self.is_wrong, self.on = self.on, true end
+      function S.command:shut() self.is_wrong, self.on = not self.on, false end
+    ]], 500)
+  end)
+
+  it("reads odd values, and tells which timers have run", function()
+    local report = assert_passes([[
+      function S.command:go()
+        self.odd = { last_tag = 1, rows = { { id = 0 / 0 }, { id = {} }, 7 } }
+        self.far = { math.huge, -math.huge, 0 / 0 }
+        self:after("1s", "ring")
+      end
+      function S.timer:ring() end]], 200)
+    assert.same({ ring = true }, report.succeeded.timer)
+  end)
+
+  it("goes on after a Lua error, until nothing new turns up", function()
+    local report = run "function S.command:go() return self.x.y end"
+    assert.same({ "stale", 1, "error" },
+      { report.ended, #report.remarks, report.remarks[1].kind })
+  end)
+
+  for name, text in pairs {
+    handler = "function S.command:go() spin() end",
+    invariant = 'service.invariant(S, "slow", spin)',
+    generator = 'function S.commands() spin(); return { "idle" } end',
+  } do
+    it("counts the work of a slow " .. name, function()
+      finally(constants.lower("raft.testing.search", "WORK", 8500000, 200000))
+      local report = run([[
+        local function spin() for _ = 1, 5e5 do end end
+        function S.command:idle() end ]] .. text)
+      assert.equal("work", report.ended)
+      assert.is_true(report.calls < 100)
+    end)
+  end
+
+  it("says that a state is too large to read", function()
+    assert.is_true(assert_passes([[
+      function S:init() self.text = ("x"):rep(70000) end
+      function S.command:go() end]], 50).is_too_large)
+  end)
+end)
