@@ -22,8 +22,8 @@ local function simulate(source, options)
   assert(io.open(work .. "/machine.lua", "w")):write(source):close()
   local _, text = assert(shell.finish('root=$PWD;'
     .. ' RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); cd %s; lua5.4'
-    .. ' "$root/scripts/luaraft" sim machine.lua --json %s >out 2>err; times',
-    work, options))
+    .. ' "$root/scripts/luaraft" sim machine.lua --json %s >out 2>err'
+    .. " || true; times", work, options))
   local cpu = 0
   for minutes, seconds in text:gmatch "(%d+)m([%d.]+)s" do
     cpu = cpu + 60 * minutes + seconds
@@ -47,11 +47,11 @@ local function is_minimal(story, known)
   return excess <= 0
 end
 
--- With --strict, a Lua error ends the search as a broken invariant does.
+-- With those defaults, a Lua error ends the search as a broken invariant does.
 local function measure(source, bug, seed)
   local from, to = assert(source:find(bug[2], 1, true))
   local report, cpu = simulate(source:sub(1, from - 1) .. bug[3]
-    .. source:sub(to + 1), { "--strict", "--search-seed", tostring(seed) })
+    .. source:sub(to + 1), { "--defaults=1.6", "--search-seed=" .. seed })
   local failure = report.failure or { text = "" }
   runs = runs + 1
   if failure.name ~= "invariant" and not failure.text:find "Lua error" then

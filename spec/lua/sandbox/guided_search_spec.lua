@@ -38,7 +38,7 @@ describe("the guided search #slow", function()
         self.doors:put(door)
         self.is_wrong = door.turns == 4
       end]] .. HOLDS, 2000)
-    assert.same({ "failure", 156 }, { report.ended, report.calls })
+    assert.same({ "failure", 118 }, { report.ended, report.calls })
   end)
 
   it("returns to the rare states of a plain machine", function()
@@ -80,7 +80,7 @@ describe("the guided search #slow", function()
       function S.commands() last = last + 1; return { "add", last } end
       function S:init() self.id = 0 end
       function S.command:add(id) self.is_wrong, self.id = id <= self.id, id end
-    ]], 1500)
+    ]], 500)
   end)
 
   it("keeps the order of a generator that follows a plan", function()

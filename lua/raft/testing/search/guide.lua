@@ -40,6 +40,7 @@ local STEPS_MAX = 300 -- before a goal, so that a round has room after it
 local SHALLOW = 8 -- steps
 local DETOUR = 2 -- steps; a slightly longer way replaces a goal's, for variety
 local RIVALS = 16 -- goals, of which a round takes the rarest
+local COMMON = 100 -- steps with one sign
 local DRAW_WORK = 200
 local CANDIDATES = 3 -- commands, of which a step takes the most promising
 local BYTES_PER_WORK = 6
@@ -68,17 +69,20 @@ local function read(self)
   self.rows:read(bytes)
 end
 
+-- A family whose signs are all common leaves its turn to another.
 local function choose_goal(self)
-  local goals = self.goals[self.commands:pick(signs.SHARES)]
-  if not goals[1] then
-    goals = self.goals.effects
-  end
   local best, least = nil, math.huge
-  for _ = 1, math.min(RIVALS, #goals) do
-    local goal = self.commands:pick(goals)
-    local cost = (goal.seen + goal.visits) * (goal.point.depth + SHALLOW)
-    if cost < least then
-      best, least = goal, cost
+  for _ = 1, #signs.SHARES do
+    local goals = self.goals[self.commands:pick(signs.SHARES)]
+    for _ = 1, math.min(RIVALS, #goals) do
+      local goal = self.commands:pick(goals)
+      local cost = (goal.seen + goal.visits) * (goal.point.depth + SHALLOW)
+      if cost < least then
+        best, least = goal, cost
+      end
+    end
+    if best and best.seen < COMMON then
+      break
     end
   end
   return best

@@ -34,7 +34,7 @@ local BUILT_IN_ODDS = 8 -- of a short round that calls built-in services too
 -- Long rounds get one of so many steps, and more if reading the state is slow.
 local LONG_EVERY, BYTES_PER_STEP = 24, 1000
 -- A search is stale after so many steps without a new sign.
-local STALE_STEPS, STALE_STEPS_PER_SIGN = 800, 50
+local STALE_STEPS, STALE_STEPS_PER_SIGN = 1200, 45
 local GUIDE_STEPS = 100000 -- then a new guide begins, which bounds the memory
 
 ---@class raft.search.Drawn
@@ -59,7 +59,7 @@ local GUIDE_STEPS = 100000 -- then a new guide begins, which bounds the memory
 ---@field news integer the guide's count of signs
 ---@field news_at integer 'calls' when that last changed
 ---@field guide_at integer 'calls' when the guide was made
----@field memory "values"|"order"|nil see Commands:memory
+---@field has_memory boolean see Commands:has_memory
 ---@field is_stale boolean?
 ---@field succeeded table<string, table<string, true>> by noun and name
 ---@field limit fun(calls: integer, is_stale: boolean?): string?
@@ -79,8 +79,9 @@ local function count_call(self)
   if self.news ~= self.guide.news then
     self.news, self.news_at = self.guide.news, self.calls
   end
-  self.is_stale = not self.guide.is_too_large and self.calls - self.news_at
-    > STALE_STEPS + STALE_STEPS_PER_SIGN * self.news
+  self.is_stale = not (self.guide.is_too_large or self.has_memory)
+    and self.calls - self.news_at
+      > STALE_STEPS + STALE_STEPS_PER_SIGN * self.news
   if self.commands.source then
     work.charge(self.runner, 0, self.commands.source)
   end
@@ -252,7 +253,10 @@ end
 local function play_long(self)
   local commands = self.commands
   self.runner:reset()
-  if not self.memory and number(self, 2) == 1 then
+  if self.has_memory then
+    commands:restart()
+    self.runner.work = self.runner.work + work.LOAD
+  elseif number(self, 2) == 1 then
     for _, handler in ipairs(commands.handlers.command) do
       self.quotas[handler] = commands:pick(QUOTAS)
     end
@@ -290,12 +294,12 @@ local function play_short(self)
   end
 end
 
--- A short round skips some of a generator's calls, as if they had been lost.
--- One that follows a plan of its own is played only from its start, in order.
+-- A short round skips some of a generator's calls. A generator with variables
+-- would then be out of step with the machine.
 local function is_long_due(self)
-  if self.runner.options.search_calls or self.memory == "order" then
+  if self.runner.options.search_calls or self.has_memory then
     return true
-  elseif self.is_stale or self.memory then
+  elseif self.is_stale then
     return self.long_calls * 3 <= self.calls
   end
   return (self.long_calls + LENGTHS[2]) * LONG_EVERY
@@ -313,16 +317,11 @@ function rounds.play(self)
     self.guide, self.guide_at = Guide.new(self.runner, self.commands), before
   end
   self.is_long = is_long_due(self)
-  if not self.is_long then
-    play_short(self)
-  elseif self.memory then
-    self.runner.work = self.runner.work + work.LOAD
-    self.commands:with_new_generator(function() play_long(self) end)
-  else
-    play_long(self)
-  end
   if self.is_long then
+    play_long(self)
     self.long_calls = self.long_calls + self.calls - before
+  else
+    play_short(self)
   end
   if self.calls == before and self.runner.steps[1] then
     count_call(self) -- a return that always fails must use up the budget too
@@ -336,7 +335,7 @@ end
 function rounds.new(runner, commands, limit)
   return { runner = runner, commands = commands, limit = limit, calls = 0,
     long_calls = 0, rounds = 0, news = 0, news_at = 0, guide_at = 0,
-    memory = not runner.options.search_calls and commands:memory() or nil,
+    has_memory = not runner.options.search_calls and commands:has_memory(),
     own = commands:own(), guide = Guide.new(runner, commands),
     succeeded = { command = {}, question = {}, timer = {} } }
 end

@@ -21,7 +21,7 @@ signs.SHARES = { "effects", "effects", "effects", "effects", "changes",
 
 local mix = Rows.mix
 local ADDED, REMOVED, RESHAPED, TWIN = 2, 3, 4, 5
-local EXACT, STRIDE, PEAK_MAX = 8, 4, 128 -- which values of a counter are signs
+local EXACT, STRIDE, PEAK_MAX = 12, 4, 128 -- a counter's values that are signs
 
 -- Returns the parts of the effect, as a set.
 local function compare_rows(before, view, found)
@@ -33,7 +33,7 @@ local function compare_rows(before, view, found)
       table.insert(found.shapes, row.shape)
     else
       for column, value in next, row.cells do
-        if old.cells[column] ~= value then
+        if old.cells[column] ~= value and value == value then -- not NaN
           parts[column.hash] = true
         end
       end
