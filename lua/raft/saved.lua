@@ -5,6 +5,7 @@
 local Handlers = require "raft.testing.calls.handlers"
 local Script = require "raft.saved.script"
 local cut = require "raft.shrink.cut"
+local outdated = require "raft.saved.outdated"
 local quantity = require "raft.support.quantity"
 local stderr = require "raft.support.warnings"
 local subject = require "raft.testing.subject"
@@ -64,7 +65,7 @@ function saved.unit(unit)
       is_message[answer] = true
     end
     if script.outdated then
-      user_line.raise((assert(script:verdict(unit.machine))))
+      user_line.raise((assert(outdated.verdict(script, unit.machine))))
     end
     return ok, answer, code, detail
   end
@@ -87,7 +88,7 @@ function saved.unit(unit)
     if pause then
       unit:advance(quantity.duration_text(OVERTIME * pause))
     end
-    local problem, remark = script:verdict(unit.machine)
+    local problem, remark = outdated.verdict(script, unit.machine)
     if problem then
       user_line.raise(problem)
     elseif remark then

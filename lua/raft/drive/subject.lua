@@ -6,6 +6,7 @@
 local Commands = require "raft.testing.calls.commands"
 local core = require "raft.core"
 local evidence = require "raft.scenario.evidence"
+local outdated = require "raft.saved.outdated"
 local test_subject = require "raft.testing.subject"
 
 ---@class DriveSubject
@@ -149,7 +150,7 @@ function Subject:conclude(result, script)
   self.report.remark = ceased_remark(self, result.seed)
   local problem, remark
   if result.ok then
-    problem, remark = script:verdict(self.cluster.versions.machine)
+    problem, remark = outdated.verdict(script, self.cluster.versions.machine)
   end
   if remark then
     self.report.remark = { kind = "refused", key = "refused", count = 0,

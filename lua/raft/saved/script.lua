@@ -1,11 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- script.lua - one run of saved calls. It gives their references values, and
--- judges whether the calls still reach the situation that once failed.
+-- notes whether the calls still reach the situation that once failed.
 
 local ordered = require "raft.ordered"
 local show = require("raft.testing.compare.explain").show
-local trial = require "raft.saved.trial"
 
 --- An argument that is looked up during a run. Its items are a path.
 ---@class raft.saved.Reference
@@ -211,26 +210,6 @@ function Script:note(handlers, step, call, ok, answer)
     self.outdated = self.outdated or refusal
   end
   count(self, step, refusal)
-end
-
---- Judges calls that have caused no failure.
----@param machine { machine: string, sandbox: boolean?, options: any }
----@return string? problem they prove nothing
----@return string? remark they pass only if a refusal is the fix
-function Script:verdict(machine)
-  if self.first and self.is_early and not self.outdated
-     and not trial.accepts_others(machine, self.first.call, self.first.caller)
-  then
-    self.outdated = self.refusal
-  end
-  if self.outdated then
-    return ("the saved calls are out of date, and no longer reach their"
-      .. " situation: %s; edit them, or add may_fail = true to a call that your"
-      .. " fix refuses"):format(self.outdated)
-  end
-  return nil, self.refusal and ("%s; if that is your fix, add may_fail = true"
-    .. " to the call, or else it no longer reaches its situation"):format(
-    self.refusal)
 end
 
 return Script

@@ -6,6 +6,7 @@ local Handlers = require "raft.testing.calls.handlers"
 local Runner = require "raft.testing.runner"
 local cut = require "raft.shrink.cut"
 local explain = require "raft.testing.compare.explain"
+local outdated = require "raft.saved.outdated"
 local replay = require "raft.testing.shrink.replay"
 local shrink = require "raft.testing.shrink"
 local spec = require "raft.testing.spec"
@@ -46,8 +47,8 @@ function finding.of_saved(runner, handlers)
   local _, script = replay.run(runner, given.steps, handlers,
     given.checks_steps)
   if given.checks_steps and not runner.failure then
-    local problem, remark = script:verdict { machine = runner.path,
-      sandbox = given.sandbox, options = given.machine_options }
+    local problem, remark = outdated.verdict(script, { machine = runner.path,
+      sandbox = given.sandbox, options = given.machine_options })
     if problem then
       runner:fail("outdated", problem)
     elseif remark then
