@@ -163,8 +163,9 @@ describe("the shrinker #slow", function()
   end)
 
   it("takes no table of the user's for a collection", function()
-    assert.equal(2, #shrunk(SUM .. [[
-      function S:init() self.grid = { rows = {}, last_tag = "a" } end]], ADDS))
+    assert.equal(1, #shrunk([[
+      function S:init() self.grid = { rows = {}, last_tag = "a" } end
+      function S.command:put(tag) self.bad = tag end]], { { "put", "a" } }))
   end)
 
   it("keeps the fault that a seed's failure needs #once", function()
