@@ -70,6 +70,8 @@ function parallel.end_all(cluster)
     local part = cluster.parallel_runs[i]
     while waits and part.wake and part.wake < processes.bound do
       processes:sleep_until(part.wake, "nemesis.all")
+      processes:wake(processes.active) -- an enclosing part continues first
+      processes:wait "nemesis.all"
     end
     part:stop()
   end
