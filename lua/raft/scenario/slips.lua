@@ -137,8 +137,8 @@ local function examine(cluster, read, part)
   if not record then
     return
   elseif not (model or judge) then
-    local may_check = workload.finish or read.observer
-      or next(read.expect or {})
+    local may_check = workload.finish or read.observer or read.settled
+      or next(read.invariants or {}) or next(read.expect or {})
     if record:count() > 0 or not may_check then
       raise("no_check", "the workload has no model and no judge, so nothing"
         .. " checks its answers")
