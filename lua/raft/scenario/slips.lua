@@ -101,7 +101,7 @@ local function checks_of(cluster, workload, part)
   if workload.is_custom and workload.kind then
     return part and workload.part_of(record, part) or record,
       workload.kind.model, workload.kind.judge
-  elseif workload.judge_so_far then
+  elseif workload.judge_so_far or workload.is_absent then
     return nil
   end
   return record, workload.model, workload.judge and function(forged)

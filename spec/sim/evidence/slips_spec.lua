@@ -149,6 +149,12 @@ describe("a test's own slips", function()
     end)
   end
 
+  it("do not include a program without a workload", function()
+    local result = raft.scenario { defaults = "1.6", duration = "1s",
+      program = function() end }:run()
+    assert.is_true(result.ok, tostring(result))
+  end)
+
   it("get a remark without the line, where parts take no turns", function()
     local row = CORRECT["a fault that always holds the target"]
     local result = run(row, "forgets at a restart")
