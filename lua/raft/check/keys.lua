@@ -6,9 +6,9 @@ local check_counterexample = require "raft.check.counterexample"
 local check_parts = require "raft.check.parts"
 local check_search = require "raft.check.search"
 local check_set = require "raft.check.set"
+local conflict = require "raft.check.conflict"
 local models = require "raft.check.models"
 local unique = require "raft.check.unique"
-local witnesses = require "raft.check.witnesses"
 
 local keys = {}
 
@@ -81,7 +81,7 @@ local function solve_register(part, model, setting)
     return nil
   end
   return { verdict = verdict, states = one.states, peak_bytes = one.peak_bytes,
-    counterexample = positions and witnesses.ordered(part, positions, setting) }
+    counterexample = positions and conflict.ordered(part, positions, setting) }
 end
 
 local SLICE_EVENT_BYTES = 1024 -- generous, for the Lua tables of a Slice
@@ -139,7 +139,7 @@ local function refute_queue(part, setting)
   end
   local one = check_search.solve(part:only(positions), models.queue, setting)
   if one.verdict == "not" then
-    return witnesses.ordered(part, positions, setting)
+    return conflict.ordered(part, positions, setting)
   end
 end
 
@@ -203,7 +203,7 @@ local function explain_set(part, positions, setting)
   if furthest then
     furthest.search:close()
   end
-  return made or witnesses.unordered(part, positions)
+  return made or conflict.unordered(part, positions)
 end
 
 -- Like search_all, for the model "set", which needs no search.
@@ -238,7 +238,7 @@ local function decide_across(total, parts, setting)
   if verdict then
     total.verdict, total.is_coarse = verdict, nil
     total.counterexample = positions
-      and witnesses.unordered(united:part(1), positions)
+      and conflict.unordered(united:part(1), positions)
   end
   united:close()
 end

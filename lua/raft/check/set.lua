@@ -62,7 +62,7 @@ end
 -- ---- the verdict -----------------------------------------------------------
 
 -- In the functions below, 'floor' is the latest call among the operations that
--- are ordered so far: { moment, witnesses }. 'witnesses' are the steps that
+-- are ordered so far: { moment, proof }. 'proof' has the steps that
 -- show why that call comes before whatever follows.
 
 local function joined(steps, ...)
@@ -73,31 +73,31 @@ local function joined(steps, ...)
   return all
 end
 
--- Returns the witnesses if one of an element's 'adds' has returned too early.
+-- Returns the proof if one of an element's 'adds' has returned too early.
 local function early_add(adds, floor)
   for _, add in ipairs(adds) do
     if add.finish < floor.moment then
-      return joined(floor.witnesses, add)
+      return joined(floor.proof, add)
     end
   end
 end
 
 -- Orders the additions of the elements that 'read' is the first to have.
--- Returns the new floor, or nil and witnesses.
+-- Returns the new floor, or nil and a proof.
 local function add_new(read, present, adds, floor)
   local next_floor = floor
   for id in each_id(read.bytes) do
     if not present[id] then
       present[id] = true
-      local witnesses = adds[id] and early_add(adds[id], floor)
-      if witnesses or not adds[id] then
-        return nil, witnesses or { read }
+      local proof = adds[id] and early_add(adds[id], floor)
+      if proof or not adds[id] then
+        return nil, proof or { read }
       elseif adds[id][1].call > next_floor.moment then
         next_floor = { moment = adds[id][1].call, adds = adds[id] }
       end
     end
   end
-  next_floor.witnesses = next_floor.witnesses or joined(next_floor.adds, read)
+  next_floor.proof = next_floor.proof or joined(next_floor.adds, read)
   return next_floor
 end
 
@@ -114,7 +114,7 @@ end
 -- Returns steps that no order explains, or nil if there is an order.
 local function contradiction(reads, adds, ids, initial)
   local present, last = set_of(initial), nil
-  local floor = { moment = 0, witnesses = {} } ---@type table
+  local floor = { moment = 0, proof = {} } ---@type table
   local group_floor = floor -- equal reads may come in any order
   for _, read in ipairs(reads) do
     local before = last and last.bytes or initial
@@ -122,23 +122,23 @@ local function contradiction(reads, adds, ids, initial)
       if not contains(read.bytes, before) then
         return { read, last }
       end
-      local raised, witnesses = add_new(read, present, adds, floor)
+      local raised, proof = add_new(read, present, adds, floor)
       if not raised then
-        return witnesses
+        return proof
       end
       floor, group_floor = raised, raised
     end
     if read.finish < group_floor.moment then
-      return joined(group_floor.witnesses, read)
+      return joined(group_floor.proof, read)
     elseif read.call > floor.moment then
-      floor = { moment = read.call, witnesses = { read } }
+      floor = { moment = read.call, proof = { read } }
     end
     last = read
   end
   for _, id in ipairs(ids) do
-    local witnesses = not present[id] and early_add(adds[id], floor)
-    if witnesses then
-      return witnesses
+    local proof = not present[id] and early_add(adds[id], floor)
+    if proof then
+      return proof
     end
   end
 end
@@ -158,8 +158,8 @@ local function differences(reads, adds, ids, initial)
     listed[id] = true
   end
   for _, id in ipairs(ids) do
-    if not has[id] and early_add(adds[id], { moment = final.call,
-                                             witnesses = {} }) then
+    if not has[id]
+       and early_add(adds[id], { moment = final.call, proof = {} }) then
       note(lost, id)
     end
   end
@@ -183,12 +183,12 @@ end
 ---@return { lost: any[]?, unexpected: any[]? }? elements
 function check_set.decide(part, setting)
   local reads, adds, ids = steps_of(part)
-  local witnesses = contradiction(reads, adds, ids, setting.initial)
-  if not witnesses then
+  local proof = contradiction(reads, adds, ids, setting.initial)
+  if not proof then
     return nil
   end
   local positions, is_listed = {}, {}
-  for _, step in ipairs(witnesses) do
+  for _, step in ipairs(proof) do
     positions[#positions + 1] = not is_listed[step] and step.position or nil
     is_listed[step] = true
   end

@@ -57,7 +57,7 @@ end
 
 -- Returns the positions of an anomaly's transactions and of the writes that
 -- they have read. If these alone have an order, returns all positions.
-local function witnesses_of(txns, example, setting)
+local function conflict_of(txns, example, setting)
   local is_named, is_used, few, positions, all = {}, {}, {}, {}, {}
   for _, list in ipairs { example.transactions, example.others } do
     for _, txn in ipairs(list) do
@@ -98,7 +98,7 @@ function unique.decide(part, setting)
   end
   local result = check(txns, setting)
   if result.counterexample then
-    return "not", witnesses_of(txns, result.counterexample.examples[1], setting)
+    return "not", conflict_of(txns, result.counterexample.examples[1], setting)
   elseif result.valid or result.reason == "untested" then
     return "linearizable"
   end

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- witnesses.lua - counterexamples for the checks that need no search of states.
+-- conflict.lua - counterexamples for the checks that need no search of states.
 
 local counterexample = require "raft.check.counterexample"
 local search = require "raft.check.search"
 
-local witnesses = {}
+local conflict = {}
 
 local STATES = 200000 -- the limit of the search for the longest order
 
@@ -16,7 +16,7 @@ local copy_of, steps_of = counterexample.copy_of, counterexample.steps_of
 ---@param part Part
 ---@param positions integer[] of these operations in the part
 ---@return Counterexample
-function witnesses.unordered(part, positions)
+function conflict.unordered(part, positions)
   local made = { operations = {}, earlier = 0, order = {}, skipped = 0,
     others = -#positions, is_unordered = true }
   for _, event in ipairs(part:list(1, (part:events(1)))) do
@@ -39,8 +39,8 @@ end
 ---@param positions integer[]
 ---@param setting table see solve in check/search.lua
 ---@return Counterexample
-function witnesses.ordered(part, positions, setting)
-  local made = witnesses.unordered(part, positions)
+function conflict.ordered(part, positions, setting)
+  local made = conflict.unordered(part, positions)
   local slice, model = part:only(positions), part.parts.model
   local furthest = search.solve(slice, model, { initial = setting.initial,
     limits = { states = STATES, bytes = setting.limits.bytes, exact = true }
@@ -62,4 +62,4 @@ function witnesses.ordered(part, positions, setting)
   return made
 end
 
-return witnesses
+return conflict
