@@ -166,6 +166,15 @@ describe("a scenario", function ()
       machine { workload = { client = print, machine = "a" } })
   end)
 
+  it("lets shrinking remove single calls only without user checks", function ()
+    assert.is_true(registers({}).independent)
+    assert.is_true(registers({ judge = print, independent = true }).independent)
+    for option, value in pairs { judge = print, results = { read = print },
+      promises = { "no-lost-writes" } } do
+      assert.is_false(registers({ [option] = value }).independent, option)
+    end
+  end)
+
   it("has a client for each part of workload.all", function ()
     passing(workload.all { workload.register {}, workload.set {} },
       { concurrency = 1 })
