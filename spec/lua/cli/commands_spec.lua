@@ -57,6 +57,12 @@ describe("luaraft", function()
     assert.equal(1, (run("serve", "kv.lua", "--dir", "d")))
   end)
 
+  it("serve passes on the log level", function()
+    assert.equal(0, (run("serve", "raft.kv", "--dir", "d", "--level", "debug")))
+    assert.equal("debug", fake.asked[1][2].level)
+    assert.equal(2, (run("serve", "raft.kv", "--dir", "d", "--level", "all")))
+  end)
+
   it("serve can report its address in JSON", function()
     assert.same({ 0, "", '{"address":"h:1","kind":"serve.listening"}\n' },
       { run("serve", "raft.kv", "--dir", "d", "--log", "json") })
