@@ -110,7 +110,8 @@ local function parser_of(version, wanted, shell)
     shown.text = text
     error("shown", 0)
   end
-  local parser = argparse("luaraft", "Replicated state machines in Lua.")
+  local parser = argparse("luaraft",
+    "Replicate Lua state machines, test clusters under faults, and learn Raft.")
   parser:flag("--version", "Show the version and exit.")
     :action(function()
       show(version or "")
