@@ -54,7 +54,7 @@ describe("the generator of Lua pages #once", function ()
     for _, line in ipairs {
       "## shop.open",
       "ok, shelf, code = shop.open(options)",
-      "| `shelf` | `table` | Its goods. |",
+      "Result `shelf`: `table`. Its goods.",
       "A failure returns [`nil, message, code`](../errors.md).",
       "### Options of shop.open",
       "| `dir` | `string` | required | Where it's kept, see"

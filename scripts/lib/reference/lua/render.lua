@@ -145,17 +145,21 @@ function Writer:results(results)
       rows[#rows + 1] = row
     end
   end
-  if #rows == 1 and rows[1].text == "" then
-    local may_be_nil = rows[1].is_optional and not failure
-    self:add(("Result: %s%s."):format(self:type(rows[1]),
-      may_be_nil and " or `nil`" or ""))
+  if rows[2] and rows[1].name == "ok" and rows[1].text == "" then
+    table.remove(rows, 1) -- The index of the pages explains it.
+  end
+  if #rows == 1 then
+    local row = rows[1]
+    local is_plain = row.text == ""
+      and (row == results[1] or self:type(row):find "`%]")
+    self:add(("Result%s: %s%s.%s"):format(
+      row == results[1] and "" or " `" .. row.name .. "`", self:type(row),
+      row.is_optional and not (failure and is_plain) and " or `nil`" or "",
+      is_plain and "" or " " .. self:meaning(row, row.text)))
   else
-    if rows[1] and rows[1].name == "ok" and rows[1].text == "" then
-      table.remove(rows, 1) -- The index of the pages explains it.
-    end
     self:table("result", rows)
   end
-  if failure then
+  if failure and results[2].name ~= "message" then -- else the usage says so
     self:add(("A failure returns [`%s`](../errors.md)."):format(failure))
   end
 end

@@ -149,8 +149,8 @@ function generator.page(command, about)
   if next(own) then
     parts[#parts + 1] = "## Exit codes of " .. command.name
     parts[#parts + 1] = exit_codes(own)
+    parts[#parts + 1] = "See [the common exit codes](README.md#exit-codes)."
   end
-  parts[#parts + 1] = "See [the common exit codes](README.md#exit-codes)."
   return table.concat(parts, "\n\n")
 end
 
