@@ -22,7 +22,7 @@ describe("the command's help #once", function ()
   it("completes commands and options in bash", function ()
     assert.equal("propose\n", complete "prop")
     assert.equal("--strict\n", complete "sim --str")
-    assert.equal("--no-sandbox --no-shrink\n", complete "sim --no-")
+    assert.equal("--no-search --no-sandbox --no-shrink\n", complete "sim --no-")
   end)
 
   it("completes fixed words, and leaves files to bash #slow", function ()
