@@ -13,7 +13,7 @@ local args, service = require "raft.arguments", require "raft.service"
 local S = service.new()
 function S:init() self.door = { token = 7919 * 613, is_open = false } end
 args.command(S, "knock")
-function S.command:knock() self:after("1s", "close") end
+function S.command:knock() end
 args.command(S, "open", { token = args.integer { min = 1 } })
 function S.command:open(token)
   if token ~= self.door.token then self:refuse "wrong_token" end
