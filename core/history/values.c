@@ -87,7 +87,23 @@ static bool is_integer (const struct history *history, uint32_t number) {
          && value.type == WIRE_INTEGER;
 }
 
+/* Returns whether all writes learn their value late, and write integers.
+** Otherwise the integer of a timed-out write is probably an error code. */
+static bool writes_late_integers (const struct history *history) {
+  for (size_t i = 0; i < history->count; i++) {
+    const struct history_operation *operation = &history->operations[i];
+    if (history_is_write (history, operation)
+        && (operation->input != HISTORY_NONE
+            || (operation->outcome == HISTORY_OK
+                && !is_integer (history, operation->output)))) {
+      return false;
+    }
+  }
+  return true;
+}
+
 void history_complete_inputs (struct history *history, bool only_if_all) {
+  bool trusts_info = writes_late_integers (history);
   for (size_t i = 0; only_if_all && i < history->count; i++) {
     if (history->operations[i].input != HISTORY_NONE
         && history_is_write (history, &history->operations[i])) {
@@ -98,7 +114,8 @@ void history_complete_inputs (struct history *history, bool only_if_all) {
     struct history_operation *operation = &history->operations[i];
     if (operation->input == HISTORY_NONE
         && (operation->outcome == HISTORY_OK
-            || is_integer (history, operation->output))
+            || (trusts_info && operation->outcome == HISTORY_INFO
+                && is_integer (history, operation->output)))
         && history_is_write (history, operation)) {
       operation->input = operation->output;
     }

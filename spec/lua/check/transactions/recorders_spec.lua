@@ -59,6 +59,21 @@ describe("a timed-out write", function ()
       assert.equal(input or nil, history.read(path):operation(1).input)
     end
   end)
+
+  it("has not written an error code", function ()
+    local path = os.tmpname()
+    finally(function () os.remove(path) end)
+    for _, row in ipairs { { "fail", "nil", "1" }, { "info", "1", "1" },
+                           { "info", "nil", '"a"' } } do
+      whole_file.write(path, ([[
+        {:process 1 :type :invoke :f :put}
+        {:process 1 :type :%s :f :put :value 500}
+        {:process 2 :type :invoke :f :put :value %s}
+        {:process 2 :type :ok :f :put :value %s}
+      ]]):format(row[1], row[2], row[3]))
+      assert.is_nil(history.read(path):operation(1).input)
+    end
+  end)
 end)
 
 describe("joined sessions without times", function ()
