@@ -6,6 +6,10 @@ local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
 local doubts = require "raft.check.doubts"
 
+---@class Cluster
+---@field first_nemesis Nemesis|false the first that has run. Later ones may
+--- come from a loop, whose last round is cut short.
+
 local idle = {}
 
 local function has_struck(active, nemesis)

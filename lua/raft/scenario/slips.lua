@@ -15,6 +15,15 @@ local processes = require "raft.scenario.processes"
 
 local slips = {}
 
+local FORGED_MAX = 12 -- pairs of answers; each costs a check of the history
+local OUTCOMES = { { "ok", "ok" }, { "ok", "fail" }, { "fail", "fail" },
+  { "info", "info" } }
+
+-- The fields of operations and events that depend on the subject.
+local OBSERVED = { output = true, value = true, reason = true, member = true,
+  finish = true, end_time = true, time = true }
+local ANSWERS = { output = true, value = true }
+
 -- Calls user code with the limits of a judge. Returns nil after an error.
 local function attempt(fn, ...)
   local alone = processes.new(nil, { limits = limits.LIMITS.judge })
@@ -24,48 +33,91 @@ local function attempt(fn, ...)
   return answer
 end
 
--- The fields of operations and events that depend on the subject.
-local OBSERVED = {
-  operations = { output = true, outcome = true, reason = true, member = true,
-    finish = true, end_time = true },
-  list = { value = true, type = true, reason = true, member = true,
-    time = true },
-}
-local ANSWERS = { operations = { output = true }, list = { value = true } }
-
--- Returns whether a judge passes without reading any of some fields. Its first
--- such read ends the call. The judge may hold a reference to the history, so
--- the lists are exchanged in place.
-local function ignores(judge, record, fields)
-  local originals, has_looked = {}, false
-  for name, hidden in pairs(fields) do
-    local trap = { __index = function(_, field)
-      if hidden[field] then
-        has_looked = true
-        error "the judge has looked"
-      end
-    end }
-    originals[name], record[name] = record[name], {}
-    for i, original in ipairs(originals[name]) do
-      record[name][i] = setmetatable({}, trap)
-      for field, value in pairs(original) do
-        if not hidden[field] then
-          record[name][i][field] = value
-        end
-      end
+-- Returns pairs of wrong answers. A check may know only a few answers, such as
+-- "granted", so the first real ones are also given to the wrong operations.
+local function forged_answers(record)
+  local list = { { 2 ^ 40, -1 }, {}, { true, false }, { 0, "" },
+    { "forged", { -1, -1 } } }
+  local is_listed = {}
+  for _, op in record:each() do
+    local answer = op.output
+    if answer and #list < FORGED_MAX and not is_listed[tostring(answer)] then
+      is_listed[tostring(answer)] = true
+      table.insert(list, { answer, answer })
     end
   end
-  local passes = attempt(judge, record)
-  record.operations, record.list = originals.operations, originals.list
-  return passes and not has_looked
+  return list
 end
 
--- Each operation succeeds twice, with a pair of these answers. The repetition
--- fails a model that needs no answers, such as that of a mutex.
-local FORGED = { { 2 ^ 40, -1 }, {}, { true, false }, { "forged", { -1, -1 } } }
+-- Returns whether a judge passes a copy of the history, without reading any of
+-- the 'hidden' fields. Its first such read ends the call. The judge may hold a
+-- reference to the history, so the lists are exchanged in place.
+---@param forgery { hidden: table?, outcomes: string[]?, answers: table? }
+local function passes(judge, record, forgery)
+  local hidden, has_looked = forgery.hidden or {}, false
+  local trap = { __index = function(copy, field)
+    local is_event = rawget(copy, "type") ~= nil -- only events have a value
+    if hidden[field] and (is_event or field ~= "value") then
+      has_looked = true
+      error "the judge has looked"
+    end
+  end }
+  local function forge(original, number, outcome, answer)
+    local copy, turn = {}, number % 2 + 1
+    for field, value in pairs(original) do
+      if not hidden[field] then
+        copy[field] = value
+      end
+    end
+    if forgery.outcomes and copy[outcome] ~= "invoke" then
+      copy[outcome] = forgery.outcomes[turn]
+    elseif forgery.answers and copy[outcome] == "ok" then
+      copy[answer] = forgery.answers[turn]
+    end
+    return setmetatable(copy, trap)
+  end
+  local operations, events = record.operations, record.list
+  record.operations, record.list = {}, {}
+  for i, op in ipairs(operations) do
+    record.operations[i] = forge(op, i, "outcome", "output")
+  end
+  for i, event in ipairs(events) do
+    record.list[i] = forge(event, event.operation, "type", "value")
+  end
+  local ok = attempt(judge, record)
+  record.operations, record.list = operations, events
+  return ok and not has_looked
+end
 
+-- No trap notices 'pairs' or an encoder, so the judge also gets wrong answers.
+local function ignores(judge, record, hidden)
+  if not passes(judge, record, { hidden = hidden }) then
+    return false
+  end
+  for _, answers in ipairs(forged_answers(record)) do
+    if not passes(judge, record, { answers = answers }) then
+      return false
+    end
+  end
+  return true
+end
+
+-- Nearly every judge selects operations by their outcome. That counts as a
+-- check only if other outcomes change its verdict.
+local function is_blind(judge, record)
+  for _, outcomes in ipairs(OUTCOMES) do
+    if not passes(judge, record, { hidden = OBSERVED, outcomes = outcomes })
+    then
+      return false
+    end
+  end
+  return ignores(judge, record, OBSERVED)
+end
+
+-- Each operation succeeds twice. The repetition fails a model that needs no
+-- answers, such as that of a mutex.
 local function accepts_anything(model, record)
-  for _, answers in ipairs(FORGED) do
+  for _, answers in ipairs(forged_answers(record)) do
     local forged = history.new { model = model, initial = record.initial }
     for _, op in record:each() do
       forged:ok(forged:invoke(1, op.f, op.key, op.input), answers[1])
@@ -150,7 +202,7 @@ local function examine(cluster, read, part)
     raise("no_value", ("no %s has a value in the history, so a subject that"
       .. " stores nothing passes"):format(write))
   end
-  if judge and may_forge "blind_judge" and ignores(judge, record, OBSERVED) then
+  if judge and may_forge "blind_judge" and is_blind(judge, record) then
     raise("blind_judge", "the judge has looked at the result of no operation")
   end
   local is_own = type(model) == "table" or model and model:find "%.lua$"

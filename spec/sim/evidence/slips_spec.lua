@@ -96,6 +96,8 @@ local SLIPS = {
     workload = by_hand { judge = yes } },
   ["a judge with a wrong name"] = { "blind_judge",
     workload = workload.all { custom { judge = each("get", error) } } },
+  ["a judge with a wrong field"] = { "blind_judge", workload = custom {
+    judge = each("read", function(op) return op.value ~= -1 end) } },
   ["a model that accepts all"] = { "blind_model",
     workload = custom { model = model(yes) } },
   ["a write without a value"] = { "no_value", workload = custom {
@@ -104,7 +106,7 @@ local SLIPS = {
     end } } },
   ["a workload without a check"] = { "no_check", workload = by_hand {} },
   ["writes whose answers nobody reads"] = { "no_read",
-    workload = only_writes(yes) },
+    workload = only_writes(function(op) return op.end_time end) },
 }
 
 local CORRECT = {
@@ -124,6 +126,23 @@ local CORRECT = {
   ["a judge that returns a check"] = { workload = custom { judge = checked } },
   ["a judge of the answers of commands"] = {
     workload = only_writes(function(op) return op.output end) },
+  ["a judge of outcomes"] = { workload = custom { judge = function(h)
+    return h:operation(h:count()).outcome == "ok"
+  end } },
+  ["a judge that walks through the fields"] = { workload = custom {
+    judge = each("read", function(op)
+      for field, value in pairs(op) do
+        if field == "output" and value < 0 then
+          return false
+        end
+      end
+      return true
+    end) } },
+  ["a model that knows one answer"] = { workload = custom {
+    results = { write = function() return "stored" end },
+    model = model(function(state, input, output)
+      return input.f == "write" or not output or output.value ~= "stored", state
+    end) } },
   ["a weak model"] = { workload = custom {
     model = model(function(state, input, output)
       return input.f == "write" or not output or (output.value or 1) > 0, state
@@ -153,6 +172,15 @@ describe("a test's own slips", function()
     local result = raft.scenario { defaults = "1.6", duration = "1s",
       program = function() end }:run()
     assert.is_true(result.ok, tostring(result))
+  end)
+
+  it("include those of a nemesis inside 'run'", function()
+    for name, one in pairs { failed_act = fault(function() return false end),
+                             idle_fault = nemesis.kill { every = "2s" } } do
+      assert.matches(name, raft.scenario { defaults = "1.6",
+        run = function(cluster) one:run(cluster, cluster:now() + 900000) end,
+      }:run().unknown)
+    end
   end)
 
   it("get a remark without the line, where parts take no turns", function()
