@@ -77,3 +77,22 @@ describe("the checker of transactions on registers #long", function()
     end)
   end
 end)
+
+describe("the schedule of transactions on registers", function()
+  it("finds write skew between transactions with equal times", function()
+    local history = require("raft.history").new()
+    local function begin(process, steps)
+      local call = history:invoke(process, "txn", nil, steps)
+      return function() history:ok(call, steps) end
+    end
+    begin(1, { { "w", "x", 1 }, { "w", "y", 1 } })()
+    local end_a = begin(2, { { "r", "x", 1 }, { "w", "y", 2 } })
+    local end_b = begin(3, { { "r", "y", 1 }, { "w", "x", 2 } })
+    -- This reader ends first, so both writers move to just before it.
+    begin(4, { { "r", "x", 2 }, { "r", "y", 2 } })()
+    end_a()
+    end_b()
+    assert.same({ "G2-item" },
+      check.transactions(history, { isolation = "serializable" }).anomalies)
+  end)
+end)
