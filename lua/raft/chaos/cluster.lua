@@ -230,6 +230,9 @@ function RealCluster:start(id)
   if self.keeps_copies and not member.process and not member.is_lost then
     self:copy_directory(id)
   end
+  if self.hosts then
+    self.hosts:boot(id)
+  end
   if member:start() then
     self.records:note(self:now(), "sim.start", id, { life = member.starts })
     self.counts.restarts = self.counts.restarts

@@ -168,6 +168,9 @@ local BITS = 2 ^ 30
 --- changes to the directory, such as new files and renames, are lost
 function RealCluster:crash(id, keeps)
   local bits = keeps == "contents" and -1 or self.generator:number(BITS)
+  if self.hosts and self.hosts.has_silent_crashes then
+    self.hosts:vanish(id)
+  end
   if self.members[id]:crash(bits) then
     ended(self, id, "sim.crash", "crashes")
   end

@@ -22,6 +22,18 @@ function targets.is_named(target)
     or type(target) == "string" and not IS_ROLE[target]
 end
 
+--- Returns whether a target has only names from the option 'apps'.
+---@param target any
+---@return boolean
+function targets.are_apps(target)
+  for _, item in ipairs(type(target) == "table" and target or { target }) do
+    if type(item) ~= "string" or item == "store" then
+      return false
+    end
+  end
+  return targets.is_named(target)
+end
+
 --- Says why a value is neither an id, nor a name, nor a list of these.
 ---@param value any
 ---@return string? message

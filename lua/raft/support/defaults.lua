@@ -35,6 +35,9 @@ defaults.ROWS = {
   { since = "1.6", rule = "prompt_end",
     text = "After its final reads, a simulation waits for no part of"
       .. " `nemesis.all`." },
+  { since = "1.6", rule = "real_endings",
+    text = "In namespaces, peers hear nothing of a crash, and a reset also ends"
+      .. " half-closed connections." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },

@@ -13,6 +13,7 @@
 --- final reads have yet to reach, see maelstrom/kafka.lua
 ---@field called string the workload's name in that cluster
 ---@field known table<integer, boolean> 'keys' as a set
+---@field has_http boolean? an operation has gone to an application
 ---@field may_write table<string, true> the custom operations that have made a
 --- command, and are not known to be reads
 local Run = {}
