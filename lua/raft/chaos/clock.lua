@@ -18,7 +18,7 @@ local streams = require "raft.chaos.streams"
 ---@field began integer monotonic time at the start of the run
 ---@field nodes integer
 ---@field records Records
----@field progress fun(result: SimResult)?
+---@field progress fun(result: SimResult, stage: string?)?
 ---@field seed integer
 ---@field calls Calls|ServiceCalls
 ---@field counts table<string, integer> how many faults of each kind occurred
@@ -72,9 +72,17 @@ function RealClock:advance(time)
 end
 
 --- Has the event loop call 'progress', if given.
----@param progress fun(result: SimResult)?
+---@param progress fun(result: SimResult, stage: string?)?
 function RealClock:report_progress(progress)
   self.progress = progress
+end
+
+--- Reports that a run without a fixed duration has reached its next stage.
+---@param stage string
+function RealClock:report_stage(stage)
+  if self.progress then
+    self.progress(self:result(), stage)
+  end
 end
 
 -- ---- repeating a run ------------------------------------------------------

@@ -56,6 +56,8 @@ defaults.ROWS = {
   { since = "1.6", doubt = "idle_fault",
     text = "A fault never struck. One that `mix` has not drawn gets only a"
       .. " remark." },
+  { since = "1.6", doubt = "untested_cell",
+    text = "A strike of a tour held no work." },
   { since = "1.6", doubt = "failed_act",
     text = "Throughout a run, an `act` returned false, or nil and a message." },
   { since = "1.6", doubt = "judge_result",

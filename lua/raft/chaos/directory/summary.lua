@@ -166,7 +166,9 @@ function summary.text(run, result, head)
   local function add(text)
     lines[#lines + 1] = text
   end
-  if not run.violation then
+  if result.unknown and not (run.violation or result.interrupted) then
+    add(("The run is inconclusive: %s."):format(result.unknown))
+  elseif not run.violation then
     add("No failure was found.")
   elseif run.focus then
     add_guilty(add, run, guilty.of(result))

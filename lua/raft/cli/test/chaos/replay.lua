@@ -100,6 +100,10 @@ function replay.save(io, run, given)
   local saved = { file = write(run, WHOLE, plan), faults = #plan.faults }
   io.text(("  same faults: luaraft chaos %s%s\n"):format(
     shell.typed(saved.file), run.flags))
+  if is_shrunk and plan.tour then
+    io.text "  not shrunk: the replay of a tour has only its bad cells\n"
+    return saved
+  end
   saved.small = is_shrunk and shrink(io, run, given) or nil
   return saved
 end

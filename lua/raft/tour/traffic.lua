@@ -1,0 +1,175 @@
+-- SPDX-License-Identifier: MIT
+--
+-- traffic.lua - sends the operations of a tour, and watches their effects.
+--
+-- The workload's own clients do not run. So the application is idle between
+-- two visits, and each operation belongs to one visit.
+
+local check_once = require "raft.check.once"
+
+---@class Traffic
+---@field cluster Cluster
+---@field workload OnceWorkload
+---@field reader Client
+---@field senders table[] each has a client, and at most one call in flight
+---@field visit Visit? the current one
+---@field appeared table<string, Visit|false> when each id first had an effect
+---@field vanished table<string, Visit> when its effect disappeared
+---@field done integer the number of ids in 'appeared'
+---@field pending number the unfinished jobs at the last read
+---@field latency_us integer from a call to its effect, without faults
+local Traffic = {}
+Traffic.__index = Traffic
+
+local traffic = {}
+
+local SENDERS_MAX = 60 -- as for the option 'concurrency'
+local GENERATION = 100 -- see workload/clients.lua
+local PACE_US = 300 * 1000
+
+-- After its last effect, a worker needs a moment until it waits for a job. An
+-- earlier cut would stop it before it has one.
+local IDLE_US = 500 * 1000
+
+---@param cluster Cluster
+---@param workload OnceWorkload
+---@return Traffic
+function traffic.new(cluster, workload)
+  return setmetatable({ cluster = cluster, workload = workload, senders = {},
+    reader = workload:new_client(cluster), appeared = {}, vanished = {},
+    done = 0, pending = 0, latency_us = 0 }, Traffic)
+end
+
+local function free_sender(self)
+  for number = 1, SENDERS_MAX do
+    self.senders[number] = self.senders[number]
+      or { process = number, client = self.workload:new_client(self.cluster) }
+    if not self.senders[number].call then
+      return self.senders[number]
+    end
+  end
+end
+
+--- Starts operations, and does not wait for their answers.
+---@param count integer
+function Traffic:send(count)
+  for _ = 1, count do
+    local sender = free_sender(self)
+    if sender then
+      sender.call = self.cluster:spawn(function()
+        if self.workload:send(self.cluster, sender.client, sender.process)
+           == nil then
+          sender.process = sender.process + GENERATION
+        end
+        sender.call = nil
+      end)
+    end
+    self.cluster:sleep "10ms"
+  end
+end
+
+--- Lists the calls in flight.
+---@return Process[]
+function Traffic:calls()
+  local list = {}
+  for _, sender in ipairs(self.senders) do
+    if sender.call then
+      table.insert(list, sender.call)
+    end
+  end
+  return list
+end
+
+--- Reads the effects.
+---@return boolean is_read
+function Traffic:look()
+  local read, pending = self.workload:read_effects(self.reader, self.cluster)
+  if not pending then
+    return false
+  end
+  local counts = check_once.counts(read)
+  for id in pairs(counts) do
+    if self.appeared[id] == nil then
+      self.appeared[id], self.done = self.visit or false, self.done + 1
+    end
+    self.vanished[id] = nil
+  end
+  for id in pairs(self.appeared) do
+    if not counts[id] then
+      self.vanished[id] = self.vanished[id] or self.visit
+    end
+  end
+  self.pending = pending
+  return true
+end
+
+--- Counts the operations from a number on, by what the reads have shown.
+---@param first integer
+---@return integer with_effect
+---@return integer without
+function Traffic:count_from(first)
+  local operations, count = self.cluster:history().operations, 0
+  for number = first, #operations do
+    if self.appeared[check_once.id_text(operations[number].input)] ~= nil then
+      count = count + 1
+    end
+  end
+  return count, #operations - first + 1 - count
+end
+
+--- Sends operations until a condition holds. It slows down, so that little work
+--- piles up in an application that is still starting.
+---@param limit_us number
+---@param condition fun(): any
+---@return boolean is_in_time
+function Traffic:send_until(limit_us, condition)
+  local cluster = self.cluster
+  local began, due = cluster:now(), 0
+  repeat
+    if cluster:now() >= due then
+      self:send(1)
+      due = cluster:now() + PACE_US + (cluster:now() - began) / 4
+    end
+    cluster:sleep "40ms"
+    if condition() then
+      return true
+    end
+  until cluster:now() - began > limit_us
+  return false
+end
+
+--- Sends operations until a new one has an effect. While older operations take
+--- effect, the time limit begins again.
+---@param limit_us number
+---@return boolean is_in_time
+function Traffic:await_flow(limit_us)
+  local first = self.cluster:history():count() + 1
+  repeat
+    self:look()
+    local done = self:count_from(1)
+    if self:send_until(limit_us, function()
+      return self:look() and self:count_from(first) > 0
+    end) then
+      return true
+    end
+  until self:count_from(1) == done
+  return false
+end
+
+--- Waits until the application is idle. It does not wait long for unfinished
+--- jobs, since their redelivery may take minutes.
+function Traffic:drain()
+  local cluster, done, since = self.cluster, nil, 0
+  repeat
+    cluster:sleep "100ms"
+    local wait_us = IDLE_US
+    if not self:look() or self.pending ~= 0 or self:calls()[1] then
+      wait_us = self.workload.options.quiet + 2 * self.latency_us
+    end
+    if self:count_from(1) ~= done then
+      done, since = self:count_from(1), cluster:now()
+    end
+  until cluster:now() - since > wait_us
+end
+
+return traffic
