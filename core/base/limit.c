@@ -14,6 +14,8 @@ void raft_limits_default (struct raft_limits *limits) {
 #undef X
   limits->has_set_percent = false;
   limits->has_set_work = false;
+  limits->has_set_stall = false;
+  limits->has_set_margin = false;
 }
 
 int raft_limits_set (struct raft_limits *limits, const char *name,
@@ -30,6 +32,9 @@ int raft_limits_set (struct raft_limits *limits, const char *name,
   } else if (is_bytes && !limits->has_set_percent) {
     limits->snapshot_percent = 0;
   }
+  limits->has_set_stall |= strcmp (name, "sync_stall_us") == 0
+                           || strcmp (name, "apply_stall_us") == 0;
+  limits->has_set_margin |= strcmp (name, "slow_margin_us") == 0;
 #define X(field, standard, unit, reason) \
   if (strcmp (name, #field) == 0) {      \
     limits->field = value;               \

@@ -133,6 +133,13 @@ groups:
         annotations:
           summary: "Member {{ $labels.member }} of {{ $labels.cluster }} needs more than 250 ms for 1% of its syncs."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#slow-syncs"
+      - alert: RaftMemberSlow
+        expr: sum without (part) (avg_over_time(raft_slow[5m])) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} is much slower than the others: see luaraft status."
+          runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#a-slow-member"
       - alert: RaftStalled
         expr: raft_apply_stalled + raft_sync_stalled > 0
         for: 1m

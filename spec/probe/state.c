@@ -83,6 +83,7 @@ static const struct field engine_fields[] = {
   RAFT (has_stood_back, NUMBER), RAFT (took_over, NUMBER),
   RAFT (gave_way_in, NUMBER),
   RAFT (timing, NUMBER),
+  RAFT (slowness, OTHER), /* hashed only with detects_slowness */
   RAFT (idle.is_idle, NUMBER), RAFT (idle.ended, NUMBER),
   RAFT (idle.is_pausing, NUMBER), RAFT (idle.worked, NUMBER),
   RAFT (idle.first_round, NUMBER), RAFT (idle.last_round, NUMBER),

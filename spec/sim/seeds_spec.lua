@@ -49,6 +49,7 @@ local COUNTS = {
   wide = { 30, 3000 },
   witnesses = { 10, 3000 },
   unfit = { 10, 3000 },
+  slow_leader = { 4, 1000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
@@ -59,6 +60,7 @@ local MUST = {
   wide = { "forged", "slow_networks", "snapshots_installed" },
   witnesses = { "crashes", "versions", "snapshots_installed" },
   unfit = { "partial_heals", "acknowledged" },
+  slow_leader = { "crashes", "acknowledged" },
   quiet = { "acknowledged", "reads_done", "agreements", "versions" },
   replays = { "crashes", "versions", "snapshots_installed" },
   resumes = { "crashes", "versions", "snapshots_installed" },

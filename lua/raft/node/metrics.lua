@@ -10,6 +10,7 @@ local troubles = require "raft.node.troubles"
 local metrics = {}
 
 local ROLES = { "follower", "pre_candidate", "candidate", "leader" }
+local PARTS = { "disk", "links", "machine", "process" }
 
 -- ---- the format ------------------------------------------------------------
 
@@ -168,6 +169,14 @@ local function states(out, list)
     for _, role in ipairs(ROLES) do
       sample(out, "raft_role", with_label(labels_of(status), "role", role),
         status.role == role)
+    end
+  end
+  header(out, "raft_slow", "gauge",
+    "1 for the part that makes the member much slower than a majority, else 0.")
+  for _, status in ipairs(list) do
+    for _, part in ipairs(PARTS) do
+      sample(out, "raft_slow", with_label(labels_of(status), "part", part),
+        status.slow == part)
     end
   end
   header(out, "raft_leader_id", "gauge",

@@ -22,7 +22,8 @@ defaults.VERSIONS = { "1.6" }
 defaults.ROWS = {
   { since = "1.6", rule = "settings", value = 5,
     text = "Simulated members have the [settings](simulation.md#settings) of"
-      .. " that release, unless you choose others." },
+      .. " that release, unless you choose others. A slow leader hands over,"
+      .. " also among real members." },
   { since = "1.6", rule = "fresh_file",
     text = "Each seed loads the scenario's file again, with new variables." },
   { since = "1.6", rule = "strict_search",

@@ -130,7 +130,9 @@ function parts.settings(read)
 end
 
 function parts.profiles(read)
-  local comments, rows = comments_of(read "lua/raft/sim/profiles.lua"), {}
+  local comments = comments_of(read "lua/raft/sim/profiles.lua"
+    .. read "lua/raft/sim/lasting.lua")
+  local rows = {}
   for i, name in ipairs(sim.profiles.names) do
     rows[i] = { code(name),
       (meaning(name, comments[name]):gsub('"([%l_]+)"', code)) }
