@@ -12,49 +12,65 @@ local holds = {}
 ---@type table<string, fun(tour: Tour, cell: RouteCell, visit: Visit)>
 local faults = {}
 
-local DELAY_US = 400 * 1000 -- with the time that a read of the effects takes
-local STEP_US = 150 * 1000 -- short, since it adds up over whole jobs
+local AFTER_US = 400 * 1000 -- a delay that outlasts a read of the effects
+local BEFORE_US = 250 * 1000 -- shorter, since it adds up over three jobs
+local LEAD_US = 150 * 1000 -- from a strike to the predicted effect
+local TURNS = 4 -- each pause may miss a critical section
 local CUT_US = 600 * 1000 -- for work to reach a cut that a heartbeat has met
 local UNUSED_US = 8 * 1000 * 1000 -- a link that is silent for so long is unused
 
-local function delay_answers(tour, cell, us)
-  tour.cluster:slow_link(cell.to, cell.from, ("%.0fus"):format(us))
+-- Delays the answers to a part until there is a new effect, and estimates its
+-- time. If the part's own timeouts allow no progress, the delay is shortened.
+local function await_effect(tour, cell, delay_us)
+  local cluster, traffic = tour.cluster, tour.traffic
+  local done, earliest = traffic.done, cluster:now()
+  local function has_effect()
+    local began = cluster:now()
+    if traffic:look() and traffic.done > done then
+      return true
+    end
+    earliest = began
+  end
+  for _, share in ipairs { 0.25, 0.75 } do
+    cluster:slow_link(cell.to, cell.from, ("%.0fus"):format(delay_us))
+    if traffic:send_until(share * tour.options.recover, has_effect) then
+      return (earliest + cluster:now()) / 2
+    end
+    delay_us = delay_us / 4
+  end
 end
 
-local function await_effect(tour)
-  local traffic, done = tour.traffic, tour.traffic.done
-  return traffic:send_until(tour.options.recover, function()
-    return traffic:look() and traffic.done > done
-  end)
+-- Waits until just before an effect. The time between two predicts the third.
+local function approach_effect(tour, cell, delay_us)
+  local first = await_effect(tour, cell, delay_us)
+  local second = first and await_effect(tour, cell, delay_us)
+  if not second then
+    return false
+  end
+  tour.traffic:send(1)
+  cycle.sleep(tour.cluster, 2 * second - first - LEAD_US - tour.cluster:now())
+  return true
+end
+
+-- Lets one process of a part run, and pauses the others.
+local function give_turn(cluster, cell, turn)
+  local ids = cluster:ids { cell.from }
+  cluster:pause(ids)
+  cluster:resume(ids[turn % #ids + 1])
 end
 
 -- ---- holds -----------------------------------------------------------------
 
 -- An effect has happened, and the part has not heard of it yet.
 function holds.after(tour, cell)
-  local began = tour.cluster:now()
-  tour.traffic:look()
-  delay_answers(tour, cell, DELAY_US + tour.cluster:now() - began)
+  tour.cluster:slow_link(cell.to, cell.from, ("%dus"):format(AFTER_US))
   tour.traffic:send(tour.burst)
-  return await_effect(tour)
+  return await_effect(tour, cell, AFTER_US) ~= nil
 end
 
--- The part waits for the last answer before an effect. The time between two
--- effects predicts the third.
+-- The part waits for the last answer before an effect.
 function holds.before(tour, cell)
-  delay_answers(tour, cell, STEP_US)
-  tour.traffic:look()
-  tour.traffic:send(tour.burst)
-  if not await_effect(tour) then
-    return false
-  end
-  local began = tour.cluster:now()
-  if not await_effect(tour) then
-    return false
-  end
-  tour.traffic:send(1)
-  cycle.sleep(tour.cluster, tour.cluster:now() - began - STEP_US)
-  return true
+  return approach_effect(tour, cell, BEFORE_US)
 end
 
 -- The part waits at a cut link. During a stop, answers still arrive.
@@ -82,10 +98,7 @@ end
 
 -- As 'before', but only the part's first process runs, so it has the work.
 function holds.alone(tour, cell)
-  local ids = tour.cluster:ids { cell.from }
-  for i = 2, #ids do
-    tour.cluster:pause(ids[i])
-  end
+  give_turn(tour.cluster, cell, 0)
   return holds.before(tour, cell)
 end
 
@@ -117,22 +130,16 @@ function faults.kill(tour, cell)
   tour.cluster:kill { cell.from }
 end
 
--- The other processes take over, and are then paused in their work too. If a
--- lock outlasts the pause, they do nothing, which is correct.
+-- The processes take turns, and each continues with what it knew before. If a
+-- lock outlasts the pause, the next one does nothing, which is correct.
 function faults.pause(tour, cell)
-  local cluster, first = tour.cluster, tour.cluster:ids { cell.from }[1]
-  cluster:pause(first)
-  for _, id in ipairs(cluster:ids { cell.from }) do
-    if id ~= first then
-      cluster:resume(id)
+  for turn = 1, TURNS do
+    give_turn(tour.cluster, cell, turn)
+    if not approach_effect(tour, cell, 0) then
+      break
     end
   end
-  if holds.before(tour, cell) then
-    cluster:pause { cell.from }
-    cluster:resume(first)
-    holds.before(tour, cell)
-  end
-  cluster:resume { cell.from }
+  tour.cluster:resume { cell.from }
 end
 
 function faults.reset(tour, cell, visit)

@@ -196,7 +196,6 @@ end
 function travel.run(cluster, read)
   local tour = new_tour(cluster, read, read.nemesis.tour_options)
   cluster.tour = tour
-  cluster.handle.restarts_apps = true -- as a service manager does
   tour.hosts:use_real_endings()
   if warm_up(tour) then
     check_names(tour, "only", select(2, route.cells(tour)))

@@ -22,6 +22,9 @@ local verdict = {}
 local IS_BAD = { lost = true, repeated = true, erased = true, unwanted = true,
   stalled = true }
 
+-- A link may be unused, and a process may be a standby.
+local MAY_MISS = { cut = true, alone = true }
+
 local FAULTS = { stop = "$from got SIGTERM", kill = "$from was killed",
   pause = "one process of $from was paused", crash = "$victim crashed",
   reset = "the connections to $to were reset" }
@@ -114,7 +117,7 @@ local function judge(tour, cell, wrong, read)
       .. " recover), until the parts were restarted"):format(id, silence), id)
   elseif wrong and IS_BAD[wrong.verdict] then
     return wrong
-  elseif visit.ending == "stuck" or not visit.has_work and visit.hold ~= "cut"
+  elseif visit.ending == "stuck" or not (visit.has_work or MAY_MISS[visit.hold])
   then
     local found = finding(visit.has_work and "unknown" or "untested", visit,
       silence .. ", so raise the option recover if the application is slow")
@@ -165,19 +168,18 @@ function verdict.conclude(tour, result)
 end
 
 --- Returns the options of a tour that repeats the bad cells, or else all.
----@param tour Tour
+---@param options table of the original
 ---@param cells TourCell[]?
 ---@return TourOptions
-function verdict.replay_options(tour, cells)
+function verdict.replay_options(options, cells)
   local bad = {}
-  for i, cell in ipairs(cells or {}) do
+  for _, cell in ipairs(cells or {}) do
     if cell.is_bad then
-      table.insert(bad, tour.cells[i].name)
+      table.insert(bad, cell.row .. " " .. cell.fault)
     end
   end
-  return { keeps = tour.options.keeps,
-    only = bad[1] and bad or tour.options.only,
-    recover = time_text(tour.options.recover) }
+  return { keeps = options.keeps, only = bad[1] and bad or options.only,
+    recover = time_text(options.recover) }
 end
 
 return verdict

@@ -47,6 +47,13 @@ local function late(id, delay, pending)
 end
 
 describe("workload.exactly_once", function()
+  it("names the jobs that stand still, also in the summary", function()
+    local result = shop(0, { true }, function(ids) return ids, 1 end)
+    assert.is_nil(result.violation)
+    assert.matches("is inconclusive: .* without an effect: 1003%.",
+      summary.text({}, result, ""))
+  end)
+
   it("allows each outcome its number of effects", function()
     for _, row in ipairs {
       { { true }, { false, true, false } },
