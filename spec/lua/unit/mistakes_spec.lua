@@ -117,6 +117,29 @@ describe("raft.unit raises an error", function()
       raised_by(function() bank:propose { "open" } end))
   end)
 
+  it("for a command or a timer that breaks a rule about a step", function()
+    local path = files.service [[
+      function S:init() self.n = 0 end
+      function S.command:add(by) self.n = self.n + by; return self.n end
+      function S.command:later() self:after("1h", "drop") end
+      function S.timer:drop() self.n = -1 end
+      service.invariant(S, "rises", function(self)
+        local old = self.n
+        return function(_, _, answer)
+          return self.n >= old, old .. ", then " .. tostring(answer)
+        end
+      end)]]
+    local counter = raft.unit(path)
+    assert(counter:propose { "add", 5 })
+    assert.matches('^unit:propose: .*"rises" is broken .*: 5, then 3',
+      raised_by(function() counter:propose { "add", -2 } end))
+    assert.same({ n = 3 }, counter:state())
+    counter = raft.unit(path)
+    assert(counter:propose { "later" })
+    assert.matches("the timer drop: 0, then nil",
+      raised_by(function() counter:advance "2h" end))
+  end)
+
   it("for the state, if an upgrade has broken an invariant", function()
     local bank = raft.unit(files.service "function S:init() self.n = 1 end")
     local broken = files.service [[

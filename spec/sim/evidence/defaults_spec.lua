@@ -146,6 +146,18 @@ describe("the option defaults", function()
     assert.is_nil(raft.nemesis.crash_all { on = "x", target = 1 }.unused)
   end)
 
+  it("stays with a failure that is shrunk to its calls #once", function()
+    write [[duration = "100ms", workload = raft.workload.custom {
+      model = "register", independent = true, operations = {
+        read = function() return { query = { "get", "x" } } end,
+        write = function()
+          return { command = { "set", "y", 1 }, value = 1 }
+        end } }]]
+    expect(1, "rows in %d+ runs: a%-1%-small.lua\n", "sim a.lua --defaults 1.6")
+    local small = raft.scenario.load(command.folder .. "/a-1-small.lua")
+    assert.equal("1.6", small.options.defaults)
+  end)
+
   it("stays with a saved failure #once", function()
     local run = [[run = function(cluster)
       raft.nemesis.crash_all { target = 1 }:run(cluster, nil, 0)

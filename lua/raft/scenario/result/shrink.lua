@@ -292,7 +292,6 @@ function shrink_command.run(subject, failure, path, watch)
     small.of = subject.label
   end
   small.machine, small.bug = first.machine, subject.bug
-  small.defaults = first.defaults
   local remark, comment = "", ""
   if info.method == "story" then
     remark, comment = faults_of_code(subject, small)
