@@ -27,6 +27,7 @@ local random = require "raft.support.random"
 ---@field now fun(self): integer
 ---@field advance fun(self, time: integer): boolean runs until then, or until a
 --- call ends; false: the run has failed
+---@field leap fun(self, us: integer) skips simulated time
 ---@field settle fun(self): boolean ends all faults, and waits for recovery
 ---@field result fun(self): SimResult
 ---@field conclude fun(self): table? a violation found after all other checks
@@ -114,6 +115,8 @@ local random = require "raft.support.random"
 ---@field logs fun(self, most: integer): table[]? see trace.logs
 ---@field view fun(self, id: integer): string? the encoded snapshot() of a
 --- simulated member
+---@field notes fun(self, skipped: integer?): table[] what the watchers of a
+--- machine in Lua have noted; the simulator omits the first 'skipped' notes
 ---@field keep_steps fun(self, capacity: integer) for the film of a report
 ---@field take_steps fun(self): string[]?
 ---@field count_steps fun(self): integer?
@@ -174,6 +177,7 @@ local DEFAULTS = {
   undo_set_back = constant(false),
   logs = constant(nil),
   process_logs = constant {},
+  notes = constant {},
   view = constant(nil),
   keep_steps = nothing,
   take_steps = constant(nil),

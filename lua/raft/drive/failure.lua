@@ -15,9 +15,11 @@ local references = require "raft.testing.references"
 local saved_text = require "raft.saved.text"
 local scenario_subject = require "raft.scenario.result.subject"
 local shrink = require "raft.testing.shrink"
+local shrink_command = require "raft.scenario.result.shrink"
 local story = require "raft.scenario.result.story"
 local test_subject = require "raft.testing.subject"
-local wording_of = require("raft.scenario.result.shrink").wording_of
+
+local wording_of = shrink_command.wording_of
 
 local failure = {}
 
@@ -204,17 +206,18 @@ end
 ---@param progress fun(text: string)?
 ---@return DriveSaved
 function failure.of_search(subject, runner, given, progress)
-  local kind, seed = runner.failure.kind, runner.options.seed
+  local kind, seed = runner.failure.kind, assert(runner.options.seed)
   local name = kind == "invariant" and kind or "warning"
   local case = new_case(subject, seed, name)
   case.options.members = given.nodes or case.options.members
   case.options.settings = given.settings or case.options.settings
   case.handlers, case.counts_lines = finding.describe(runner), true
-  case.wording = wording_of { violation = { name = name,
-    key = printable.line(runner.failure.key) } }
+  case.wording = shrink_command.wording_of_key(name,
+    printable.line(runner.failure.key))
   runner.log, runner.is_searched = runner.log or {}, true
   local found, played, runs = finding.shrunk(runner, case.handlers,
     { progress = progress, is_whole = given.no_shrink })
+  ---@cast found table
   local saved = { finding = found, story = found.story, kind = "spec" }
   local base, text = scenario_subject.base_name(subject.label, seed), found.spec
   local path, listed = base:gsub("%-%d+$", "") .. "_found_spec.lua", ""

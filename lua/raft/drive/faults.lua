@@ -42,6 +42,7 @@ function STEPS.crash_all(self)
   inflict(self, nemesis.crash_all { lasts = LASTS })
 end
 
+---@param self DriveRun
 function STEPS.restore(self, generator)
   if not self.cluster.takes_snapshots() then
     return STEPS.crash(self, generator)

@@ -95,7 +95,7 @@ local function look_up(self, reference, state)
 end
 
 --- Returns the value to send for a call.
----@param step { value: any, name: string? }
+---@param step { value: any, name: string?, may_fail: boolean? }
 ---@param state fun(): any gives the state before this call
 ---@return any value
 ---@return true? is_skipped a reference has no value

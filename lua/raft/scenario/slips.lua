@@ -178,6 +178,9 @@ end
 local function examine(cluster, read, part)
   local workload = (part or read).workload
   local record, model, judge = checks_of(cluster, workload, part)
+  if not record then
+    return
+  end
   local function raise(name, text)
     doubts.raise(cluster, { name = name, key = part and part.name,
       text = (part and part.name .. ": " or "") .. text })
@@ -186,9 +189,7 @@ local function examine(cluster, read, part)
     return defaults.get(read.defaults, name) and record:count() > 0
       and not doubts.is_accepted(read, name)
   end
-  if not record then
-    return
-  elseif not (model or judge) then
+  if not (model or judge) then
     local may_check = workload.finish or read.observer or read.settled
       or next(read.invariants or {}) or next(read.expect or {})
     if record:count() > 0 or not may_check then

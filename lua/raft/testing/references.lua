@@ -28,6 +28,7 @@ local AMOUNTS = { amount = true, count = true, n = true, by = true, qty = true,
 ---@field state (fun(): any)? the state before this step
 ---@field entries integer? the length of the runner's log after this step
 ---@field background boolean? on a cluster: the next step does not wait for it
+---@field prolong boolean? on a cluster: this sleep may last longer
 
 ---@class raft.testing.Argument
 ---@field holder table

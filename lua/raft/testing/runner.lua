@@ -37,7 +37,7 @@ local work = require "raft.testing.runner.work"
 
 ---@class raft.testing.Runner
 ---@field path string from subject.find
----@field options raft.lint.Options
+---@field options raft.lint.Options|raft.search.Options
 ---@field lines raft.coverage.File[] the hits of the closed instances
 ---@field notes table[] of the closed instances
 ---@field reached table<any, true> lines, and what strategies add
@@ -82,7 +82,7 @@ local INSTRUCTIONS_MAX = 10000000 -- more count as an infinite loop
 local SEED_MAX = 2147483647
 
 ---@param path string from subject.find
----@param options raft.lint.Options
+---@param options raft.lint.Options|raft.search.Options
 ---@return raft.testing.Runner
 function Runner.new(path, options)
   return setmetatable({ path = path, options = options, lines = {}, notes = {},

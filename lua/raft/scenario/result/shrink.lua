@@ -86,6 +86,14 @@ function shrink_command.identity_of(result)
     .. (text:match(PLACE .. "(cluster:[%w_]+: expected)") or "")
 end
 
+--- Returns what wording_of gives for a warning or an invariant.
+---@param name string of the violation
+---@param key string of the violation
+---@return string
+function shrink_command.wording_of_key(name, key)
+  return name .. " " .. key
+end
+
 --- Returns a stricter key than identity_of: a message of the scenario or its
 --- judge must also have the same words. Its numbers may differ. A warning or
 --- an invariant must be the same one, and so must a broken promise, or the
@@ -96,7 +104,7 @@ function shrink_command.wording_of(result)
   local identity, violation = shrink_command.identity_of(result),
     result.violation
   if violation and violation.key then
-    return identity .. violation.key
+    return shrink_command.wording_of_key(violation.name, violation.key)
   elseif violation and type(result.detail) == "table"
          and type(result.detail.identity) == "string" then
     return identity .. result.detail.identity

@@ -148,7 +148,7 @@ function Handlers:guess(noun, generator, mix)
   if handler.types then
     return self.samples:call(handler, generator)
   end
-  local list = { handler.name }
+  local list = { handler.name } ---@type any[]
   for i, parameter in ipairs(handler.parameters) do
     local values = candidates_of(self, noun, parameter)
     list[i + 1] = values[generator:number(#values)]

@@ -13,6 +13,7 @@ local failures = {}
 ---@field text string
 ---@field traceback string?
 ---@field key string the same for the same mistake
+---@field calls integer? how many calls a search had made by then
 
 --- Returns the failures that the checks inside an instance have noted.
 ---@param handle raft.core.Machine

@@ -12,6 +12,10 @@ local ITEMS_MAX = 8 -- of a list
 ---@field wanted raft.arguments.Type? if it is declared
 ---@field name string of the parameter or the field
 ---@field path string the same for this argument in each call of the handler
+---@field param raft.search.Parameter? what the search has learned about it
+---@field row raft.search.Row? the row of the state that its value comes from
+---@field column raft.search.Column? the value's column in that row
+---@field way number? how the value was chosen; see raft.search.Parameter
 
 local function copy_of(original)
   local copy = {}
