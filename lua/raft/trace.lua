@@ -42,6 +42,7 @@ local trace_fault = require "raft.trace.fault"
 ---@field operations table[]? the calls of clients
 ---@field faults table[]? each with its 'name', 'targets', and the times 'from'
 --- and 'to'
+---@field tour table[]? the cells of a tour
 ---@field notes table[]? each with its 'time' and 'text'
 ---@field line_hits raft.coverage.File[]? for the page
 ---@field violation table? the check that failed

@@ -121,8 +121,9 @@ end
 --- driver, a driver, or a table with one of these at index 1 and changes to it
 ---@param folder string? the directory in which a relative file name is looked
 --- up, with a slash at the end
+---@param has_apps boolean? then 'call' is optional, since they use the service
 ---@return table
-function driver.load(name, folder)
+function driver.load(name, folder, has_apps)
   local made, client_folder = find(name, folder)
   local called = type(name) == "string" and name
     or type(made) == "table" and made.name or "of the scenario"
@@ -132,6 +133,11 @@ function driver.load(name, folder)
       select(2, messages.expected("a table", made))), 0)
   elseif speaks_bytes(made) then
     loaded = of_bytes(made, called)
+  elseif has_apps and made.call == nil and not made.client then
+    check_functions(made, called, { "start" })
+    loaded = fields.read(fields.extend(made, { call = function()
+      check_functions(made, called, { "call" })
+    end }), called, false)
   else
     check_functions(made, called,
       made.client and { "start" } or { "start", "call" })

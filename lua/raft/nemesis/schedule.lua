@@ -22,7 +22,7 @@ local user_line = require "raft.support.user_code.user_line"
 --- just one call
 ---@field at string? of a call: the time since the nemesis began
 ---@field name string? the name of the fault in reports
----@field targets integer[]? the members that reports show as affected
+---@field targets (integer|string)[]? the processes that reports show as hit
 ---@field leader integer? the member that led when the fault began, or 0. If
 --- another member leads in the replay, the two swap their ids.
 ---@field open boolean? true: the fault lasts until the workload ends
@@ -31,8 +31,8 @@ local user_line = require "raft.support.user_code.user_line"
 ---@field on string? a Lua pattern. The first call waits for such a line, and
 --- the other calls keep their distance from the first.
 ---@field target any with 'on': whose lines count; default: "any"
----@field printer integer? with 'on': the id that stands for the process that
---- prints the line
+---@field printer integer|string|nil with 'on': the id or name that stands for
+--- the process that prints the line
 ---@field waited string? with 'on': how long before the first call's time the
 --- wait begins; default: "0s"
 
@@ -71,9 +71,22 @@ local function follow_leader(cluster, ids, recorded)
   end
 end
 
+-- Returns the id of the process that has exactly this name, or else the value.
+local function id_of(cluster, value)
+  for id, name in pairs(cluster.names) do
+    if name == value then
+      return id
+    end
+  end
+  return value
+end
+
 local function begin(cluster, about, ids)
   active_faults.of(cluster).struck[about] = true
   local targets = about.targets and renamed(about.targets, ids)
+  for i, target in ipairs(targets or {}) do
+    targets[i] = id_of(cluster, target)
+  end
   local active = active_faults.of(cluster)
   active.has_unnamed = active.has_unnamed or not about.name
   return { left = about.count, processes = {},
@@ -105,6 +118,7 @@ end
 
 -- These calls take time. Each function returns a process that ends with it.
 local LASTING = { action = action.replay, custom = custom.replay }
+local IS_OF_LINK = { cut = true, reset = true, slow_link = true }
 
 local function perform(cluster, call, ids, fault)
   if schedule_steps.is_upgrade(call) then -- later faults must not wait for it
@@ -119,8 +133,12 @@ local function perform(cluster, call, ids, fault)
   end
   if not LASTING[call[1]] then
     cluster[call[1]](cluster, unpack(arguments))
+    if IS_OF_LINK[call[1]] then
+      active_faults.note_link(cluster, fault.band, { unpack(arguments, 1, 2) })
+    end
     return
   end
+  arguments[1] = id_of(cluster, arguments[1])
   local process = LASTING[call[1]](cluster, unpack(arguments))
   if process then
     table.insert(fault.processes, process)
@@ -263,6 +281,9 @@ local function play_strike(cluster, steps)
   end
   local began, printer = cluster:now(), about.printer or id
   local ids = { [printer] = id, [id] = printer }
+  if cluster.names[id] and not cluster.names[printer] then -- calls have names
+    ids[cluster.names[id]] = printer
+  end
   local fault = begin(cluster, about, ids)
   local record = fault.record or {}
   record.on, record.target = about.on, about.target
@@ -317,7 +338,7 @@ local function lack(cluster, steps)
     local fault = fault_rows.row(row.like or row.name)
     if fault.nemesis and call[2] ~= "clients" and call[3] ~= "clients" then
       local why = cluster.handle:lacks(fault,
-        fault.name == "action" and { name = call[3] } or {})
+        fault.name == "action" and { name = call[3] } or { target = call[2] })
       if why then
         return why.text
       end

@@ -14,7 +14,7 @@ local schedule_steps = {}
 
 local FIELDS = { name = { "string" }, targets = { "table" },
   leader = { "whole", min = 0 }, open = { "boolean" }, on = { "string" },
-  target = { "any", default = "any" }, printer = { "whole", min = 1 },
+  target = { "any", default = "any" }, printer = { "any" },
   waited = { "duration", default = "0s" }, took = { "duration" } }
 
 ---@param call table
@@ -67,6 +67,10 @@ function schedule_steps.read(faults, level)
       named[key] = type(key) ~= "number" and value or nil
     end
     local about = options.check(where, named, FIELDS, level + 1)
+    if type(about.printer) ~= "string" then
+      options.check(where, { printer = about.printer },
+        { printer = { "whole", min = 1 } }, level + 1)
+    end
     for _, call in ipairs(calls) do
       local us, message = check_call(call)
       if not us then

@@ -15,6 +15,7 @@ local report_logs = require "raft.report.logs"
 local report_output = require "raft.report.output"
 local report_source = require "raft.report.source"
 local report_story = require "raft.report.story"
+local report_tour = require "raft.report.tour"
 local stage = require "raft.report.stage"
 local trace = require "raft.trace"
 
@@ -148,7 +149,7 @@ local SCRIPTS = { "data.js", "draw.js", "arrow.js", "notes.js", "list.js",
 
 local BODY = [==[
 $stage
-<header>$heading<div id="sum"></div>$violation
+<header>$heading<div id="sum"></div>$tour$violation
 <ol id="marked" class="story" aria-label="operations of the counterexample"
  hidden></ol>
 <ol id="story" class="story" aria-label="notes" hidden></ol></header>
@@ -197,7 +198,7 @@ function report_html.page(run)
     heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",
     anomalies = report_anomalies.section(run),
     calls = report_calls.section(run), output = report_output.section,
-    source = report_source.section(run),
+    source = report_source.section(run), tour = report_tour.section(run),
     violation = violation and ('<button id="bad" type="button"><b>&#9873; '
       .. escape(violation.name) .. "</b><span>" .. escape(violation.text)
       .. "</span></button>") or "",
@@ -211,7 +212,7 @@ function report_html.page(run)
   return stage.page { title = title, film = frames,
     body = top .. report_story.around((BODY:gsub("%$(%l+)", values)), run),
     style = report_anomalies.style .. report_calls.style .. report_output.style
-      .. report_source.style .. report_story.style
+      .. report_source.style .. report_story.style .. report_tour.style
       .. require "raft.report.style",
     script = frames and input.installed(stage.DIRECTORY, { "lanes.js" }) }
 end

@@ -49,7 +49,7 @@ defaults.ROWS = {
   { since = "1.6", doubt = "unheard_member",
     text = "A driver's member answered no client, or no final read." },
   { since = "1.6", doubt = "missed_fault",
-    text = "A fault or an action did not reach a driver's service." },
+    text = "A fault or an action missed a driver's service, or an app." },
   { since = "1.6", doubt = "no_last_write",
     text = "The last writes to a driver's service failed." },
   { since = "1.6", doubt = "refused_read",

@@ -5,13 +5,13 @@
 local network = require "raft.chaos.relay.network"
 
 describe("the relay #once", function()
-  local net, arrived
+  local net, arrived, told
 
   before_each(function()
-    arrived = {}
+    arrived, told = {}, {}
     net = network.new { last = 2, seed = 1, deliver = function(host, packet)
       arrived[#arrived + 1] = { host, packet }
-    end }
+    end, tell = function(line) table.insert(told, line) end }
   end)
 
   local function packet(protocol, from, to, body)
@@ -60,6 +60,61 @@ describe("the relay #once", function()
       assert.is_true(arrived[i][2] ~= sent)
       assert.equal(flags ~= "\64\0", arrived[i][2]:sub(21) == sent:sub(21))
     end
+  end)
+
+  local SYN, RST, ACK, FIN_ACK, SYN_ACK = 2, 4, 16, 17, 18
+
+  -- Returns the receiver and the flags of the packet that arrives, if any.
+  local function tcp(from, flags)
+    arrived = {}
+    net:send(from, packet(6, from, 3 - from, "ppppseq.ack.\80"
+      .. string.char(flags) .. "\0\0\0\0\0\0"), 0)
+    return arrived[1] and { arrived[1][1], arrived[1][2]:byte(34) }
+  end
+
+  local function connect()
+    tcp(1, SYN)
+    tcp(2, SYN_ACK)
+    tcp(1, ACK)
+  end
+
+  it("tells once who calls whom, and that a cut holds a packet", function()
+    tcp(2, SYN) -- nobody accepts it
+    connect()
+    connect()
+    net:order "cut 1 2"
+    send_datagrams(2)
+    assert.same({ "calls 1 2", "held" }, told)
+  end)
+
+  it("resets a closing connection only with keeps_half", function()
+    local function resets(is_acknowledged)
+      connect()
+      tcp(1, FIN_ACK)
+      tcp(2, FIN_ACK)
+      if is_acknowledged then
+        tcp(1, ACK)
+      end
+      arrived = {}
+      net:order "reset 1 2"
+      return #arrived
+    end
+    assert.equal(0, resets(false))
+    net:order "set keeps_half 1"
+    assert.equal(2, resets(false))
+    assert.equal(0, resets(true))
+  end)
+
+  it("tells a peer of a power loss only after the restart", function()
+    connect()
+    net:order "power 2 0"
+    assert.same({ 2, RST }, tcp(2, FIN_ACK))
+    assert.is_nil(tcp(1, ACK))
+    net:order "power 2 1"
+    assert.is_nil(tcp(2, RST))
+    assert.same({ 1, RST }, tcp(1, ACK))
+    connect()
+    assert.same({ 1, ACK }, tcp(2, ACK))
   end)
 
   it("resets an end again if its sequence number has moved on", function()

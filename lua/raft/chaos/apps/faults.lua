@@ -48,7 +48,7 @@ function AppCluster:crash(id, keeps)
   end
   bring_down(self, id, "crash", "crashes")
   if self.plan.apps[id].disk then
-    self.apps.devices:lose_power(id)
+    self.apps.ledger:lost_power(id, self.apps.devices:lose_power(id))
   end
 end
 

@@ -3,6 +3,7 @@
 -- evidence.lua - collects what the reports of a run on real processes show: the
 -- records, operations and faults around its failure.
 
+local app_evidence = require "raft.chaos.apps.evidence"
 local guilty = require "raft.scenario.result.guilty"
 local nemesis = require "raft.nemesis"
 local picture = require "raft.scenario.result.picture"
@@ -89,9 +90,30 @@ local function down_before(handle, nodes, time)
   return list
 end
 
+-- Each visit of a tour gets its share of the output, so that the lines of later
+-- visits do not displace it.
+local function with_tour_output(handle, records, cells)
+  local ends, from = { math.huge }, 0
+  for _, cell in ipairs(cells) do
+    if cell.from_us then
+      table.insert(ends, cell.from_us)
+    end
+  end
+  table.sort(ends)
+  for _, to in ipairs(ends) do
+    records = handle:with_output(records,
+      { now = handle:now(), from = from, to = to, shares = #ends })
+    from = to + 1
+  end
+  return records
+end
+
 -- Returns the records that a report shows, and its time window, if any.
 local function records_of(handle, result)
   local records, since = handle:merged()
+  if result.tour then
+    return with_tour_output(handle, records, result.tour)
+  end
   local window = window_of(result, since)
   records = window and handle:around(window.from, window.to) or records
   local _, failed = evidence.moment_of(result)
@@ -143,13 +165,16 @@ function evidence.collect(handle, result, cluster, given)
     end }
   local run = trace.of(recorded, { title = given.title, notes = result.notes,
     faults = bands[1] and bands or nil })
-  run.window = window
+  run.window, run.tour = window, result.tour
   run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
   run.service = handle:service_report()
   run.names = handle:app_names()
   for id in pairs(run.names or {}) do
     run.nodes = math.max(run.nodes, id)
+  end
+  if run.names then
+    app_evidence.name_links(run, handle.nodes)
   end
   run.down = down_before(handle, run.nodes, records[1] and records[1].time
     or window and window.from or 0)

@@ -28,7 +28,7 @@ local function fault_line(run, fault)
   end
   local line = ("    %s %s, %s to %s"):format(fault.name,
     table.concat(targets, " "), seconds(fault.from), seconds(fault.to))
-  if fault.text and fault.from == fault.to then
+  if fault.text and (fault.from == fault.to or fault.peers) then
     return line .. ": " .. fault.text
   end
   return line

@@ -277,7 +277,7 @@ function Links:check_cuts()
   end
 end
 
---- Returns the cuts of the run, with what they have stopped. Works once.
+--- Returns the cuts of the run, with what they had stopped at the first call.
 ---@return CutEvidence[]
 function Links:count_stopped()
   if self.hosts and self.made[1] then

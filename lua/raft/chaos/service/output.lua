@@ -175,11 +175,11 @@ end
 
 -- ---- reports --------------------------------------------------------------
 
--- Returns the latest lines of all.log in a time window, at most REPORT_LINES,
+-- Returns the latest lines of all.log in a time window, up to 'most' of them,
 -- and how many earlier ones the window has.
-local function lines_between(self, from, to)
+local function lines_between(self, from, to, most)
   local file = io.open(self.path, "rb")
-  local ring, count, most = {}, 0, service_output.REPORT_LINES
+  local ring, count = {}, 0
   for line in file and file:lines() or function() end do
     local wall, member, rest = line:match "^(%d+)\t(%d+)\t0\tservice%.log (.*)"
     local time = wall and tonumber(wall) - self.records.wall
@@ -200,14 +200,15 @@ end
 
 --- Merges the members' lines into the trace records of a report.
 ---@param records table[] sorted by time
----@param given { now: integer, from: number, to: number } 'from' and 'to' are
---- the time that the report should cover
+---@param given { now: integer, from: number, to: number, shares: integer? }
+--- the time span to cover, and how many such spans share the limit of lines
 ---@return table[] records numbered anew
 function Output:merge(records, given)
   if self.file then
     drain(self, given.now)
   end
-  local lines, dropped = lines_between(self, given.from, given.to)
+  local lines, dropped = lines_between(self, given.from, given.to,
+    math.ceil(service_output.REPORT_LINES / (given.shares or 1)))
   if dropped > 0 then
     table.insert(lines, 1, { lines[1][1], 0,
       ("(%d earlier lines are only in all.log)"):format(dropped) })

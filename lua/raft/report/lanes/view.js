@@ -301,6 +301,9 @@ function writeLink() {
   try { history.replaceState(null, "", link); } catch (e) { /* no address */ }
 }
 window.addEventListener("hashchange", readLink);
+for (const link of document.querySelectorAll("#tour a")) {
+  link.onclick = () => byId("lanes").scrollIntoView({ block: "nearest" });
+}
 
 /* ---- initialization ---- */
 /* Shows a readable part of the run around the counterexample, the violation,

@@ -1,0 +1,82 @@
+-- SPDX-License-Identifier: MIT
+--
+-- evidence.lua - says what the faults of an application have reached.
+
+local doubts = require "raft.check.doubts"
+local gaps = require "raft.chaos.evidence.gaps"
+
+local evidence = {}
+
+-- Returns whether a part's links were cut for long, but no packet was stopped.
+local function has_idle_cuts(cluster, cuts, name)
+  local is_long = false
+  for _, cut in ipairs(cuts) do
+    for _, link in ipairs(cut.links) do
+      local from, to = cluster.plan.apps[link[1]], cluster.plan.apps[link[2]]
+      if from and from.name == name or to and to.name == name then
+        if cut.stopped > 0 then
+          return false
+        end
+        is_long = is_long or gaps.is_long(cut, cluster:now())
+      end
+    end
+  end
+  return is_long
+end
+
+--- Raises a doubt for each part whose cuts or disk have reached nothing.
+---@param cluster AppCluster
+---@param result SimResult
+function evidence.examine(cluster, result)
+  local function doubt(text)
+    doubts.raise(result, { name = "missed_fault", key = text, text = text })
+  end
+  local cuts, has_written = cluster.apps.links:count_stopped(), {}
+  for _, name in ipairs(cluster.plan.app_names) do
+    -- A tour says that in its own table.
+    if not result.tour and has_idle_cuts(cluster, cuts, name) then
+      doubt(("the partitions of %s have stopped no packets; name the other end"
+        .. " of a link that it uses in the option from"):format(name))
+    end
+  end
+  for id, app in pairs(cluster.plan.apps) do
+    has_written[app] = has_written[app] or cluster.apps.devices:has_followed(id)
+  end
+  for _, crash in ipairs(cluster.apps.ledger.crashes) do
+    local app = cluster.plan.apps[crash.member]
+    if not has_written[app] then
+      doubt(("the crashes of %s could lose no data: it wrote to no file in"
+        .. " APP_DIR"):format(app.name))
+    end
+  end
+end
+
+-- trace/fault.lua describes these faults by the ids of their ends.
+local IS_OF_LINK = { cut = true, ["one way cut"] = true, partition = true,
+  reset = true, ["slow link"] = true, ["clients cut off"] = true }
+
+--- Names both ends in the text of each fault of a link.
+---@param run Run of an application
+---@param members integer how many its store has
+function evidence.name_links(run, members)
+  local function name_of(id)
+    return run.names[id] or members == 1 and "store" or ("member %d"):format(id)
+  end
+  for _, fault in ipairs(run.faults) do
+    if fault.peers then
+      local peers = {}
+      for i, id in ipairs(fault.peers) do
+        peers[i] = name_of(id)
+      end
+      fault.text = ("%s %s %s"):format(name_of(fault.targets[1]),
+        fault.name:find "^partition" and "from" or "to",
+        table.concat(peers, ", "))
+    elseif fault.text and IS_OF_LINK[fault.name] then
+      fault.text = fault.text:gsub("%f[%d+]%d+", function(id)
+        return name_of(tonumber(id))
+      end)
+    end
+  end
+end
+
+return evidence
