@@ -44,6 +44,13 @@ describe("raft.node.metrics", function ()
     assert.is_nil(read.raft_links_up, "what is not said is no metric")
   end)
 
+  it("names the slow part of a member, which is no trouble", function ()
+    local read = exposition.read(metrics.text { status(1, { slow = "disk" }) })
+    assert.equal(1, exposition.value(read, "raft_slow", { part = "disk" }))
+    assert.equal(0, exposition.value(read, "raft_slow", { part = "links" }))
+    assert.equal(0, exposition.value(read, "raft_troubles", { member = "1" }))
+  end)
+
   it("raft_up names the member, also one that did not answer", function ()
     local read = exposition.read(metrics.text({ status(1, { address = "h:1",
       members = { { id = 1, address = "a:1" },

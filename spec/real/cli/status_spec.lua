@@ -23,7 +23,7 @@ for key in OF_STATUS:gmatch "\n| `([%w_]+)` |" do
 end
 -- These keys are optional.
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
-  leader_age_us = true, snapshot_error = true,
+  leader_age_us = true, snapshot_error = true, slow = true, slow_us = true,
   ticks_blocked = true, features_held_by = true,
   machine_version_deferred = true,
   machine_version_pending = true, upgrade = true, upgrade_trouble = true,

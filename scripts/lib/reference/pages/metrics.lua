@@ -18,7 +18,7 @@ local SUBJECTS = {
       .. " `cluster` and `member` if no member\nthat answered knows the"
       .. " address." },
   { title = "Leaders and elections",
-    prefixes = "role witness term leader elections configuration features"
+    prefixes = "role slow witness term leader elections configuration features"
       .. " spares replacements" },
   { title = "Replication lag", prefixes = "peer",
     note = "Only the leader has these metrics, with one series for each other"
@@ -58,6 +58,7 @@ local LABELS = {
   machine_hash = "The hash of the machine's source.",
   member = "The id of the member that reports the metric.",
   outcome = "`ok`, `refused` by a service, or an [error code](errors.md).",
+  part = "`disk`, `links`, `machine` or `process`.",
   peer = "The id of another member. A trouble has this label only if it is"
     .. " about another member.",
   protocol = "The newest version of the protocol that the member speaks.",
