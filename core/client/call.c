@@ -76,7 +76,7 @@ int client_slots_reserve (struct client *client) {
 static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;
-  } while (client->last_id == 0
+  } while (client->last_id == 0 || client->last_id == CLIENT_TRIAL_ID
            || client->slots[client->last_id % client->slot_count] != NULL);
   return client->last_id;
 }

@@ -31,6 +31,7 @@
 #include "client/lanes.h"
 #include "client/learned.h"
 #include "client/timeout.h"
+#include "client/trial.h"
 #include "wire/configuration.h"
 
 #define CLIENT_PLAIN_MAX 1024 /* the limit of CLIENT_LANE_PLAIN */
@@ -125,6 +126,7 @@ struct client {
   /* the endpoint for reads that any member can answer */
   unsigned reader;
   struct client_search for_reader;
+  struct client_trial trial;
   raft_time return_at;    /* when 'reader' may become the first one again */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
@@ -235,6 +237,8 @@ void client_reader_drop (struct client *client, unsigned endpoint);
 ** The client does not soon return to that endpoint by preference. */
 void client_reader_avoid (struct client *client, unsigned endpoint,
                           raft_time lost_us);
+/* Makes this endpoint the reader, in place of a slow member. */
+void client_reader_move (struct client *client, unsigned endpoint);
 /* Starts to connect to an idle endpoint, unless the pause after its last
 ** failure is still running. Returns whether the endpoint is already
 ** connected. */

@@ -174,6 +174,9 @@ static void pump_one (struct client *client, struct client_call *request) {
                                                : client_target (client);
   if (target != CLIENT_NO_ENDPOINT) {
     send_with_status (client, request, target);
+    if (client_accepts_any_member (request)) {
+      client_trial_on_read (client, request);
+    }
   }
 }
 

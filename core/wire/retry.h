@@ -12,6 +12,9 @@
 
 #include "wire/rpc.h"
 
+/* The encoded params of a keep-alive that says that its sender is slow. */
+#define WIRE_SLOW_HINT "\x91\xa4slow"
+
 RAFT_HIDDEN_BEGIN
 
 /* Appends the detail map. Errors: RAFT_ENOMEM. */

@@ -14,7 +14,9 @@
 ** command to the new leader. */
 
 #include "replica/inside.h"
+#include "replica/replies/hint.h"
 #include "replica/replies/inside.h"
+#include "wire/retry.h"
 
 #define KEEP_ALIVE_MIN (50 * RAFT_MILLISECOND)
 
@@ -40,15 +42,28 @@ void replica_keep_alive_set (struct replica_connection *connection,
 }
 
 static void send_alive (struct replica *replica,
-                        struct replica_connection *connection) {
+                        struct replica_connection *connection,
+                        struct wire_view params) {
   struct port_net *net = replica->options.net;
-  struct wire_view nothing = { NULL, 0 };
   struct raft_slice bytes;
   struct raft_buffer *out = replica_message_begin (replica);
   connection->sent_at = replica->now;
-  if (wire_rpc_notification (out, WIRE_ALIVE_METHOD, nothing) == RAFT_OK
+  if (wire_rpc_notification (out, WIRE_ALIVE_METHOD, params) == RAFT_OK
       && replica_message_copy (replica, &bytes) == RAFT_OK) {
     net->reply (net, connection->number, bytes);
+  }
+}
+
+bool replica_is_slow (const struct replica *replica) {
+  return replica->raft != NULL && raft_why_slow (replica->raft, NULL) != NULL;
+}
+
+void replica_maybe_hint (struct replica *replica,
+                         struct replica_connection *connection) {
+  struct wire_view hint
+    = { (const uint8_t *)WIRE_SLOW_HINT, sizeof WIRE_SLOW_HINT - 1 };
+  if (connection->keep_alive_us > 0 && replica_is_slow (replica)) {
+    send_alive (replica, connection, hint);
   }
 }
 
@@ -105,7 +120,7 @@ void replica_keep_alive_on_time (struct replica *replica) {
       continue;
     }
     if (due <= replica->now) {
-      send_alive (replica, connection);
+      send_alive (replica, connection, (struct wire_view){ NULL, 0 });
       due = replica->now + connection->keep_alive_us;
     }
     if (due < replies->keep_alive_at) {

@@ -35,6 +35,7 @@ struct http_message {
   enum http_message_kind kind;
   struct http_link *link;
   enum raft_access access; /* HTTP_CALL: the client's access rights */
+  bool is_slow;            /* HTTP_ANSWER: the member is slow */
   const uint8_t *data;
   size_t size;
 };

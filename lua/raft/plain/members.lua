@@ -40,6 +40,7 @@ local address = require "raft.support.address"
 --- "reader" for queries that any member can answer
 ---@field last table<string, integer> by role: the position that was chosen last
 ---@field hops integer redirects since the last success
+---@field trial_at number no trial read (request.lua) begins before this time
 local Members = {}
 Members.__index = Members
 
@@ -173,6 +174,17 @@ function Members:leave(role, at)
   end
 end
 
+--- Returns the next given member other than the reader, if there is one.
+---@return raft.plain.Endpoint?
+function Members:other_reader()
+  for _ = 1, 2 do
+    local at = next_given(self, "reader")
+    if at ~= self.current.reader then
+      return at
+    end
+  end
+end
+
 --- Handles the answer not_leader of the member 'at'.
 ---@param at raft.plain.Endpoint
 ---@param named any the leader's address, if the member has named one
@@ -264,6 +276,7 @@ end
 function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
     chance = 1.0, current = {}, hops = 0, given = #addresses, searches = {},
+    trial_at = 0,
     last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
   for i, text in ipairs(addresses) do
     self.list[i] = endpoint_of(text)

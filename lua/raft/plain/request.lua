@@ -28,12 +28,15 @@ local request = {}
 ---@field unresolved integer attempts that were neither answered nor refused
 ---@field sent_at number? when the attempt was sent that is still under way
 ---@field is_heard boolean? a member has sent a keep-alive
+---@field is_slow boolean? the member of the last attempt says that it is slow
 ---@field refusal raft.plain.Response? the latest
 ---@field due number the next attempt does not begin earlier
 
 local BYTES_MAX = 8 * 1024 * 1024
 local SILENCE_MIN_US, SILENCE_MAX_US = 250 * 1000, 400 * 1000
 local CLOSE_US, LEAVE_US = 200 * 1000, 1000 * 1000
+local TRIAL_US, TRIAL_PAUSE_US = 200 * 1000, 1000 * 1000
+local TRIAL_SHARE = 20 -- trials take at most one such part of the time
 
 -- After these errors a later attempt may succeed.
 local PASSING = { busy = true, closed = true, no_memory = true,
@@ -101,7 +104,7 @@ local function advance(call, method, params_of)
   if due > now then
     return sockets:sleep(math.min(due, call.deadline) - now)
   end
-  call.tries = call.tries + 1
+  call.tries, call.is_slow = call.tries + 1, false
   local response
   if call.tries > 1 or at.failures > 0 then -- it may have to connect again
     response = sockets.isolate(exchange.run, call, at, method, params_of)
@@ -152,6 +155,28 @@ local function results_of(call, response, message, code)
     return nil, result, call.is_command and "result_lost" or why
   end
   return true, result
+end
+
+-- Moves later reads to another member if that passes a trial, as in
+-- core/client/trial.h. Nothing runs in the background here, so the trial uses
+-- time that the answered 'read' has left.
+local function maybe_leave_slow(read, timeout)
+  local members, now = read.client.members, read.client.sockets.now
+  local began = now()
+  local other = began >= members.trial_at and members:other_reader()
+  if not other then
+    return
+  end
+  members.trial_at = began + TRIAL_PAUSE_US
+  local trial = new(read.task,
+    math.min(TRIAL_US, timeout / 3, (read.deadline - began) / 2),
+    { only = other, may_resend = false })
+  local response = read.client.sockets.isolate(run, trial, "check_read",
+    function() return encode { false, "follower" } end)
+  members.trial_at = members.trial_at + TRIAL_SHARE * (now() - began)
+  if response and not response.code and not trial.is_slow then
+    members.current.reader = other
+  end
 end
 
 -- ---- sessions -------------------------------------------------------------
@@ -293,6 +318,9 @@ function request.query(task, question, read, timeout, ...)
     return next(bounds) and "\147" .. body .. encode(read) .. encode(bounds)
       or "\146" .. body .. encode(read)
   end)
+  if response and call.is_slow and call.role == "reader" then
+    maybe_leave_slow(call, timeout or task.client.deadline)
+  end
   if wait_until and response and response.code == "malformed"
      and response.message:find "^query: expected %[" then
     if cursor then

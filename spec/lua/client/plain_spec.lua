@@ -120,6 +120,21 @@ describe("raft.plain", function()
     end
   end)
 
+  it("leaves a slow member only for one that passes a trial", function()
+    local slow = { bytes = "\147\2\165alive\145\164slow\148\1#\192\7" }
+    for _, bad in ipairs { slow, SILENT, DROPPED, refusal "not_leader" } do
+      local answers = { a = slow, b = bad, c = 8 }
+      local client, seen = rig(function(asked) return answers[asked.to] end)
+      local function read()
+        return select(2, client:query("x", { read = "stale" }))
+      end
+      assert.same({ 7, 7 }, { read(), read() })
+      assert.equal(3, #seen)
+      client.sockets:sleep(6e6)
+      assert.same({ 7, 8 }, { read(), read() })
+    end
+  end)
+
   it("ignores the response to another request", function()
     local client = rig(script({ bytes = "\148\1\0\192\7" }, 8))
     assert.same({ true, 8 }, { client:query "x" })

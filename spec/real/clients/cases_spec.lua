@@ -147,6 +147,30 @@ describe("each client #once", function ()
     end)
   end
 
+  it("leaves a slow member #full", function ()
+    for _, server in ipairs { "single", "trio" } do
+      servers:propose(server, { "set", "server", server })
+    end
+    local throttle, has_left = servers:throttle(), {}
+    finally(function () throttle:close() end)
+    local function all_have_left()
+      servers:propose("trio", { "set", "busy", true })
+      local order, all = { query = { "get", "server" }, read = "stale" }, true
+      for name, answer in pairs(drivers:ask(order, round)) do
+        if answer[1] ~= "single" then
+          assert.equal("trio", answer[1])
+          has_left[name], all = true, false
+        end
+      end
+      return all
+    end
+    repeat -- until each client has once picked the slow member
+      begin { to = { "trio", "single" } }
+      servers.clusters.trio:wait("the clients to leave", all_have_left)
+    until has_left.C and has_left.plain and has_left.Python
+      and has_left.JavaScript
+  end)
+
   -- It is sent only once, and the clients over HTTP have no such call.
   it("in C asks for a status past a name's closed address", function ()
     begin { name = { "closed", "leader" } }

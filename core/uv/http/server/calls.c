@@ -97,6 +97,7 @@ void http_call_on_answer (struct http_connection *connection,
       || rpc.type != WIRE_RESPONSE || rpc.id != connection->call) {
     return;
   }
+  connection->request.is_slow = answer->is_slow;
   if (rpc.error != RAFT_OK) {
     http_respond_failure (connection, &rpc);
   } else {

@@ -171,6 +171,13 @@ function Servers:freeze()
   cluster_of(self, "single"):kill(1, "STOP")
 end
 
+--- Stops "trio 1" for most of the time, until the returned pipe is closed.
+function Servers:throttle()
+  local pid = cluster_of(self, "trio").pids[1]
+  return assert(io.popen(("while echo; do kill -STOP %s; sleep 0.2;"
+    .. " kill -CONT %s; sleep 0.02; done 2> /dev/null"):format(pid, pid)))
+end
+
 function Servers.outlast_expiry()
   rig.sh "sleep 0.3"
 end

@@ -31,6 +31,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
       wait: /wait=(\w*)/.exec(incoming.url)?.[1],
       answer: (result) => send(200, { result }),
       fail: (status, error) => send(status, { error, message: error }),
+      saySlow: () => response.setHeader("Luaraft-Slow", "1"),
       drop: () => incoming.socket.destroy() };
     seen.push(request);
     handle(request);
@@ -61,6 +62,27 @@ function skip(ms) {
 }
 
 const cases = {
+  async slow() {
+    const states = ["slow", "slow"];
+    const ports = await times(2, (_, i) => serve((request) => {
+      if (states[i] === "slow") request.saySlow();
+      if (states[i] === "cut off") request.fail(503, "not_leader");
+      else request.answer(i);
+    }));
+    const client = new Client(ports.map((port) => `127.0.0.1:${port}`));
+    const read = () => client.query(["get"], { read: "stale" });
+    const first = await read();
+    for (states[1 - first] of ["slow", "cut off"]) {
+      skip(1000);
+      for (let i = 0; i < 10; i++) {
+        assert.equal(await read(), first);
+        await sleep(10);
+      }
+    }
+    states[1 - first] = "healthy";
+    while (await read() === first) await sleep(50);
+  },
+
   async series() {
     const client = await connect(({ answer }) => answer(1));
     await times(300, () => client.propose(["add"]));

@@ -31,6 +31,7 @@ local CASES = {
   { "overloaded", "pauses if a member has no room for a wait" },
   { "signal", "cancels many calls with one listener, and frees their places" },
   { "addresses", "goes on to the next address of a host, and stays there" },
+  { "slow", "leaves a slow member, but only for a healthy one" },
   { "deadline", "ends a hold while the name server or the event loop hangs" },
 }
 

@@ -141,6 +141,20 @@ def crowded():
     assert len(waits) <= 2, waits
 
 
+def slow():
+    def ask(_members, address, *_):
+        asked.append(address)
+        status, is_slow = (200, True) if address == asked[0] else other
+        return status, {"result": address, "is_slow": is_slow}
+
+    luaraft_client._Members.ask = ask
+    luaraft_client._spawn = lambda work: work()
+    for other in (200, True), (503, False), (200, False):
+        asked, reader = [], Client("127.0.0.1:1,127.0.0.1:2")
+        answers = {reader.query(["get"], read="stale") for _ in range(2)}
+        assert (len(answers) == 2) == (other == (200, False)), other
+
+
 def cloned_series():
     def put(seconds):
         """Acts as a clone that wakes at that time, and returns its stem."""

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+**
+** trial.c - moves follower reads and stale reads away from a slow member. */
+
+#include <string.h>
+
+#include "client/inside.h"
+#include "wire/retry.h"
+
+#define PAUSE_US RAFT_SECOND /* between two trials */
+/* A trial may take a third of the read's timeout, and at most this long. */
+#define LIMIT_US (200 * RAFT_MILLISECOND)
+
+void client_trial_end (struct client *client) {
+  client->trial.is_due = false;
+  client->trial.until = 0;
+}
+
+/* Connects to the next endpoint in turn, if there is another. */
+static void prepare (struct client *client) {
+  struct client_trial *trial = &client->trial;
+  client_trial_end (client);
+  trial->next_at = client->now + PAUSE_US;
+  for (unsigned i = 0; i < client->endpoint_count; i++) {
+    unsigned at = (client->for_reader.next + i) % client->endpoint_count;
+    if (at != client->reader && client->endpoints[at].is_in_round) {
+      client->for_reader.next = (at + 1) % client->endpoint_count;
+      trial->endpoint = at;
+      trial->is_due = true;
+      client_probe (client, at);
+      return;
+    }
+  }
+}
+
+void client_trial_on_notification (struct client *client, unsigned endpoint,
+                                   const struct wire_rpc *rpc) {
+  if (rpc->params.size != sizeof WIRE_SLOW_HINT - 1
+      || memcmp (rpc->params.data, WIRE_SLOW_HINT, rpc->params.size) != 0) {
+    return;
+  }
+  if (endpoint == client->reader && client->now >= client->trial.next_at) {
+    prepare (client);
+  } else if (endpoint == client->trial.endpoint) {
+    client_trial_end (client);
+  }
+}
+
+/* A blocking client notices answers only during a call, so a trial that began
+** with the hint would often seem late. */
+void client_trial_on_read (struct client *client,
+                           const struct client_call *read) {
+  static const uint8_t follower[] = "\x92\xc0\xa8" "follower";
+  struct wire_view params = { follower, sizeof follower - 1 };
+  struct client_trial *trial = &client->trial;
+  struct raft_buffer *out = &client->envelope;
+  struct raft_slice bytes;
+  if (!trial->is_due
+      || client->endpoints[trial->endpoint].state != ENDPOINT_CONNECTED) {
+    return;
+  }
+  trial->is_due = false;
+  trial->next_at = client->now + PAUSE_US;
+  trial->until = client->now + client_clamp (
+    (read->deadline - read->wait_until) / 3, 0, LIMIT_US);
+  out->size = 0;
+  if (wire_rpc_request (out, CLIENT_TRIAL_ID, "check_read", params) == RAFT_OK
+      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
+           == RAFT_OK) {
+    client->options.dial->send (client->options.dial, trial->endpoint, bytes);
+  }
+}
+
+void client_trial_on_answer (struct client *client, unsigned endpoint,
+                             const struct wire_rpc *rpc) {
+  if (rpc->error == RAFT_OK && endpoint == client->trial.endpoint
+      && client->now < client->trial.until) {
+    client_reader_move (client, endpoint);
+  }
+}
