@@ -144,6 +144,23 @@ static void refuse_reads (struct replica *replica, const char *why) {
   }
 }
 
+/* Without a leader, watch_log notices no hung disk. That is typical of a leader
+** that has stood aside (raft/unfit.c). Its queries with a wait have no near
+** timeout, so they would miss the new leader's writes until apply_stall. */
+static void refuse_stranded (struct replica *replica) {
+  struct replica_reads *reads = &replica->requests->reads;
+  uint32_t slot = reads->lists[READ_APPLYING].first;
+  while (slot != 0) {
+    const struct replica_read *read = replica_reads_at (reads, slot);
+    uint32_t next = read->links[READ_LINK_STATE].next;
+    if (read->wait_until > replica->now && read->kind != RAFT_READ_STALE) {
+      refuse (replica, read, NULL);
+      replica_reads_end (reads, slot);
+    }
+    slot = next;
+  }
+}
+
 /* Needs no deadline of its own, since a heartbeat or an election timeout comes
 ** at least about once a second. */
 bool replica_process_lag (struct replica *replica) {
@@ -160,6 +177,9 @@ bool replica_process_lag (struct replica *replica) {
   why = replica_why_lagging (replica);
   if (why != NULL) {
     refuse_reads (replica, why);
+  } else if (replica->leader == RAFT_ID_NONE && replica->stall.is_sync
+             && (replica->options.old_rules & RAFT_OLD_SLOWNESS) == 0) {
+    refuse_stranded (replica);
   }
   return false;
 }
