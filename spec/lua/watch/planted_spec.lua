@@ -3,6 +3,7 @@
 -- planted_spec.lua - a lending library is quiet in every tool, and each mistake
 -- that is planted in it is named.
 
+local constants = require "spec.support.constants"
 local core = require "raft.core"
 local drive = require "raft.drive"
 local helper = require "spec.support.helper"
@@ -18,8 +19,14 @@ local OPENING = { { "join", "ann", "child" }, { "join", "bob", "adult" },
 local NO_RESTORE = planted.edit(planted.SECOND, { "self:restore(image)", "" })
 
 describe("a lending library", function()
-  local folder
+  local folder, restore
 
+  -- These specs read no shrunk steps, and shrinking would take half their time.
+  setup(function()
+    restore = constants.lower("raft.testing.shrink", "CALLS_MAX", 100000,
+      helper.full and 100000 or 1)
+  end)
+  teardown(function() restore() end)
   before_each(function() folder = sim_command.open() end)
   after_each(function() folder:close() end)
 
