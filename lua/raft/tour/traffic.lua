@@ -6,6 +6,7 @@
 -- two visits, and each operation belongs to one visit.
 
 local check_once = require "raft.check.once"
+local cycle = require "raft.nemesis.cycle"
 
 ---@class Traffic
 ---@field cluster Cluster
@@ -25,7 +26,7 @@ local traffic = {}
 
 local SENDERS_MAX = 60 -- as for the option 'concurrency'
 local GENERATION = 100 -- see workload/clients.lua
-local PACE_US = 300 * 1000
+local PACE_US, POLL_US = 300 * 1000, 30 * 1000
 
 -- After its last effect, a worker needs a moment until it waits for a job. An
 -- earlier cut would stop it before it has one.
@@ -130,7 +131,7 @@ function Traffic:send_until(limit_us, condition)
       self:send(1)
       due = cluster:now() + PACE_US + (cluster:now() - began) / 4
     end
-    cluster:sleep "40ms"
+    cycle.sleep(cluster, POLL_US + (cluster:now() - began) / 100)
     if condition() then
       return true
     end

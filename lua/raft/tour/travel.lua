@@ -27,6 +27,7 @@ local traffic = require "raft.tour.traffic"
 ---@field apps App[]
 ---@field options table
 ---@field timeout_us integer the scenario's, which applies to each visit
+---@field start_us integer how long the store and the parts took to get ready
 ---@field burst integer how many operations begin a hold
 ---@field is_kept table<string, true>
 ---@field is_chosen table<string, true>
@@ -83,7 +84,7 @@ end
 -- If the application works after a restart, a slow start or a lease may just
 -- have ended. So the restart must also help at once after the same strike.
 local function await_recovery(tour, visit)
-  if tour.traffic:await_flow(tour.options.recover) then
+  if tour.traffic:await_flow(tour.options.recover + tour.start_us) then
     return "recovered"
   elseif restart_helps(tour) then
     tour.traffic:drain()
@@ -178,7 +179,8 @@ local function new_tour(cluster, read, options)
   end
   local tour = { cluster = cluster, hosts = cluster.handle.apps.links.hosts,
     apps = read.apps, options = options, timeout_us = read.timeout,
-    burst = read.concurrency, cells = {}, visits = {},
+    start_us = cluster:now(), burst = read.concurrency,
+    cells = {}, visits = {},
     is_kept = set_of(options.keeps), is_chosen = set_of(options.only),
     traffic = traffic.new(cluster, read.workload) }
   local parts = { store = true }
@@ -195,7 +197,7 @@ end
 ---@return Process[] calls that are still in flight
 function travel.run(cluster, read)
   local tour = new_tour(cluster, read, read.nemesis.tour_options)
-  cluster.tour = tour
+  cluster.tour, cluster.recovery = tour, false -- each visit tests recovery
   tour.hosts:use_real_endings()
   if warm_up(tour) then
     check_names(tour, "only", select(2, route.cells(tour)))

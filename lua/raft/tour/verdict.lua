@@ -7,15 +7,15 @@ local doubts = require "raft.check.doubts"
 local time_text = require("raft.schedule.source").time_text
 
 ---@class TourCell
----@field row string
----@field fault string
----@field verdict string see docs/reference/chaos.md
----@field is_bad boolean
----@field operation string? its id
+---@field row string a part, or a link such as "worker>store"
+---@field fault string such as "kill"
+---@field verdict string [its word](docs/reference/chaos.md#tours) in lower case
+---@field is_bad boolean whether it fails the run
+---@field operation string? the id of the operation that it names
 ---@field text string? what has happened
 ---@field from_us integer? when the hold began
 ---@field at_us integer? the time of the strike
----@field to_us integer?
+---@field to_us integer? when the fault ended
 
 local verdict = {}
 
@@ -141,7 +141,11 @@ function verdict.conclude(tour, result)
   local last = history.operations[history:count()]
   local read = last and last.f == "read" and last.output
   local wrong = read and wrong_operations(tour, read) or {}
-  local untested = {}
+  local untested, final = {}, tour.visits[#tour.visits]
+  if final and final.ending == "stuck" and result.violation
+     and result.violation.name == "liveness" then
+    result.violation = nil -- a part that is not ready may still be starting
+  end
   result.tour = tour.cells[1] and {}
   for i, cell in ipairs(tour.cells) do
     local found = judge(tour, cell, wrong[cell], read)

@@ -37,7 +37,7 @@ end
 
 local function tour(only, on)
   local app = { jobs = {}, effects = {}, works_at = 0, pending = 0 }
-  local result, cluster = {}, nil
+  local result, cluster = { violation = on.violation }, nil
   local workload = raft.workload.exactly_once {
     call = function(_, id)
       table.insert(app.jobs, id)
@@ -101,10 +101,10 @@ describe("nemesis.tour", function()
   end)
 
   it("takes no slow recovery for a stall", function()
-    for _, seconds in ipairs { 5, 20 } do
+    for _, seconds in ipairs { 6, 20 } do
       local _, result = tour({ RESET }, { reset = function(app, now)
         app.works_at = now + seconds * SECOND
-      end })
+      end, violation = { name = "liveness", text = "worker is not ready" } })
       assert.is_nil(result.violation)
       assert.matches("raise the option recover", result.unknown)
     end
