@@ -244,6 +244,8 @@ void binding_sim_push_status (lua_State *L, struct simulation *sim,
   if (status.next_tick_us != MACHINE_NO_TICK) {
     field_set_number (L, "next_tick_us", status.next_tick_us);
   }
+  lua_pushstring (L, raft_why_slow (replica_raft (member->replica), NULL));
+  lua_setfield (L, -2, "slow");
   push_peers (L, &status.raft);
   if (sim_member_is_witness (member)) {
     field_set_boolean (L, "witness", true);
