@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** bootstrap.c - creates the directory of an initial member, or of a member that
-** joins later.
+** joins later. Stops a member that has founded a second cluster by mistake.
 **
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is the
 **       hash of that entry. A member that joins gets entry 1 from the cluster,
@@ -143,4 +143,43 @@ void replica_answer_first_entry (struct replica *replica,
   status = wire_value_binary (replica_answer_begin (replica), first->data,
                               first->size);
   replica_answer_end (replica, caller, status);
+}
+
+/* ---- a second founder ---------------------------------------------------- */
+
+bool replica_is_twin_cluster (const struct replica *replica, uint64_t cluster) {
+  uint64_t differing = cluster ^ replica->identity.cluster;
+  return differing != 0 && (differing & WIRE_UNSALTED_BITS) == 0;
+}
+
+/* Returns whether this member has made its cluster with a salt. */
+static bool is_founder (const struct replica *replica) {
+  const struct raft_slice *first = &replica->members->first;
+  struct wire_configuration value;
+  struct wire_entry entry;
+  return first->data != NULL
+         && wire_entry_decode (first->data, first->size, &entry) == RAFT_OK
+         && entry.random != 0
+         && wire_configuration_decode (
+              (struct wire_view){ entry.payload, entry.payload_size }, &value,
+              NULL) == RAFT_OK
+         && value.members[0].id == replica->identity.member;
+}
+
+/* The cluster that has used more ids counts as the real one. A greeting without
+** an address is a joiner's, which dials even a founder that has left. */
+bool replica_maybe_stop_founder (struct replica *replica,
+                                 const struct wire_greeting *greeting) {
+  struct raft_detail why;
+  if (!replica_is_twin_cluster (replica, greeting->cluster)
+      || greeting->member <= replica->members->configuration.used
+      || greeting->address[0] == '\0' || !is_founder (replica)) {
+    return false;
+  }
+  (void)raft_fail (&why, RAFT_EWIPED, "member %llu at %s expects another "
+                   "cluster here: this directory was made anew. Join that "
+                   "cluster with an empty directory, or stop that member",
+                   (unsigned long long)greeting->member, greeting->address);
+  replica_stop (replica, RAFT_EWIPED, why.text);
+  return true;
 }

@@ -24,6 +24,8 @@ names.PLAIN = {
     "Log entry that contains the current configuration." },
   { "raft_spares", "gauge", "spares",
     "With --voters: learners that wait for a seat." },
+  { "raft_spares_ready", "gauge", "spares_ready",
+    "With --voters, on the leader: spares that could take a seat now." },
   { "raft_replacements_total", "counter", "replacements",
     "With --voters: replacements that this member began as leader." },
   { "raft_features_agreed", "gauge", "features_agreed",

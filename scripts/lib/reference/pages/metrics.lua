@@ -19,7 +19,7 @@ local SUBJECTS = {
       .. " address." },
   { title = "Leaders and elections",
     prefixes = "role slow witness term leader elections configuration features"
-      .. " spares replacements" },
+      .. " spares spares_ready replacements" },
   { title = "Replication lag", prefixes = "peer",
     note = "Only the leader has these metrics, with one series for each other"
       .. " member." },
