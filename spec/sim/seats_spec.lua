@@ -139,6 +139,15 @@ describe("sim: seats:", function ()
     end)
   end
 
+  it("a leader with a hung machine blames no follower", function ()
+    start(SWAPS)
+    for id = 1, 3 do
+      cluster:stall(id, "on")
+    end
+    run(20)
+    assert.equal("", moves())
+  end)
+
   it("a spare must have applied the log", function ()
     start(SWAPS)
     cluster:stall(4, "on")
