@@ -73,7 +73,7 @@ end
 
 -- 'before' is the processor time in the other checkout.
 local function measure_file(name, file, before)
-  local cpu, text = luaraft(".", "sim", file)
+  local cpu, text = luaraft(".", "sim", file, "--no-search")
   print(("  %-16s %10.2f %10s%s"):format(name, cpu,
     text:match "([%d.]+ %a+) simulated",
     before and (" %10.2f %8.1f"):format(before, before / cpu) or ""))
@@ -86,7 +86,7 @@ measure_file("everything.lua", SCENARIO,
 local before
 if other then
   local file = template(other, "earlier")
-  before = luaraft(other, "sim", file)
+  before = luaraft(other, "sim", file, "--seeds=1..5") -- omits the search
   measure_file("earlier template", file, before)
 end
 measure_file("template", template(".", "today"), before)
