@@ -30,6 +30,7 @@ describe("nemesis.schedule", function()
     folder:write("s.lua", ([[local raft = require "raft"
       local nemesis = raft.nemesis.schedule { %s }
       return raft.scenario { nemesis = nemesis, duration = "100ms",
+        accept = { "no_check" },
         workload = { client = function() end } }]]):format(call))
     local code, out, err = folder:sim("s.lua " .. words)
     folder:close()
