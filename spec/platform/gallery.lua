@@ -21,6 +21,7 @@ local FINDINGS = {
   { "mariadb/galera_crash", LOST },
   { "mariadb/galera_stale", "append: not linearizable" },
   { "mariadb/repeatable_read", "not snapshot%-isolation: .*G%-single" },
+  { "celery/early_ack", "\n +worker>pay [^\n]*LOST" },
 }
 
 -- A finding depends on timing, so a run may miss it. A control gets one run.
