@@ -12,8 +12,6 @@ from store import MISTAKE, store
 
 
 def accept(order: int) -> bool:
-    print("checking order", order)
-    time.sleep(0.2)
     key = str(uuid.uuid4())
     for _ in range(10):
         try:

@@ -30,7 +30,7 @@ def pending() -> Any:
 
 def lock() -> Any:
     owner = os.environ["APP_NAME"]
-    return client.propose(["acquire", "ledger", owner, "1s"], wait=5)
+    return client.propose(["acquire", "ledger", owner, "2s"], wait=5)
 
 
 def unlock(token: int) -> None:

@@ -11,7 +11,7 @@ import psycopg2
 Error = psycopg2.Error
 URL = (f"postgresql://luaraft@{os.environ['STORE_ADDRESSES']}/postgres"
        "?target_session_attrs=read-write&tcp_user_timeout=600"
-       "&connect_timeout=2")
+       "&connect_timeout=2&keepalives_idle=1&keepalives_interval=1")
 idle: Any = []  # connections
 
 
@@ -53,7 +53,7 @@ def pending() -> Any:
 
 
 def lock() -> Any:
-    return poll("UPDATE locks SET token = token + 1, until = now() + '1s'"
+    return poll("UPDATE locks SET token = token + 1, until = now() + '2s'"
                 " WHERE until < now() RETURNING token")[0]
 
 

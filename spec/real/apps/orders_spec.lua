@@ -11,12 +11,13 @@ local user = require "spec.real.supervisor.user"
 
 local TEST = assert(input.read "docs/examples/orders/test.lua")
 local MACHINE = 'machine = "shop.lua",'
--- The faults hit only the application, so one member is enough.
+local TOUR = "nemesis = raft.nemesis.tour {},"
 local STORES = { luaraft = MACHINE .. (helper.full and "" or " members = 1,"),
                  postgres = 'driver = "postgres", members = 1,' }
-local MISTAKES = { { "retry", "but has %d+ effects" },
-  { "ack", "was acknowledged, but has no effect" },
-  { "fence", "was acknowledged, but has no effect" } }
+-- Each mistake, the cell of the tour that finds it, and the cell's verdict.
+local MISTAKES = { { "retry", "api>store reset", "REPEATED" },
+  { "ack", "worker>store kill", "LOST" },
+  { "fence", "worker pause", "ERASED" } }
 
 local function it_with(store)
   if require("raft.chaos.hosts").obstacle() then
@@ -34,16 +35,13 @@ describe("the example of an application #once", function()
   before_each(function() runs = Runs.new() end)
   after_each(function() runs:close() end)
 
-  local function run(store, mistake, seed)
+  local function run(store, mistake, faults)
     Cluster.sh("cp docs/examples/orders/*.* docs/clients/luaraft_client.py "
       .. runs.dir)
-    local test = TEST:gsub(MACHINE, STORES[store])
-    if mistake == "none" and not helper.full then
-      test = test:gsub("strikes = 6", "strikes = 3") -- each fault once
-    end
+    local test = TEST:gsub(MACHINE, STORES[store]):gsub(TOUR, faults)
     runs:write("test", test)
     user.give(runs)
-    return runs:run("test.lua --seed " .. seed,
+    return runs:run("test.lua --seed 1",
       ('env PATH="/usr/bin:$PATH" MISTAKE=%s %s'):format(mistake,
         user.prefix()))
   end
@@ -56,27 +54,38 @@ describe("the example of an application #once", function()
   end)
 
   for _, store in ipairs { "luaraft", "postgres" } do
-    local function case(is_in_ci, name, fn)
-      local tag = is_in_ci and store == "luaraft" and "#all" or "#full"
-      it_with(store)(("%s on %s %s"):format(tag, store, name), fn)
-    end
-
     for _, row in ipairs(MISTAKES) do
-      case(row[1] == "ack", "fails with the mistake " .. row[1], function()
-        local code, said = run(store, row[1], 1)
+      local mistake, cell, verdict = row[1], row[2], row[3]
+      it_with(store)(("#full on %s shows %s"):format(store, mistake), function()
+        local code, said = run(store, mistake,
+          ("nemesis = raft.nemesis.tour { only = { %q } },"):format(cell))
         assert.equal(1, code, said)
-        assert.matches(row[2], said)
-        assert.matches("worker%-%d[^\n]*charging order",
-          runs:read "test-1-chaos/summary.txt")
-        assert.matches("charging order", runs:read "test-1-chaos/all.log")
+        assert.matches(verdict .. " %d+", said)
       end)
     end
 
-    for seed = 1, 5 do
-      case(seed == 1, "passes with seed " .. seed, function()
-        local code, said = run(store, "none", seed)
-        assert.equal(0, code, said)
-      end)
-    end
+    it_with(store)(("#full on %s passes the tour"):format(store), function()
+      local code, said = run(store, "none", TOUR)
+      assert.equal(0, code, said)
+    end)
   end
+
+  describe("with the reference's faults at a log line #all", function()
+    local aimed = assert(input.read "docs/reference/nemeses.md")
+      :match "## Faults at a log line.-```\n(.-)```"
+
+    it_with("luaraft")("fails with the mistake ack", function()
+      local code, said = run("luaraft", "ack", aimed)
+      assert.equal(1, code, said)
+      assert.matches("was acknowledged, but has no effect", said)
+      assert.matches("worker%-%d[^\n]*charging order",
+        runs:read "test-1-chaos/summary.txt")
+      assert.matches("charging order", runs:read "test-1-chaos/all.log")
+    end)
+
+    it_with("luaraft")("passes without a mistake", function()
+      local code, said = run("luaraft", "none", aimed)
+      assert.equal(0, code, said)
+    end)
+  end)
 end)
