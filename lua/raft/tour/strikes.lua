@@ -89,6 +89,7 @@ function holds.cut(tour, cell)
   end
   cycle.sleep(cluster, CUT_US + traffic.latency_us)
   if traffic:calls()[1] then -- a read might wait at the cut too
+    traffic.visit.is_front = true
     return true
   end
   traffic:look()
@@ -151,17 +152,10 @@ function faults.reset(tour, cell, visit)
   tour.cluster:reset(cell.from, cell.to)
 end
 
--- The tour tests the application, so it spares the disks of the store. Other
--- callers hear of the crash, so that a missing timeout shows in its own row.
+-- The tour tests the application, so it spares the disks of the store.
 function faults.crash(tour, cell)
   local cluster, ids = tour.cluster, tour.cluster:ids { cell.victim }
   cluster.handle:freeze(ids)
-  for _, app in ipairs(tour.apps) do
-    if cell.victim ~= cell.from and app.name ~= cell.from then
-      cluster:cut(app.name, ids)
-      cluster:reset(app.name, ids)
-    end
-  end
   for _, id in ipairs(ids) do
     if cluster.names[id] then
       cluster:crash(id)

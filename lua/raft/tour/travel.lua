@@ -18,6 +18,7 @@ local traffic = require "raft.tour.traffic"
 ---@field band table its time span
 ---@field at integer? the time of its strike
 ---@field has_work boolean? the hold has caught work
+---@field is_front boolean? a cut has held the calls of clients
 ---@field is_forced boolean? SIGTERM has not ended the part
 ---@field ending "recovered"|"stalled"|"stuck"|nil no restart helps "stuck"
 
@@ -96,6 +97,17 @@ local function await_recovery(tour, visit)
   return "stuck"
 end
 
+-- After an effect, a crash hits the workers, so it belongs in their rows.
+local function hits_other_caller(tour, cell)
+  for caller, callees in pairs((route.links(tour))) do
+    if cell.fault == "crash" and caller ~= cell.from and callees[cell.victim]
+    then
+      return true
+    end
+  end
+  return false
+end
+
 -- Returns whether the tour can continue.
 local function visit_cell(tour, cell)
   local cluster = tour.cluster
@@ -113,6 +125,8 @@ local function visit_cell(tour, cell)
     visit.ending = await_recovery(tour, visit)
     if visit.ending ~= "recovered" or not visit.has_work then
       return visit.ending ~= "stuck"
+    elseif visit.is_front and hits_other_caller(tour, cell) then
+      break
     end
   end
   return true
