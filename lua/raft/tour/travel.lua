@@ -35,6 +35,7 @@ local traffic = require "raft.tour.traffic"
 ---@field traffic Traffic
 ---@field cells RouteCell[]
 ---@field visits Visit[]
+---@field is_stuck boolean? it has ended early, since nothing took effect
 ---@field problem string? why the tour is inconclusive
 
 ---@class Cluster
@@ -176,6 +177,7 @@ local function visit_all(tour)
     begin_stage(tour, ("%d of %d, %s"):format(number, #tour.cells,
       next_cell.name))
     if not visit_cell(tour, next_cell) then
+      tour.is_stuck = true
       return
     end
   end
@@ -211,7 +213,7 @@ end
 ---@return Process[] calls that are still in flight
 function travel.run(cluster, read)
   local tour = new_tour(cluster, read, read.nemesis.tour_options)
-  cluster.tour, cluster.recovery = tour, false -- each visit tests recovery
+  cluster.tour = tour
   tour.hosts:use_real_endings()
   if warm_up(tour) then
     check_names(tour, "only", select(2, route.cells(tour)))

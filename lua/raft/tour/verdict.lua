@@ -141,8 +141,8 @@ function verdict.conclude(tour, result)
   local last = history.operations[history:count()]
   local read = last and last.f == "read" and last.output
   local wrong = read and wrong_operations(tour, read) or {}
-  local untested, final = {}, tour.visits[#tour.visits]
-  if final and final.ending == "stuck" and result.violation
+  local untested = {}
+  if tour.is_stuck and result.violation
      and result.violation.name == "liveness" then
     result.violation = nil -- a part that is not ready may still be starting
   end
