@@ -20,7 +20,14 @@ local traffic = require "raft.tour.traffic"
 ---@field has_work boolean? the hold has caught work
 ---@field is_front boolean? a cut has held the calls of clients
 ---@field is_forced boolean? SIGTERM has not ended the part
----@field ending "recovered"|"stalled"|"stuck"|nil no restart helps "stuck"
+---@field limit_us integer how long the application may take to work again
+---@field ending VisitEnding?
+
+---@alias VisitEnding
+---| "recovered" # in time
+---| "slow" # in time after only one of two strikes
+---| "stalled" # a restart was needed after both strikes
+---| "stuck" # a restart did not help
 
 ---@class Tour
 ---@field cluster Cluster
@@ -43,6 +50,10 @@ local traffic = require "raft.tour.traffic"
 
 local travel = {}
 
+-- A crash is silent, and heartbeats often take two minutes to detect it. So the
+-- option 'recover' is multiplied by this factor.
+local CRASH_FACTOR = 3
+
 local function set_of(list)
   local set = {}
   for _, name in ipairs(list or {}) do
@@ -54,7 +65,7 @@ end
 local function begin_stage(tour, text)
   tour.cluster.handle:report_stage("tour: " .. text)
   tour.cluster.processes:set_bound(tour.cluster:now() + tour.timeout_us
-    + 10 * tour.options.recover + 2 * tour.traffic.workload.options.converge)
+    + 20 * tour.options.recover + 2 * tour.traffic.workload.options.converge)
 end
 
 local function end_faults(tour)
@@ -84,18 +95,20 @@ local function restart_helps(tour)
 end
 
 -- If the application works after a restart, a slow start or a lease may just
--- have ended. So the restart must also help at once after the same strike.
+-- have ended. So the same strike must stop it again, and an earlier restart
+-- must help too.
 local function await_recovery(tour, visit)
-  if tour.traffic:await_flow(tour.options.recover + tour.start_us) then
+  if tour.traffic:await_flow(visit.limit_us + tour.start_us) then
     return "recovered"
-  elseif restart_helps(tour) then
-    tour.traffic:drain()
-    strike(tour, visit)
-    if restart_helps(tour) then
-      return "stalled"
-    end
+  elseif not restart_helps(tour) then
+    return "stuck"
   end
-  return "stuck"
+  tour.traffic:drain()
+  strike(tour, visit)
+  if tour.traffic:await_flow(tour.options.recover / 3) then
+    return "slow"
+  end
+  return restart_helps(tour) and "stalled" or "stuck"
 end
 
 -- After an effect, a crash hits the workers, so it belongs in their rows.
@@ -111,10 +124,13 @@ end
 
 -- Returns whether the tour can continue.
 local function visit_cell(tour, cell)
-  local cluster = tour.cluster
+  local cluster, limit_us = tour.cluster, tour.options.recover
+  if cell.fault == "crash" then
+    limit_us = CRASH_FACTOR * limit_us
+  end
   for _, hold in ipairs(cell.holds) do
     tour.traffic:drain()
-    local visit = { cell = cell, hold = hold,
+    local visit = { cell = cell, hold = hold, limit_us = limit_us,
       first = cluster:history():count() + 1,
       band = active_faults.of(cluster):open(cluster, cell.name,
         cluster:ids { cell.victim or cell.from }) }

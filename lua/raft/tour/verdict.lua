@@ -106,19 +106,20 @@ end
 
 local function judge(tour, cell, wrong, read)
   local visit = cell.visits[#cell.visits]
-  local silence = ("no new operation took effect in %g s"):format(
-    tour.options.recover / 1e6)
   if not (visit and visit.ending) then
     return { verdict = "untested" }
-  elseif visit.ending == "stalled" then
+  end
+  local silence = ("no new operation took effect in %g s"):format(
+    visit.limit_us / 1e6)
+  if visit.ending == "stalled" then
     local id = check_once.id_text(
       tour.cluster.recorded.operations[visit.probe].input)
     return finding("stalled", visit, ("from operation %s on, %s (option"
       .. " recover), until the parts were restarted"):format(id, silence), id)
   elseif wrong and IS_BAD[wrong.verdict] then
     return wrong
-  elseif visit.ending == "stuck" or not (visit.has_work or MAY_MISS[visit.hold])
-  then
+  elseif visit.ending ~= "recovered"
+         or not (visit.has_work or MAY_MISS[visit.hold]) then
     local found = finding(visit.has_work and "unknown" or "untested", visit,
       silence .. ", so raise the option recover if the application is slow")
     tour.problem = tour.problem or cell.name .. ": " .. found.text

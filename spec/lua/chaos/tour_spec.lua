@@ -10,27 +10,30 @@ local unwrap = require("raft.support.user_code.user_line").unwrap
 local verdict = require "raft.tour.verdict"
 
 local SECOND = 1000 * 1000
-local APPS = { { name = "stats", count = 1 }, { name = "worker", count = 1 } }
+local APPS = { { name = "stats", count = 1 }, { name = "worker", count = 2 } }
+local IDS = { store = { 1 }, stats = { 2 }, worker = { 3, 4 } }
 
 local function nothing() end
 
 -- Replaces the faults of a simulated cluster. 'on' has the model's reactions.
 local function with_model(real, app, on)
-  local cluster = { names = {}, processes = real.processes,
+  local cluster = { names = { [2] = "stats" }, processes = real.processes,
     recorded = real.recorded, slow_link = nothing, restart = nothing,
-    ids = function() return { 1 } end,
+    ids = function(_, names) return IDS[names[1]] end,
     heal = function() app.is_cut = false end,
     cut = function(_, _, to) app.is_cut = app.is_cut or to[1] == "store" end }
   for name in ("now sleep spawn history client not_applicable"):gmatch "%S+" do
     cluster[name] = function(_, ...) return real[name](real, ...) end
   end
-  for _, name in ipairs { "kill", "reset" } do
-    cluster[name] = function() (on[name] or nothing)(app, real:now()) end
+  for name in ("kill reset crash vanish pause resume"):gmatch "%S+" do
+    cluster[name] = function(_, target)
+      (on[name] or nothing)(app, real:now(), target)
+    end
   end
   cluster.handle = { report_stage = nothing, freeze = nothing,
     plan = { apps = { [2] = APPS[1], [3] = APPS[2] } },
     apps = { links = { hosts = { use_real_endings = nothing,
-      count_held = cluster.now,
+      count_held = cluster.now, vanish = cluster.vanish,
       calls = function() return on.calls or { { 3, 1 }, { 3, 2 } } end } } } }
   return cluster
 end
@@ -108,6 +111,45 @@ describe("nemesis.tour", function()
       assert.is_nil(result.violation)
       assert.matches("raise the option recover", result.unknown)
     end
+  end)
+
+  it("takes no lease for a stall, if only one strike meets it", function()
+    local text, result = tour({ KILL, RESET }, { kill = function(app, now)
+      if app.works_at == 0 then
+        app.works_at = now + 6 * SECOND
+      end
+    end })
+    assert.matches("worker>store +unknown +ok\n", text)
+    assert.matches("raise the option recover", result.unknown)
+  end)
+
+  it("waits for a slow heartbeat after a silent crash", function()
+    for seconds, word in pairs { [10] = "ok\n", [99] = "STALLED.* in 12 s" } do
+      assert.matches("worker>store +" .. word, (tour({ "worker>store crash" }, {
+        vanish = function(app, now) app.works_at = now + seconds * SECOND end,
+        kill = function(app, _, target)
+          if type(target) == "table" then -- the worker, and not the store
+            app.works_at = 0
+          end
+        end })))
+    end
+  end)
+
+  it("crashes a part with its disk, but not the store", function()
+    assert.matches("worker>stats +ERASED 1001\n  worker>store +ok\n.*keeps",
+      (tour({ "crash" },
+        { crash = function(app) table.remove(app.effects, 1) end })))
+  end)
+
+  it("lets the processes of a part take turns, and resumes all", function()
+    local steps = ""
+    local text = tour({ "pause" }, {
+      pause = function() steps = steps .. "|" end,
+      resume = function(_, _, target)
+        steps = steps .. (tonumber(target) or " " .. target[1])
+      end })
+    assert.equal("|3|4|3|4|3 worker", steps)
+    assert.matches("worker +ok\n", text)
   end)
 
   it("takes no slow redelivery for a loss", function()
