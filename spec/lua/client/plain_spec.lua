@@ -129,7 +129,7 @@ describe("raft.plain", function()
         return select(2, client:query("x", { read = "stale" }))
       end
       assert.same({ 7, 7 }, { read(), read() })
-      assert.equal(3, #seen)
+      assert.same({ 3, "a" }, { #seen, seen[3].to })
       client.sockets:sleep(6e6)
       assert.same({ 7, 8 }, { read(), read() })
     end
