@@ -162,8 +162,8 @@ describe("a slice of the search #once", function ()
     local result, log = slice_of("profiles", "healed:quiet")
     assert.same({ "passed", 1 }, { result.verdict, result.passed })
     local sim = require "raft.sim"
-    local run = sim.run(sim.mix(sim.profiles.quiet,
-      { seed = 7, heal = "some" }))
+    local run = sim.run(sim.mix(sim.profiles.quiet, { seed = 7, heal = "some",
+      settings = require("raft.sim.settings").NEWEST }))
     assert.equal(1, run.partial_heals)
     has(select(2, Cluster.sh(log:match "begin ([^\n]+)" .. " --json")),
       run.trace_hash)
