@@ -7,11 +7,12 @@ from typing import Any, Optional
 import luaraft_client
 
 Error = luaraft_client.Error
-client = luaraft_client.Client(timeout=1)  # reads LUARAFT_TO
+client = luaraft_client.Client(timeout=3)  # reads LUARAFT_TO
+impatient = luaraft_client.Client(timeout=1)  # while a customer waits
 
 
 def put(order: int, key: Optional[str]) -> None:
-    client.propose(["put", "orders", order], key=key)
+    impatient.propose(["put", "orders", order], key=key)
 
 
 def take() -> Any:

@@ -5,15 +5,13 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local driver = require "raft.chaos.driver"
-local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local user = require "spec.real.supervisor.user"
 
 local TEST = assert(input.read "docs/examples/orders/test.lua")
-local MACHINE = 'machine = "shop.lua",'
+local MACHINE = 'machine = "shop.lua"'
 local TOUR = "nemesis = raft.nemesis.tour {},"
-local STORES = { luaraft = MACHINE .. (helper.full and "" or " members = 1,"),
-                 postgres = 'driver = "postgres", members = 1,' }
+local STORES = { luaraft = MACHINE, postgres = 'driver = "postgres"' }
 -- Each mistake, the cell of the tour that finds it, and the cell's verdict.
 local MISTAKES = { { "retry", "api>store reset", "REPEATED" },
   { "ack", "worker>store kill", "LOST" },
