@@ -48,6 +48,7 @@ describe("a tour #once", function()
       runs:read "j.xml")
     assert.matches('tour {%s*only = { "worker stop"',
       runs:read "kept/replay.lua")
+    assert.is_nil(runs:read "kept/all.log":match "raft%.append") -- no debug log
     assert.same({}, process.find(program))
   end)
 

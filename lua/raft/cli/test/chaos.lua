@@ -26,7 +26,7 @@ local command = {
     { "--level LEVEL", "Log level of the members: `info`, `debug` or `wire`."
       .. " The last logs about 70 KB per second and member.",
       read = parsers.one_of { "info", "debug", "wire" },
-      implied = "wire, but info for a run of over an hour" },
+      implied = "wire, but info for a tour or a run of over an hour" },
     { "--port N", "Members listen at 127.0.0.1, from port N + 1 on.",
       read = parsers.number(65000),
       implied = "7100, at a random address in 127.0.0.0/8" },

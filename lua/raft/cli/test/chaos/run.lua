@@ -64,6 +64,7 @@ local function read_subjects(given)
     end
     local own = resolve(subject.scenario)
     subject.duration = own.workload and own.duration
+    subject.is_tour = rawget(own.nemesis or {}, "tour_options") ~= nil
     if subject.scenario.is_partial == false then -- random steps of raft.drive
       subject.duration = drive.REAL_US
     end
