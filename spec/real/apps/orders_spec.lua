@@ -37,6 +37,7 @@ describe("the example of an application #once", function()
     Cluster.sh("cp docs/examples/orders/*.* docs/clients/luaraft_client.py "
       .. runs.dir)
     local test = TEST:gsub(MACHINE, STORES[store]):gsub(TOUR, faults)
+      :gsub("exactly_once {", '%0 pause = "800ms",') -- a tour ignores this
     runs:write("test", test)
     user.give(runs)
     return runs:run("test.lua --seed 1",
