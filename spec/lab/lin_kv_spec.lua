@@ -9,10 +9,11 @@ describe("an error of lin-kv", function()
     for code, expected in pairs { [0] = "unknown", [11] = "refused",
                                   [13] = "unknown", [1000] = "unknown" } do
       local all, outcome = clients.new(), nil
-      local process = { id = 1, refuse = function() outcome = "refused" end,
+      local request = { command = { "set", "x", 1 } }
+      local process = { id = 1, calls = { [request] = { 1 } },
+        refuse = function() outcome = "refused" end,
         give_up = function() outcome = "unknown" end }
-      all:ask({ process = process, names = { "n1" } },
-        { command = { "set", "x", 1 } })
+      all:ask({ process = process, names = { "n1" } }, request)
       all:answer("c1", { type = "error", code = code })
       assert.equal(expected, outcome, code)
     end
