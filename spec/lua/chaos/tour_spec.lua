@@ -44,7 +44,7 @@ local function tour(only, on)
   local workload = raft.workload.exactly_once {
     call = function(_, id)
       table.insert(app.jobs, id)
-      return true
+      return not app.code, nil, app.code
     end,
     effects = function()
       while app.jobs[1] and not app.is_cut and cluster:now() >= app.works_at do
@@ -56,7 +56,8 @@ local function tour(only, on)
     cluster = with_model(unwrap(real), app, on)
     travel.run(cluster, { apps = APPS, workload = on.workload or workload,
       timeout = 60 * SECOND, concurrency = 2,
-      nemesis = raft.nemesis.tour { only = only, recover = "4s" } })
+      nemesis = raft.nemesis.tour { only = only, keeps = on.keeps,
+        recover = "4s" } })
     workload:finish(cluster)
   end }:run { seed = 1 }
   if not run.ok then
@@ -80,6 +81,22 @@ describe("nemesis.tour", function()
   it("blames an erased effect on the strike that erased it", function()
     assert.matches("worker>store +ERASED 1001 +ok\n", (tour({ KILL, RESET },
       { kill = function(app) table.remove(app.effects, 1) end })))
+  end)
+
+  it("blames a repeated job on the strike at its first effect", function()
+    assert.matches("worker>store +ok +REPEATED %d+\n", (tour({ KILL, RESET }, {
+      kill = function(app) app.late = table.remove(app.jobs) end,
+      reset = function(app) table.insert(app.effects, app.late) end })))
+  end)
+
+  it("finds the effect of a failed operation", function()
+    assert.matches("worker>store +UNWANTED %d+\n", (tour({ RESET }, {
+      reset = function(app) app.code = not app.code and "failed" end })))
+  end)
+
+  it("spares the parts in the option keeps", function()
+    assert.matches("crash\n  worker>store +ok\n\n",
+      (tour({ "crash" }, { keeps = { "stats" } })))
   end)
 
   it("does not call a link with only heartbeats ok", function()
