@@ -169,3 +169,18 @@ describe("a guilty operation", function()
     assert.matches('"names":[false,"worker"],\n"focus":[500000,', page, 1, true)
   end)
 end)
+
+describe("an operation of exactly_once that looks like a read", function()
+  it("counts as a write, since it has an effect", function()
+    local ids = {}
+    local result = raft.scenario { machine = "raft.kv", duration = "1s",
+      workload = raft.workload.exactly_once {
+        call = function(client, id) -- like GET /order?id=1001
+          table.insert(ids, id)
+          return client:try("query", { "get", "k" })
+        end,
+        effects = function() return ids, 0 end } }:run { seed = 1 }
+    assert.is_true(result.ok)
+    assert.is_nil(result.doubt)
+  end)
+end)
