@@ -31,6 +31,7 @@ local traffic = require "raft.tour.traffic"
 
 ---@class Tour
 ---@field cluster Cluster
+---@field process Process reads the effects; others send the operations
 ---@field hosts Hosts
 ---@field apps App[]
 ---@field options table
@@ -212,7 +213,7 @@ local function new_tour(cluster, read, options)
   local tour = { cluster = cluster, hosts = cluster.handle.apps.links.hosts,
     apps = read.apps, options = options, timeout_us = read.timeout,
     start_us = cluster:now(), burst = read.concurrency,
-    cells = {}, visits = {},
+    process = cluster.processes:current "nemesis.tour", cells = {}, visits = {},
     is_kept = set_of(options.keeps), is_chosen = set_of(options.only),
     traffic = traffic.new(cluster, read.workload) }
   local parts = { store = true }
