@@ -166,6 +166,18 @@ describe("sim: seats:", function ()
     assert.equal("swapping 3>5", moves())
   end)
 
+  it("a slow spare gets a seat only if no other spare is ready", function ()
+    start(SWAPS)
+    cluster:slow(4, 0.1 * SECOND)
+    run(10)
+    cluster:kill(3)
+    run(15)
+    assert.equal("swapping 3>5", moves())
+    cluster:kill(2)
+    run(3)
+    assert.equal("swapping 3>5, swapping 2>4", moves())
+  end)
+
   it("a voter that flaps lends its seat once, and gets it back", function ()
     start(SWAPS)
     for _ = 1, 3 do
