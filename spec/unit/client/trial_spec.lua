@@ -8,8 +8,8 @@ local HINT = Runtime.encode { 2, "alive", { "slow" } }
 
 -- Reads each 300 ms, and returns the endpoints that have answered and the
 -- number of trials. Endpoint 0 is slow. on_trial plays the others.
-local function run(on_trial)
-  local runtime = Runtime.new { starts_at_first = true }
+local function run(on_trial, addresses)
+  local runtime = Runtime.new { starts_at_first = true, addresses = addresses }
   local readers, trials = "", 0
   for _ = 1, 10 do
     runtime.client:query(Runtime.encode "q", "stale", 150e3)
@@ -49,6 +49,10 @@ describe("client: at a slow member", function()
         runtime:answer(at, id, true)
       end
     end)))
+  end)
+
+  it("sends no trial if it has a single address", function()
+    assert.same({ "0000000000", 0 }, { run(function() end, { "a:1" }) })
   end)
 
   for name, on_trial in pairs {
