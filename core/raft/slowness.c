@@ -46,7 +46,7 @@ static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
 /* ---- judging ------------------------------------------------------------ */
 
 static raft_time nth_worst (const struct raft_gauge *gauge, uint32_t n) {
-  raft_time sorted[RAFT_WINDOWS];
+  raft_time sorted[RAFT_WINDOWS] = { 0 };
   for (uint32_t i = 0; i < RAFT_WINDOWS; i++) {
     raft_quorum_insert (sorted, i, gauge->means_us[i]);
   }
