@@ -4,7 +4,7 @@
 
 local check_once = require "raft.check.once"
 local doubts = require "raft.check.doubts"
-local time_text = require("raft.schedule.source").time_text
+local quantity = require "raft.support.quantity"
 
 ---@class TourCell
 ---@field row string a part, or a link such as "worker>store"
@@ -184,7 +184,7 @@ function verdict.replay_options(options, cells)
     end
   end
   return { keeps = options.keeps, only = bad[1] and bad or options.only,
-    recover = time_text(options.recover) }
+    recover = quantity.duration_text(options.recover) }
 end
 
 return verdict

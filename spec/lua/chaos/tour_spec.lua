@@ -75,7 +75,8 @@ describe("nemesis.tour", function()
       { kill = function(app) app.jobs = {} end })
     assert.matches("worker +ok +%-\n  worker>store +LOST %d+ +ok\n", text)
     assert.matches("worker was killed while worker waited for store", text)
-    assert.same({ KILL }, verdict.replay_options(options, result.tour).only)
+    assert.same({ only = { KILL }, recover = "4s" },
+      verdict.replay_options(options, result.tour))
   end)
 
   it("blames an erased effect on the strike that erased it", function()
