@@ -21,7 +21,8 @@ local route = {}
 ---@return table<string, table<string, true>> callees by caller
 ---@return table<string, true> is_linked by part
 function route.links(tour)
-  local apps, callees, is_linked = tour.cluster.handle.plan.apps, {}, {}
+  local handle = tour.cluster.handle --[[@as AppCluster]]
+  local apps, callees, is_linked = handle.plan.apps, {}, {}
   for _, call in ipairs(tour.hosts:calls()) do
     local from, to = apps[call[1]], apps[call[2]] or { name = "store" }
     if from and from ~= to then

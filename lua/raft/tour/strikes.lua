@@ -108,8 +108,9 @@ end
 -- As a container stops: SIGTERM to the first process, then SIGKILL to the rest.
 function faults.stop(tour, cell, visit)
   local cluster, ids = tour.cluster, tour.cluster:ids { cell.from }
+  local handle = cluster.handle --[[@as AppCluster]]
   for _, id in ipairs(ids) do
-    cluster.handle:terminate(id)
+    handle:terminate(id)
   end
   cluster:sleep "200ms"
   cluster:heal()
