@@ -38,7 +38,7 @@ describe("the guided search #slow", function()
         self.doors:put(door)
         self.is_wrong = door.turns == 4
       end]] .. HOLDS, 2000)
-    assert.same({ "failure", 118 }, { report.ended, report.calls })
+    assert.same({ "failure", 27 }, { report.ended, report.calls })
   end)
 
   it("returns to the rare states of a plain machine", function()

@@ -145,7 +145,9 @@ function Guide:draw()
       return drawn
     end
     local hope = ((gains[drawn.name] or 0) + 1) / ((tries[drawn.name] or 0) + 1)
-    local score = self.commands.generator:draw()
+    -- A call with more arguments has more combinations to try.
+    local size = 1 + #(drawn.arguments or {})
+    local score = self.commands.generator:draw() * size * size
       * ((gains[drawn.case] or 0) + hope)
       / ((tries[drawn.case] or 0) + 1)
     if score > most and not drawn.is_question then

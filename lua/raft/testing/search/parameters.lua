@@ -34,7 +34,10 @@ local BOUND = 0.85
 -- since it is always found in its column.
 local UNAIDED = 8
 local BOUNDS = { 4, 8, 5000, 1000000, 0 } -- 0: the sample stays as it is
-local APPEAL = { [4] = 1.7, [8] = 1.7 }
+-- Several numbers of a call have to meet others, as prices and quantities do.
+-- A single one is mostly an amount, which has to cover a price or pass a limit.
+local APPEAL = { several = { [4] = 2.5, [8] = 2.5 },
+  single = { [5000] = 1.7, [1000000] = 1.7 } }
 local OTHER_BOUND_ODDS = 12
 
 ---@param rows raft.search.Rows
@@ -139,13 +142,21 @@ local function borrow(self, arg, taken)
   end
 end
 
+local function appeal_of(list)
+  local numbers = 0
+  for _, arg in ipairs(list) do
+    numbers = numbers + (type(arg.holder[arg.key]) == "number" and 1 or 0)
+  end
+  return numbers == 1 and APPEAL.single or APPEAL.several
+end
+
 -- Values from a narrow range meet each other, as the prices of two orders must.
-local function narrow(self, arg)
+local function narrow(self, arg, appeal)
   local param, wanted = arg.param, arg.wanted
   local bound, most = self.bounds[param], -1
   if not bound or self.random:number(OTHER_BOUND_ODDS) == 1 then
     for _, one in ipairs(BOUNDS) do
-      local score = chance(self) * hope_of(param, one) * (APPEAL[one] or 1)
+      local score = chance(self) * hope_of(param, one) * (appeal[one] or 1)
       if score > most then
         bound, most = one, score
       end
@@ -187,7 +198,7 @@ function Parameters:fill(handler, sample)
       if arg.row and param.best >= BOUND then
         case = case + arg.row.shape
       elseif wanted and not (arg.row or wanted.from or wanted.examples) then
-        narrow(self, arg)
+        narrow(self, arg, appeal_of(list))
       end
     elseif wanted.choices and arg.holder == call then
       case = case + self.rows.hashes[call[arg.key]]

@@ -31,10 +31,9 @@ local private = require "raft.machine.private"
 ---@field rows table<raft.search.Column, raft.search.Row[]> by their kind
 ---@field by_id table<integer, raft.search.Row>
 ---@field has table<raft.search.Column, true> those with a value
----@field counts table<integer, integer> of shapes, and of names by column
+---@field counts table<integer, integer> of shapes
 ---@field may_widen boolean unknown keys may be fields
 ---@field peaks table<raft.search.Column, number> its greatest number
----@field roles table<string, integer> a hash of the columns that have a name
 ---@field shapes table<any, integer> of the rows with each key
 
 ---@class raft.search.Rows
@@ -119,12 +118,6 @@ local function add_cell(self, row, path, value, kind)
     end
   elseif self.is_word[value] then
     class = self.hashes[value]
-  else
-    local use = path.hash * PRIME + self.hashes[value]
-    view.counts[use] = (view.counts[use] or 0) + 1
-    if view.counts[use] < MANY then
-      view.roles[value] = (view.roles[value] or 0) + path.hash
-    end
   end
   row.cells[path], view.has[path] = value, true
   row.shape = row.shape + path.hash * class % PRIME
@@ -207,7 +200,7 @@ end
 --- Reads a state into self.view.
 ---@param bytes string? the encoded state; nil: the view becomes empty
 function Rows:read(bytes)
-  local view = { rows = {}, by_id = {}, has = {}, peaks = {}, roles = {},
+  local view = { rows = {}, by_id = {}, has = {}, peaks = {},
     shapes = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX }
   local state, known = bytes and select(2, core.decode(bytes)), #self.columns
   local own = private.of(state)

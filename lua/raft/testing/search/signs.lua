@@ -7,17 +7,16 @@
 --            that it has added or removed
 --   changes  the shape into which a row has changed
 --   shapes   the shape of a new row, or one that two rows now have
---   roles    the columns in which a name stands
 --   peaks    the value to which a counter or a size has climbed
 
 local Rows = require "raft.testing.search.rows"
 
 local signs = {}
 
-signs.FAMILIES = { "effects", "changes", "shapes", "roles", "peaks" }
+signs.FAMILIES = { "effects", "changes", "shapes", "peaks" }
 --- How the rounds are shared, however many signs each family has.
 signs.SHARES = { "effects", "effects", "effects", "effects", "changes",
-  "changes", "changes", "shapes", "roles", "roles", "peaks" }
+  "changes", "changes", "shapes", "peaks" }
 
 local mix = Rows.mix
 local ADDED, REMOVED, RESHAPED, TWIN = 2, 3, 4, 5
@@ -60,15 +59,9 @@ end
 ---@param cause integer a hash of the command's name
 ---@return table<string, integer[]> by family; no effect: nothing has changed
 function signs.of(before, view, cause)
-  local found = { effects = {}, changes = {}, shapes = {}, roles = {},
-    peaks = {} }
+  local found = { effects = {}, changes = {}, shapes = {}, peaks = {} }
   for part in next, compare_rows(before, view, found) do
     table.insert(found.effects, mix(cause, part))
-  end
-  for name, role in next, view.roles do
-    if role ~= before.roles[name] then
-      table.insert(found.roles, -role)
-    end
   end
   for column, peak in next, view.peaks do
     if peak - 1 == before.peaks[column] and peak % 1 == 0
