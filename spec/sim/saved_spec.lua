@@ -168,6 +168,70 @@ describe("the shrinker #slow", function()
       function S.command:put(tag) self.bad = tag end]], { { "put", "a" } }))
   end)
 
+  it("follows the id of a parent that the same command has made", function()
+    assert.same({ { "make", 1 }, { "make", 2 } }, (shrunk([[
+      function S.commands() end
+      function S:init() self.nodes = { {} } end
+      function S.command:make(parent)
+        self.bad = (self.nodes[parent] or self:refuse "no").parent
+        table.insert(self.nodes, { parent = parent })
+        return #self.nodes
+      end]], { { "make", 1 }, { "make", 1 }, { "make", 3 } })))
+  end)
+
+  it("takes no other number of a generator for a parent", function()
+    local calls = { { "make", 9 }, { "make", 8 }, { "make", 2 } }
+    assert.same({ calls[2], calls[3] }, (shrunk([[
+      function S.commands() end
+      function S:init() self.nodes = {} end
+      function S.command:make(seat)
+        self.bad = seat < 3 and self.nodes[1] ~= nil
+        table.insert(self.nodes, {})
+        return #self.nodes
+      end]], calls)))
+  end)
+
+  -- Returns the saved file, and how many attempts have needed a cluster.
+  local function of_calls(path)
+    local steps, attempts = {}, 0
+    for at = 1, 12 do
+      steps[at] = { "call", at }
+    end
+    local subject = scenario_subject.of("m.lua",
+      drive.scenario { machine = path, members = 1, steps = steps }, {})
+    local text = failure.of_seed(subject, subject.run(1, nil, true),
+      function() attempts = attempts + 1 end)
+    assert.matches("is broken", verdict(text))
+    return text, attempts
+  end
+
+  it("needs no cluster for the time between a seed's calls #once", function()
+    local _, attempts = of_calls(machine [[
+      function S.commands(random) return { "put", random(1000000) } end
+      function S.timer:ring() self.has_rung = true end
+      function S.command:put()
+        if not self.is_set then self:after("50ms", "ring") end
+        self.is_set, self.bad = true, self.has_rung
+      end]])
+    assert.equal(0, attempts)
+  end)
+
+  for name, is_open in pairs { earlier = 'earlier "open"', plan = "n > 1" } do
+    it("saves only what a generator can send: #once " .. name, function()
+      local path = machine([[
+        local n = 0
+        function S.commands(_, earlier)
+          n = n + 1
+          return { ]] .. is_open .. [[ and "close" or "open" }
+        end
+        function S.command:open() self.typo = true; return true end
+        function S.command:close() self.bad = not self.is_open end]])
+      local text = of_calls(path)
+      edit(path, "typo", "is_open")
+      assert.equal("passes", verdict(text))
+    end)
+  end
+
   it("keeps the fault that a seed's failure needs #once", function()
     local path = machine [[
       function S.command:put() self.x = true end

@@ -7,6 +7,7 @@ local Runner = require "raft.testing.runner"
 local cut = require "raft.shrink.cut"
 local drive_steps = require "raft.drive.steps"
 local finding = require "raft.testing.finding"
+local logged = require "raft.drive.logged"
 local ordered = require "raft.ordered"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
@@ -125,21 +126,23 @@ local function steps_text(report)
 end
 
 -- Most failures need no cluster, and without one far more attempts are cheap.
-local function shrink_bare(case, first, runner)
-  local steps = {}
-  for at, step in ipairs(case.subject.scenario.latest.played) do
-    if step.value ~= nil then
-      table.insert(steps, { verb = step.verb, value = step.value,
-        caller = step.caller, seed = at })
-    end
-  end
+local function shrink_bare(case, first, runner, has_generator)
+  local all, entries = case.subject.scenario.latest.played, {}
+  case.subject.run(first.seed, function(handle) entries = handle:entries() end)
   runner.counts_lines = false
   runner.stops_at_errors = first.violation.name == "warning"
-  local played, runs = finding.shrink(runner, steps, first.violation.key,
-    case.handlers)
-  runner:close()
-  case.runs = case.runs + runs
-  return played and confirm_bare(case, played)
+  for _, clock in ipairs { "ticks", "time" } do
+    local played, runs = finding.shrink(runner,
+      references.link(logged.steps(entries, all, clock), case.handlers),
+      first.violation.key, case.handlers)
+    runner:close()
+    case.runs = case.runs + runs
+    if played then
+      return (not has_generator or logged.can_generate(runner, played))
+        and confirm_bare(case, played)
+    end
+  end
+  return false
 end
 
 local function shrink_cluster(case, is_numbered, watch)
@@ -152,8 +155,8 @@ local function shrink_cluster(case, is_numbered, watch)
     or confirm(case, played))
 end
 
---- Shrinks the failure of a seed. While it shrinks, a generator makes its calls
---- anew, so the result is a run that the generator could have produced.
+--- Shrinks the failure of a seed. The result is a run that the machine's
+--- generator could have produced: on a cluster, it makes its calls anew.
 ---@param subject table see cli/test/sim/subjects.lua
 ---@param first SimResult of the subject's latest run
 ---@param watch fun(schedule: table) is called for runs that are tried
@@ -176,8 +179,8 @@ function failure.of_seed(subject, first, watch)
   local handlers, has_generator = finding.describe(runner)
   local is_numbered = has_generator or options.upgrade_from ~= nil
   case.handlers, case.wording = handlers, wording_of(first)
-  local is_shrunk = not is_numbered and first.violation.key
-    and shrink_bare(case, first, runner)
+  local is_shrunk = not options.upgrade_from and first.violation.key
+    and shrink_bare(case, first, runner, has_generator)
     or shrink_cluster(case, is_numbered, watch)
   if not is_shrunk then
     options.same_faults = true

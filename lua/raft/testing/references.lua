@@ -114,6 +114,25 @@ local function stem(name)
   return name and (name:gsub("s$", ""):gsub("_id$", ""))
 end
 
+local function has_record(step, key)
+  local state = step.state and step.state()
+  for _, field in pairs(type(state) == "table" and state or {}) do
+    if type(field) == "table" and type(field[key]) == "table" then
+      return true
+    end
+  end
+  return false
+end
+
+-- Only in a tree does a command take its own answers. Then its first success
+-- has named the root, and the origin has made the record.
+local function is_parent(call, argument, origin)
+  local first = origin.first
+  return first and has_record(first, first.value[argument.key])
+    and has_record(call.step, argument.value)
+    and not has_record(origin.step, argument.value)
+end
+
 -- Rates an answer as the origin of an argument: 0 is none, 1 is a guess.
 local function rate_answer(call, argument, origin, place)
   local name, wanted = argument.name, argument.wanted
@@ -134,10 +153,12 @@ local function rate_answer(call, argument, origin, place)
     return 2
   elseif is_id and type(argument.value) == "string" then
     return argument.is_new and 1 or 0
-  elseif wanted.kind or call.handler == origin.handler then
+  elseif wanted.kind or not is_id then
     return 0
+  elseif call.handler == origin.handler then
+    return is_parent(call, argument, origin) and 1 or 0
   end
-  return is_id and 1 or 0
+  return 1
 end
 
 local function from_answer(calls, argument)
@@ -234,12 +255,16 @@ end
 ---@param handlers raft.lint.Handlers
 ---@return raft.testing.Played[]
 function references.link(played, handlers)
-  local steps, calls, chosen = {}, {}, {}
+  local steps, calls, chosen, firsts = {}, {}, {}, {}
   for at, original in ipairs(played) do
     local step, arguments, handler = references.open(original, handlers)
     step.name = (handler and handler.name or "step") .. "_" .. at
     steps[at], calls[at] = step, { step = step, handler = handler or {},
       sent = {}, answers = places_in(step.is_ok and step.answer, {}, {}, 0) }
+    if handler and step.is_ok then
+      firsts[handler] = firsts[handler] or original
+      calls[at].first = firsts[handler]
+    end
     link_call(calls, arguments, chosen)
   end
   return steps
