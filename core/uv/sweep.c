@@ -54,6 +54,8 @@ static void report_space (struct real_server *server, void *argument) {
 void real_on_sweep (uv_timer_t *timer) {
   struct real_server *server = timer->data;
   if (server->state == REAL_STATE_SERVING) {
+    struct raft_detail ignored; /* the start has warned of a missing socket */
+    (void)real_admin_start (server, &ignored);
     real_disk_watch (&server->disk, on_directory_removed);
     real_server_enter (server, report_space, NULL);
     real_past_store (server);
