@@ -74,7 +74,14 @@ spec:
         - name: init
           image: &image luaraft
           imagePullPolicy: IfNotPresent
-          command: [sh, -c, "until [ -e /data/initialised ]; do sleep 1; done"]
+          command:
+            - sh
+            - -c
+            - >-
+              [ -e /data/initialised ] || echo "waiting for /data/initialised:
+              create a new cluster's directories, or replace a lost volume's
+              member, as in docs/reference/kubernetes.md";
+              until [ -e /data/initialised ]; do sleep 1; done
           securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

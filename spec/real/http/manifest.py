@@ -16,6 +16,17 @@ assert (pod["metadata"]["labels"] == peers["spec"]["selector"]
         == members["spec"]["selector"]["matchLabels"])
 assert members["spec"]["serviceName"] == peers["metadata"]["name"]
 assert 2 * budget["spec"]["maxUnavailable"] < members["spec"]["replicas"]
+# kubectl apply cannot change the other fields of a StatefulSet of 1.5.0.
+MUTABLE = {"replicas", "ordinals", "template", "updateStrategy"}
+assert {key: value for key, value in members["spec"].items()
+        if key not in MUTABLE} == {
+    "serviceName": "luaraft-members",
+    "podManagementPolicy": "Parallel",
+    "selector": {"matchLabels": {"app.kubernetes.io/name": "luaraft"}},
+    "volumeClaimTemplates": [{
+        "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"],
+                 "resources": {"requests": {"storage": "10Gi"}}}}]}
 spread = pod["spec"]["topologySpreadConstraints"][0]
 assert spread["minDomains"] == members["spec"]["replicas"]
 ports = {port["name"]: port["containerPort"] for port in container["ports"]}

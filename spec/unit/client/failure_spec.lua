@@ -80,6 +80,21 @@ describe("client: failure", function ()
       end
     end)
 
+  it("names a leader that it cannot reach, as behind a tunnel", function ()
+    local leader = "luaraft-3.luaraft-members.default.svc.cluster.local:7101"
+    local runtime = new { addresses = { "localhost:7101" } }
+    runtime.client:propose(encode "x")
+    local done = finish(runtime, function (what, endpoint, request)
+      if what == "connect" and endpoint == 0 then
+        runtime.client:connected(endpoint)
+      elseif what == "send" then
+        runtime:refuse(endpoint, request.id, "not_leader",
+          { leader = 3, address = leader })
+      end
+    end)
+    assert.matches("cannot connect to " .. leader, done.detail, 1, true)
+  end)
+
   it("says when to retry if members are overloaded", function ()
     local runtime = ready()
     runtime.client:propose(encode "x")
