@@ -240,7 +240,7 @@ end
 --   verb_us   how long it takes to inject a fault
 function fake_cluster.new(given)
   local cluster = setmetatable({
-    nodes = given.nodes or 5, spare_count = given.spares or 0,
+    nodes = given.nodes or 5, spare_count = given.spares or 0, names = {},
     leading = given.leader, time = 0,
     ends = quantity.duration(given.lasts or "10s"), log = {},
     processes = {}, chance = helper.random(given.seed or 1),
