@@ -4,10 +4,12 @@
 
 local Runner = require "raft.testing.runner"
 local constants = require "spec.support.constants"
+local core = require "raft.core"
 local drive = require "raft.drive"
 local failure = require "raft.drive.failure"
 local files = require "spec.lua.unit.files"
 local finding = require "raft.testing.finding"
+local logged = require "raft.drive.logged"
 local output = require "raft.support.output"
 local saved = require "raft.saved"
 local scenario_subject = require "raft.scenario.result.subject"
@@ -214,6 +216,33 @@ describe("the shrinker #slow", function()
         self.is_set, self.bad = true, self.has_rung
       end]])
     assert.equal(0, attempts)
+  end)
+
+  it("replays a log with many ticks between two calls", function()
+    local path = machine [[
+      function S.timer:ring()
+        self.rings = self.rings + 1
+        self:after("2s", "ring")
+      end
+      function S.command:put()
+        self:after("2s", "ring")
+        self.rings = self.rings or 0
+        self.bad = self.rings > 25
+      end]]
+    local put = { kind = "command", bytes = select(2, core.encode { "put" }) }
+    local entries = { put }
+    for at = 2, 40 do
+      entries[at] = { kind = "tick", elapsed = 2000000 }
+    end
+    table.insert(entries, put)
+    local runner = Runner.new(path,
+      { machine = path, sandbox = true, seed = 1 })
+    runner:reset()
+    for _, step in ipairs(logged.steps(entries, {}, "ticks")) do
+      runner:play(step)
+    end
+    runner:close()
+    assert.equal("invariant", runner.failure and runner.failure.kind)
   end)
 
   for name, is_open in pairs { earlier = 'earlier "open"', plan = "n > 1" } do

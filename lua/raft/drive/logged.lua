@@ -12,16 +12,19 @@ local logged = {}
 local GAP_US = 1000000 -- a shorter time between two calls is no pause
 local SPARE_US = 60 * 1000000 -- lets the last pause do the work of others
 local DRAWS_MAX = 10000 -- for one call
+local PARTS_MAX = 8 -- of a pause, since a runner cuts one with many ticks short
 
 local function bytes_of(value, caller)
   return select(2, core.encode { value = value, caller = caller })
 end
 
 local function add_pause(steps, us)
-  if not steps[1] or steps[#steps].verb ~= "advance" then
-    table.insert(steps, { verb = "advance", value = 0, seed = 1 })
+  local pause = steps[#steps]
+  if not pause or pause.verb ~= "advance" or pause.parts == PARTS_MAX then
+    pause = { verb = "advance", value = 0, seed = 1, parts = 0 }
+    table.insert(steps, pause)
   end
-  steps[#steps].value = steps[#steps].value + us
+  pause.value, pause.parts = pause.value + us, pause.parts + 1
 end
 
 ---@param entries raft.story.Entry[]
