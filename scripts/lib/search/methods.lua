@@ -67,7 +67,8 @@ local function other_profiles(given)
   local list = {}
   for _, name in ipairs(profiles.names) do
     local profile = profiles[name]
-    if name == "swarm" or profile.heal or profile.priorities then
+    if name == "swarm" or profile.heal or profile.priorities
+       or profile.slow_leader_us then -- it needs a healthy majority beside it
       list[#list + 1] = name
     elseif not profile.swarm then
       list[#list + 1] = "healed:" .. name
