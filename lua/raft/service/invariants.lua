@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- invariants.lua - what the parts of a service say about their state. Only lint
--- and the simulator call these functions (testing/checks/invariants.lua).
+-- and the simulator call these functions (watcher/checks/invariants.lua).
 
 local running = require "raft.service.running"
 

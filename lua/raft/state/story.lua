@@ -40,7 +40,7 @@ local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
 ---@field failure string? its text
 ---@field last_index integer? of the guilty entry, if that is known
 ---@field note_key string? the story ends when the machine's watcher makes this
---- note about an invariant or a warning (testing/checks.lua)
+--- note about an invariant or a warning (watcher/checks.lua)
 
 --- docs/reference/json.md describes the fields of both classes.
 ---@class raft.story.Row

@@ -20,7 +20,7 @@ local failures = require "raft.testing.runner.failures"
 local migration = require "raft.testing.compare.migration"
 local random = require "raft.support.random"
 local restore = require "raft.testing.compare.restore"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 local work = require "raft.testing.runner.work"
 
 ---@class raft.testing.Step

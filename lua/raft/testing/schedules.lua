@@ -2,7 +2,7 @@
 --
 -- schedules.lua - what lint says about the timers of service.every.
 
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local schedules = {}
 

@@ -9,7 +9,7 @@ local saved = require "raft.saved"
 local saved_text = require "raft.saved.text"
 local source = require "raft.schedule.source"
 local unit = require "raft.unit"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local spec = {}
 

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- findings.lua - what the machine of a unit test has printed, and which of its
--- mistakes the simulator has noticed (testing/warnings.lua).
+-- mistakes the simulator has noticed (watcher/warnings.lua).
 
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 -- Tests passed with these mistakes before the simulator noticed them.
 local IS_MILD = { lost_write = true }

@@ -158,7 +158,7 @@ local function invariants_of(self, wants_all)
 end
 
 -- Applies an entry. Returns the Lua errors that it has raised, as notes of
--- testing/checks.lua whose counts are those of this entry.
+-- watcher/checks.lua whose counts are those of this entry.
 ---@param self raft.upgrade.Trial
 ---@param entry table
 ---@param invariants "all"|"paced"|"none"

@@ -13,7 +13,7 @@ local recovery = {}
 ---@class Recovery the state of this test in one cluster
 ---@field sender Process|false makes the calls, so cluster:is_running is true
 --- for it; false: the test has not begun
----@field note table? the warning or remark, see testing/warnings.lua
+---@field note table? the warning or remark, see watcher/warnings.lua
 
 ---@class RecoveryCalls
 ---@field send fun(process: integer): any, any, string? makes and records one

@@ -5,7 +5,7 @@
 
 local evidence = require "raft.scenario.evidence"
 local raft = require "raft"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local SHOP = "spec/fixture/sold_out.lua"
 

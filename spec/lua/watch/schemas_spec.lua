@@ -5,7 +5,7 @@
 local json = require "raft.support.json"
 local null = require("raft").null
 local sim_command = require "spec.support.sim_command"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 
 local TOP = [[local args = require "raft.arguments"

@@ -8,7 +8,7 @@
 
 local player = require "raft.upgrade.player"
 local version = require "raft.upgrade.version"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 ---@class AuditQuestion
 ---@field value any

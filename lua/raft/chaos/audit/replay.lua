@@ -12,7 +12,7 @@ local player = require "raft.upgrade.player"
 local remarks = require "raft.upgrade.remarks"
 local states = require "raft.chaos.audit.states"
 local version = require "raft.upgrade.version"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local replay = {}
 
@@ -21,7 +21,7 @@ local need = player.need
 local PAUSE_US = 100 * 1000
 
 ---@class AuditReport
----@field notes table[] see testing/warnings.lua
+---@field notes table[] see watcher/warnings.lua
 ---@field entries integer how many were applied
 ---@field missed integer how many were removed before they could be read
 ---@field commands integer

@@ -11,7 +11,7 @@ local parsers = require("raft.cli.parsers")
 local report_story = require "raft.report.story"
 local shell = require("raft.support.shell")
 local upgrade_report = require "raft.cli.change.upgrade.report"
-local warnings = require("raft.testing.warnings")
+local warnings = require("raft.watcher.warnings")
 
 ---@class raft.cli.command.lint: raft.cli.Command
 local command = {

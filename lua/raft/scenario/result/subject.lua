@@ -7,7 +7,7 @@ local defaults = require "raft.support.defaults"
 local exit_code = require "raft.support.exit_code"
 local picture = require "raft.scenario.result.picture"
 local prints = require "raft.support.user_code.prints"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 local watched = require "raft.scenario.result.watched"
 
 local subject = {}
@@ -52,7 +52,7 @@ end
 --- been shrunk to a single refusal, so its handlers need not succeed. Only a
 --- machine's generator is meant to call all of them.
 ---@param of table a subject
----@param notes table[] see testing/warnings.lua
+---@param notes table[] see watcher/warnings.lua
 ---@param has_failed boolean? a failure has ended the runs early
 ---@return raft.Warning[] list
 ---@return string? excess why there are too many

@@ -7,7 +7,7 @@ local bare = require "raft.machine.bare"
 local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
 local version = require "raft.upgrade.version"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local upgrades = {}
 

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- watched.lua - adds to the result of a run what its machines' watchers have
--- noted (testing/warnings.lua), and fails a run that has too many warnings.
+-- noted (watcher/warnings.lua), and fails a run that has too many warnings.
 
 local printable = require "raft.support.printable"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local watched = {}
 

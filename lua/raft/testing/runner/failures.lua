@@ -3,7 +3,7 @@
 -- failures.lua - turns the notes of a watched machine into failures.
 
 local printable = require "raft.support.printable"
-local warnings = require "raft.testing.warnings"
+local warnings = require "raft.watcher.warnings"
 
 local failures = {}
 

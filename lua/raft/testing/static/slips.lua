@@ -208,7 +208,7 @@ local function files_of(handle)
 end
 
 --- Returns the warnings about the files of a machine, as notes for
---- testing/warnings.lua.
+--- watcher/warnings.lua.
 ---@param handle raft.core.Machine in the sandbox
 ---@param machine string? the path or module name of its main file
 ---@return table[]

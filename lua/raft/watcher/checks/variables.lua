@@ -5,7 +5,7 @@
 --
 -- A variable that changes may also be a harmless cache. So a change is only
 -- noted as a suspect, which becomes a warning if members come to differ
--- (testing/warnings.lua). Two cases in a service are warnings at once: a number
+-- (watcher/warnings.lua). Two cases in a service are warnings at once: a number
 -- that changes, and a variable that gets a table of the state.
 --
 -- Under raft.atomic no cache is harmless, because it changes counts of steps.

@@ -4,7 +4,7 @@
 -- of a question that changes the state. Without raft.atomic the change stays,
 -- although the client of such a command believes that nothing has happened.
 
-local Survey = require "raft.testing.checks.survey"
+local Survey = require "raft.watcher.checks.survey"
 local private = require "raft.machine.private"
 
 local changes = {}

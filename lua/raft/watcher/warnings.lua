@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- warnings.lua - makes warnings of the notes that watched machines have taken
--- (testing/checks.lua), in one run or in many.
+-- (watcher/checks.lua), in one run or in many.
 --
 -- A note is a warning, or has the kind "calls" and counts the calls of one
 -- handler that ended in one way, or is a "suspect" (checks/variables.lua).

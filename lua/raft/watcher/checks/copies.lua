@@ -11,7 +11,7 @@
 -- No hook sees whether the call has read its change, as in a sorted scratch
 -- copy. So a loss is a guess unless the source shows that nothing reads it.
 
-local Survey = require "raft.testing.checks.survey"
+local Survey = require "raft.watcher.checks.survey"
 local loading = require "raft.machine.loading"
 
 local copies = {}

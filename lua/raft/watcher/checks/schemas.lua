@@ -5,7 +5,7 @@
 --
 -- A schema may refuse a computed value on purpose, such as a negative balance.
 -- So only a line that has written in no run is a mistake, and
--- testing/warnings.lua concludes that from the notes of all runs.
+-- watcher/warnings.lua concludes that from the notes of all runs.
 
 local schemas = {}
 

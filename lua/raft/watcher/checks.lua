@@ -3,7 +3,7 @@
 -- checks.lua - looks for the author's mistakes in a machine that lint or the
 -- simulator runs. It runs in the machine's Lua state, outside the sandbox,
 -- between the machine's calls (bindings/machine/watch/watcher.h). Its notes
--- reach lint's report and a scenario's result through testing/warnings.lua.
+-- reach lint's report and a scenario's result through watcher/warnings.lua.
 --
 -- To add a kind of warning, add a module to CHECKS. Its new(watcher, instance)
 -- returns a table with any of these functions:
@@ -21,7 +21,7 @@
 -- of the machine and no metamethod. It uses host.next instead of pairs, and
 -- string.find(s) instead of s:find(), because those belong to the machine.
 
--- Modules of raft.testing.checks, in the order in which they run.
+-- Modules of raft.watcher.checks, in the order in which they run.
 local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
   "holes", "lengths", "restores", "variables", "answers", "schemas",
   "tasks", "invariants" }
@@ -212,7 +212,7 @@ function checks.new(host, instance)
     self.class, self.library = class, rawget(class, "service.library")
   end
   for i, name in ipairs(host.is_brief and BRIEF_CHECKS or CHECKS) do
-    self.checks[i] = require("raft.testing.checks." .. name).new(self, instance)
+    self.checks[i] = require("raft.watcher.checks." .. name).new(self, instance)
   end
   return self
 end

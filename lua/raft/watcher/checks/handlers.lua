@@ -4,7 +4,7 @@
 -- warnings of the service library (running.warn).
 --
 -- Whether a handler never succeeds is known only after the last seed, so
--- testing/warnings.lua concludes that from the counts.
+-- watcher/warnings.lua concludes that from the counts.
 
 local private = require "raft.machine.private"
 

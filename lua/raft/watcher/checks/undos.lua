@@ -7,7 +7,7 @@
 -- Unlike other checks, this one runs inside the machine's call: an undo leaves
 -- nothing to look at afterwards. bindings/machine/atomic/unit.c calls it.
 
-local Survey = require "raft.testing.checks.survey"
+local Survey = require "raft.watcher.checks.survey"
 
 local undos = {}
 

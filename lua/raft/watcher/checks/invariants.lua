@@ -8,7 +8,7 @@
 
 local complaint = require "raft.machine.complaint"
 local private = require "raft.machine.private"
-local Survey = require "raft.testing.checks.survey"
+local Survey = require "raft.watcher.checks.survey"
 
 local invariants = {}
 
