@@ -59,7 +59,7 @@ bool replica_has_applied_own_term (const struct replica *replica) {
 }
 
 /* Returns the features assumed for a member that has not connected yet. The
-** option 'assumes_format_2' (replica.h) says that no member runs an older
+** option 'assumes_format_2' (options.h) says that no member runs an older
 ** build. With that option, a new cluster assumes support for stored format 2,
 ** so that client names can be stored from the start. If the log has commands,
 ** nothing is assumed, because the absent member may run with --format 1 to keep
