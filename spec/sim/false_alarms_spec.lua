@@ -35,6 +35,11 @@ describe("sim: the checks", function()
       { seed = 1374, heal = "some", settings = 4 })).violation)
   end)
 
+  it("let an idle leader step down for a silence before the heal", function()
+    assert.is_nil(sim.run(sim.mix(sim.profiles.idle,
+      { seed = 3001237, heal = "some", settings = 5 })).violation)
+  end)
+
   it("see a snapshot beside more than 64 segments", function()
     assert.is_nil(
       sim.run(sim.mix(sim.profiles.swarm, { seed = 1003789 })).violation)
