@@ -18,6 +18,7 @@ check_evidence.ROLES = { get = "read", peek = "read", read = "read",
   dequeue = "take", drain = "take",
   add = "write", append = "write", enqueue = "write", put = "write",
   transfer = "write", txn = "write", write = "write" }
+check_evidence.HTTP_READS = { GET = true, HEAD = true, OPTIONS = true }
 
 local ROLES = check_evidence.ROLES
 local FAILURES_MIN = 20
@@ -118,7 +119,7 @@ end
 --- Says why the history in a file proves nothing. The operations of a user's
 --- model may have any meaning, so any of them counts if it succeeded.
 ---@param history History
----@param is_built_in boolean whether the model is
+---@param is_built_in boolean? whether the model is
 ---@return string? why
 ---@return string? warning the history proves less than its user may think
 function check_evidence.missing(history, is_built_in)
@@ -151,7 +152,7 @@ end
 ---@field accepts fun(name: string): boolean whether the test accepts a doubt
 ---@field judges_answers fun(): boolean a judge reads the answers of writes
 ---@field commonest string a clause that quotes the commonest error
----@field is_built_in boolean the workload runs on workload/clients.lua
+---@field is_built_in boolean? the workload runs on workload/clients.lua
 ---@field may_expect_failures boolean a failed command may be a refusal
 ---@field may_be_unlucky boolean simulated faults may have blocked this seed
 

@@ -29,6 +29,7 @@
 local core = require "raft.core"
 local history = require "raft.history"
 local refusal = require "raft.support.refusal"
+local traits = require "raft.workload.traits"
 
 local recorder = {}
 
@@ -259,7 +260,7 @@ local function finish(record, moment, workload)
   local _, refused = refusal.of_service(result, code)
   if code == "ok" then
     record:ok(number, observed(op, result, workload), moment.time)
-  elseif refused and workload.is_custom then
+  elseif refused and traits.of(workload).records_refusals then
     if workload:is_answer(op.f, refused) then
       record:ok(number, observed(op, nil, workload), moment.time)
     else

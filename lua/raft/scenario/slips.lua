@@ -12,6 +12,7 @@ local doubts = require "raft.check.doubts"
 local history = require "raft.history"
 local limits = require "raft.support.user_code.limits"
 local processes = require "raft.scenario.processes"
+local traits = require "raft.workload.traits"
 
 local slips = {}
 
@@ -149,15 +150,10 @@ end
 
 -- Returns the history, the model and the judge of a user's workload.
 local function checks_of(cluster, workload, part)
-  local record = cluster.recorded
-  if workload.is_custom and workload.kind then
+  local record, checks = cluster.recorded, traits.of(workload).user_checks
+  if checks then
     return part and workload.part_of(record, part) or record,
-      workload.kind.model, workload.kind.judge
-  elseif workload.judge_so_far or workload.is_absent then
-    return nil
-  end
-  return record, workload.model, workload.judge and function(forged)
-    return workload:judge(forged)
+      checks.model, checks.judge
   end
 end
 
@@ -221,10 +217,11 @@ function slips.examine(cluster, read)
     doubts.raise(cluster, { name = "judge_result", is_certain = true,
       text = cluster.recorded.odd_verdict })
   end
-  if not (read.workload.judge_so_far and read.workload.parts) then
+  local parts = traits.of(read.workload).parts
+  if not parts then
     return examine(cluster, read)
   end
-  for _, part in ipairs(read.workload.parts) do
+  for _, part in ipairs(parts) do
     examine(cluster, read, part)
   end
 end

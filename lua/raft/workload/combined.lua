@@ -11,7 +11,7 @@ local promises = require "raft.check.promises"
 ---@field parts { name: string, sub_machine: string?, initial: any,
 --- workload: BuiltInWorkload }[]
 ---@field is_custom boolean? one of the parts is
-local All = { names_machine = true } -- see scenario/options.lua
+local All = { names_machine = true } -- see traits.lua
 All.__index = All
 
 --- Runs one client. Clients are distributed evenly over the workloads.

@@ -257,7 +257,7 @@ end
 ---@return ServiceWorkload
 function services.new(name, given)
   return setmetatable({ name = name, machine = MACHINES[name],
-    names_machine = true, -- see scenario/options.lua
+    names_machine = true, -- see traits.lua
     options = options.check("workload." .. name, given, SCHEMA, 2) }, Workload)
 end
 
