@@ -4,7 +4,7 @@
 -- file is checked. The choice depends on the names of the operations, and on
 -- the values of one sample operation with each name.
 
-local kinds = require "raft.workload.kinds"
+local accounts = require "raft.check.accounts"
 local NIL = require("raft.core").null
 
 local guess = {}
@@ -62,7 +62,7 @@ function guess.model(record)
   elseif words.transfer then
     local input = first.transfer and first.transfer.input
     return type(input) == "table" and #input == 3
-      and first.transfer.key ~= nil and kinds.bank.model or "bank"
+      and first.transfer.key ~= nil and accounts.MODEL or "bank"
   elseif words.acquire or words.release then
     return "mutex"
   elseif words.cas or words.write then

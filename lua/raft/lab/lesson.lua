@@ -3,8 +3,8 @@
 -- lesson.lua - explains a failure of the course to the learner.
 
 local check_report = require "raft.check.report"
-local results = require "raft.cli.test.sim.result"
 local rules = require "raft.lab.rules"
+local scenario_result = require "raft.scenario.result"
 local story = require "raft.lab.story"
 
 local lesson = {}
@@ -81,7 +81,7 @@ local function property_text(failure)
   return known[1] .. "\n" .. (known[2] and wrapped("  ", known[2]) or "")
     .. wrapped("  ", ("At %.3f s%s: %s"):format(violation.time / 1e6,
       failure.later and " of the whole run" or "", sentence(violation)))
-    .. results.stderr(violation)
+    .. scenario_result.stderr(violation)
     .. (type(check) == "table" and check.counterexample and "\n"
       .. check_report.text(check):gsub("[^\n]+", "  %0") .. "\n" or "") .. "\n"
 end

@@ -17,6 +17,8 @@
 -- recorded. For 'independent', see the class Workload in scenario.lua.
 -- custom.lua makes such a table from a user's options.
 
+local accounts = require "raft.check.accounts"
+
 local kinds = {}
 
 local function result_itself(result)
@@ -282,7 +284,7 @@ kinds.queue = {
 
 -- ---- bank ------------------------------------------------------------------
 
-local ACCOUNTS, BALANCE = 5, 10 -- as in machines/bank.lua
+local ACCOUNTS, BALANCE = accounts.COUNT, accounts.BALANCE
 
 -- Chooses the bank (a set of accounts). All clients use the same bank, and move
 -- on to a new bank after every o.per_key writes.
@@ -296,15 +298,6 @@ end
 
 local function bank_read(_, bank)
   return read(bank, { "read", bank })
-end
-
-local function same(one, other)
-  for i = 1, ACCOUNTS do
-    if one[i] ~= other[i] then
-      return false
-    end
-  end
-  return #other == ACCOUNTS
 end
 
 kinds.bank = {
@@ -326,34 +319,7 @@ kinds.bank = {
     end,
   },
   final = final_reads(bank_read),
-  model = {
-    name = "bank", looks = { read = true },
-    key = function (input)
-      return input.key
-    end,
-    init = function ()
-      local balances = {}
-      for i = 1, ACCOUNTS do
-        balances[i] = BALANCE
-      end
-      return balances
-    end,
-    step = function (state, input, output)
-      if input.f == "read" then
-        return same(state, output.value), state
-      end
-      local from, to = input.value[1], input.value[2]
-      local amount = input.value[3]
-      local is_enough = state[from] >= amount
-      if output and output.value ~= is_enough then
-        return false
-      elseif is_enough then
-        state[from], state[to] = state[from] - amount, state[to] + amount
-      end
-      return true, state
-    end,
-  },
-  total = ACCOUNTS * BALANCE,
+  model = accounts.MODEL, total = ACCOUNTS * BALANCE,
   is_single = true, -- two bank workloads would use the same accounts
 }
 

@@ -45,12 +45,4 @@ function result.line(failure, more)
   return json.encode(line) .. "\n"
 end
 
---- Shows what a program wrote to stderr before it failed.
----@param failure RunFailure?
----@return string lines possibly none
-function result.stderr(failure)
-  return failure and failure.stderr and "  the end of its stderr:\n"
-    .. failure.stderr:gsub("[^\n]+", "    %0") .. "\n" or ""
-end
-
 return result
