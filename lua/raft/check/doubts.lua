@@ -125,7 +125,7 @@ end
 ---@return string?
 function doubts.verdict(doubted, version)
   for _, doubt in ipairs(doubts.list(doubted)) do
-    if doubt.is_grave
+    if doubt.is_inconclusive
        or defaults.get(version, doubt.name) and not doubt.is_remark then
       return doubts.text(doubt, version)
     end

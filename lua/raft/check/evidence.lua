@@ -161,7 +161,7 @@ end
 ---@field name string? see support/defaults.lua
 ---@field text string?
 ---@field has_only_writes boolean?
----@field is_grave boolean? inconclusive, unless another seed proves more
+---@field is_inconclusive boolean? unless another seed proves more
 ---@field is_final boolean? inconclusive, whatever other seeds prove
 
 local function word_of(operation)
@@ -236,7 +236,7 @@ local function without_write(history, facts, n)
     owed.cas = nil
   end
   local doubt = { proved = 0, name = "no_write",
-    is_grave = next(owed) ~= nil and not is_refused,
+    is_inconclusive = next(owed) ~= nil and not is_refused,
     is_final = is_bare and (has_other or n.answers == 0)
       and not facts.may_be_unlucky }
   local form = "no %s succeeded (%d tried), so nothing was tested%s"
@@ -286,8 +286,8 @@ function check_evidence.merge(so_far, doubt)
   doubt = doubt or { proved = 3 }
   if not so_far or doubt.proved > so_far.proved then
     return doubt
-  elseif doubt.proved == so_far.proved and doubt.is_grave
-     and not so_far.is_grave then
+  elseif doubt.proved == so_far.proved and doubt.is_inconclusive
+     and not so_far.is_inconclusive then
     return doubt
   end
   return so_far

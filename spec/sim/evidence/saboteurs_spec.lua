@@ -107,7 +107,7 @@ end
 local function verdict_on(make, flaw, seeds)
   for seed = 1, seeds do
     local result = run(make(), flaw, seed)
-    if not result.ok or result.doubt and result.doubt.is_grave then
+    if not result.ok or result.doubt and result.doubt.is_inconclusive then
       return "rejects"
     elseif result.doubt then
       return "remarks on"

@@ -162,7 +162,7 @@ describe("workload.maelstrom", function()
   it("doubts a program that refuses all writes", function()
     local doubt = run({ name = "lin-kv" }, "refuses").doubt
     assert.matches("no write succeeded", doubt.text)
-    assert.is_true(doubt.is_grave)
+    assert.is_true(doubt.is_inconclusive)
   end)
 
   it("does not pass transactions that store nothing", function()
