@@ -95,6 +95,29 @@ describe("the guided search #slow", function()
     ]], 500)
   end)
 
+  it("sends no id that a generator has kept from an earlier round", function()
+    assert_passes([[
+      local ids = {}
+      function S.commands(random, earlier)
+        ids[#ids + 1] = earlier "open"
+        return ids[1] and random(2) == 1 and { "use", ids[#ids] } or { "open" }
+      end
+      function S:init() self.last = 0 end
+      function S.command:open() self.last = self.last + 1; return self.last end
+      function S.command:use(id) self.is_wrong = id > self.last end
+    ]], 500)
+  end)
+
+  it("runs no timer early", function()
+    assert_passes([[
+      function S.command:take()
+        self.ends = self:time() + 10000000
+        self:after("10s", "expire")
+      end
+      function S.timer:expire() self.is_wrong = self:time() < self.ends end
+    ]], 200)
+  end)
+
   it("reads odd values, and tells which timers have run", function()
     local report = assert_passes([[
       function S.command:go()

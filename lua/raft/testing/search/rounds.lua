@@ -99,7 +99,11 @@ local function draw_jump(self)
   elseif way ~= 2 then -- just past the next timer
     us = runner:until_tick()
   end
-  return self.runner:step("advance", math.min(us, JUMP_MAX))
+  local step = runner:step("advance", math.min(us, JUMP_MAX))
+  if not runner.options.search_calls then
+    step.from_entry = true -- as in a cluster, no timer may run early
+  end
+  return step
 end
 
 local function draw_query(self)
@@ -243,7 +247,7 @@ local function repeat_step(self)
   end
   for _ = 1, count do
     local again = self.runner:step(step.verb, step.value, step.caller)
-    again.is_generated = step.is_generated
+    again.is_generated, again.from_entry = step.is_generated, step.from_entry
     if not play(self, again) or step.verb ~= "propose" then
       return
     end
@@ -275,6 +279,14 @@ local function play_long(self)
   end
 end
 
+local function note_steps(self)
+  for _, step in ipairs(self.runner.steps) do
+    if step.is_ok then
+      note_success(self, step, step.answer)
+    end
+  end
+end
+
 local function play_short(self)
   local commands, left = self.commands, TRUNK
   if number(self, BUILT_IN_ODDS) > 1 then
@@ -283,11 +295,7 @@ local function play_short(self)
   if self.guide:begin(number(self, TRUNK_ODDS) > 1) then
     left = commands:pick(BRANCHES)
   end
-  for _, step in ipairs(self.runner.steps) do
-    if step.is_ok then
-      note_success(self, step, step.answer)
-    end
-  end
+  note_steps(self)
   self.haste = commands:pick { 0, 1, 2, 6 }
   while left > 0 and has_room(self) do
     left = left - (play(self, draw(self)) and 1 or REFUSAL)
@@ -307,6 +315,20 @@ local function is_long_due(self)
     or self.guide.is_too_large and self.news == 0
 end
 
+-- Some generators change their variables only after a command has succeeded.
+-- Such a generator may have sent the ids of an earlier round.
+local function shows_memory(self)
+  local commands = self.commands
+  if self.has_memory or not commands.source
+     or self.runner.options.search_calls then
+    return false
+  end
+  return commands:has_memory(function()
+    commands:restart()
+    note_steps(self)
+  end)
+end
+
 --- Plays one round. The runner then has its steps, and perhaps a failure.
 ---@param self raft.search.Rounds
 function rounds.play(self)
@@ -322,6 +344,10 @@ function rounds.play(self)
     self.long_calls = self.long_calls + self.calls - before
   else
     play_short(self)
+  end
+  if self.runner.failure and shows_memory(self) then
+    self.has_memory = true
+    return rounds.play(self) -- in place of the failed round
   end
   if self.calls == before and self.runner.steps[1] then
     count_call(self) -- a return that always fails must use up the budget too
