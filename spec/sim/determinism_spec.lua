@@ -4,6 +4,7 @@
 -- recorded_spec.lua checks that all builds produce the same runs.
 
 local helper = require "spec.support.helper"
+local profile_names = require "raft.sim.profile_names"
 local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
@@ -15,7 +16,7 @@ local function run(name, seed, more)
 end
 
 describe("sim: determinism #long", function ()
-  for _, name in ipairs(sim.profiles.names) do
+  for _, name in ipairs(profile_names) do
     it(("gives one hash for a seed of %s, run twice"):format(name),
     function ()
       local more = {}

@@ -4,6 +4,7 @@
 -- durable. These specs show that the checks detect the data loss that such a
 -- disk causes, so they would also detect a log that omits a sync.
 
+local profile_names = require "raft.sim.profile_names"
 local sim = require "raft.sim"
 
 -- All members repeatedly lose power. The disks have no other faults.
@@ -12,7 +13,7 @@ local DARK = { crash_all = 1, crash = 3, fault_us = 300000,
 
 describe("sim: a disk that lies about its syncs", function ()
   it("is in no profile", function ()
-    for _, name in ipairs(sim.profiles.names) do
+    for _, name in ipairs(profile_names) do
       assert.equal(nil, sim.profiles[name].lying_sync, name)
       assert.equal(0, sim.run(sim.mix(sim.profiles[name],
         { seed = 1, duration_us = 2000000 })).lies, name)

@@ -4,6 +4,7 @@
 -- hashes. After an intended change of behaviour, run with RAFT_RECORD=1 to
 -- update the fixture.
 
+local profile_names = require "raft.sim.profile_names"
 local sim = require("raft.sim")
 
 local FIXTURE = "spec/fixture/trace_hashes.lua"
@@ -14,7 +15,7 @@ local function record(hashes)
   file:close()
   file = assert(io.open(FIXTURE, "w"))
   file:write(head)
-  for _, name in ipairs(sim.profiles.names) do
+  for _, name in ipairs(profile_names) do
     file:write(("  %s = %q,\n"):format(name, hashes[name]))
   end
   file:write("}\n")
@@ -24,7 +25,7 @@ end
 describe("sim: the trace of a seed #recorded", function()
   it("is the recorded one", function()
     local recorded, hashes = require("spec.fixture.trace_hashes"), {}
-    for _, name in ipairs(sim.profiles.names) do
+    for _, name in ipairs(profile_names) do
       local result = sim.run(sim.mix(sim.profiles[name], { seed = 3 }))
       hashes[name] = result.trace_hash
     end

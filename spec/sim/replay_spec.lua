@@ -4,6 +4,7 @@
 -- also be saved, loaded and edited by hand.
 
 local helper = require "spec.support.helper"
+local profile_names = require "raft.sim.profile_names"
 local raft_schedule = require "raft.schedule"
 local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
@@ -27,7 +28,7 @@ local function read(text)
 end
 
 describe("sim: a schedule replayed #long", function ()
-  for _, name in ipairs(sim.profiles.names) do
+  for _, name in ipairs(profile_names) do
     it(("is the same run, for seeds of %s"):format(name), function ()
       for seed in helper.seeds(COUNT) do
         local options = sim.mix(sim.profiles[name],

@@ -3,6 +3,7 @@
 -- Runs seeds of every profile with all checks on. The search runs more seeds.
 
 local helper = require "spec.support.helper"
+local profile_names = require "raft.sim.profile_names"
 local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
@@ -161,7 +162,7 @@ end
 
 describe("sim: seeds #long", function ()
   local first = helper.seed * 100000 - 99999
-  for _, name in ipairs(sim.profiles.names) do
+  for _, name in ipairs(profile_names) do
     it(("of %s hold every invariant, and then settle"):format(name),
     function ()
       local count = COUNTS[name][helper.full and 2 or 1]

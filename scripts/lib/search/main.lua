@@ -9,7 +9,7 @@ local exit_code = require "raft.support.exit_code"
 local list = require "raft.support.list"
 local methods = require "scripts.lib.search.methods"
 local prepare = require "scripts.lib.search.prepare"
-local profiles = require "raft.sim.profiles"
+local profile_names = require "raft.sim.profile_names"
 local quantity = require "raft.support.quantity"
 local run = require "scripts.lib.search.run"
 local shell = require "raft.support.shell"
@@ -81,7 +81,7 @@ function READERS.method(text)
 end
 
 function READERS.profile(text)
-  return some_of(text, profiles.names)
+  return some_of(text, profile_names)
 end
 
 function READERS.bug(text)

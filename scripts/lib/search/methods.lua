@@ -3,6 +3,7 @@
 -- methods.lua - the methods of the search. docs/internals/search.md has the
 -- same table.
 
+local profile_names = require "raft.sim.profile_names"
 local profiles = require "raft.sim.profiles"
 local shell = require "raft.support.shell"
 local specs = require "scripts.lib.search.specs"
@@ -65,7 +66,7 @@ local function other_profiles(given)
     return given.profile
   end
   local list = {}
-  for _, name in ipairs(profiles.names) do
+  for _, name in ipairs(profile_names) do
     local profile = profiles[name]
     if name == "swarm" or profile.heal or profile.priorities
        or profile.slow_leader_us then -- it needs a healthy majority beside it
@@ -81,7 +82,7 @@ local function all_simulated()
   local list = scenarios()
   table.insert(list, STORM)
   table.insert(list, EDGE)
-  for _, name in ipairs(profiles.names) do
+  for _, name in ipairs(profile_names) do
     table.insert(list, name)
   end
   return list

@@ -8,6 +8,7 @@ local core = require "raft.core"
 local input = require "raft.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local ordered = require "raft.ordered"
+local profile_names = require "raft.sim.profile_names"
 local schedule = require "raft.schedule"
 local sentences = require "scripts.lib.reference.sentences"
 local settings = require "raft.sim.settings"
@@ -133,7 +134,7 @@ function parts.profiles(read)
   local comments = comments_of(read "lua/raft/sim/profiles.lua"
     .. read "lua/raft/sim/lasting.lua")
   local rows = {}
-  for i, name in ipairs(sim.profiles.names) do
+  for i, name in ipairs(profile_names) do
     rows[i] = { code(name),
       (meaning(name, comments[name]):gsub('"([%l_]+)"', code)) }
   end
