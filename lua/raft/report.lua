@@ -7,8 +7,10 @@
 -- output.
 
 local json = require "raft.support.json"
+local ordered = require "raft.ordered"
 local output = require "raft.support.output"
 local report_html = require "raft.report.html"
+local tables = require "raft.support.tables"
 local trace = require "raft.trace"
 
 ---@class raft.report
@@ -199,10 +201,7 @@ local function write(path, kind, chunks)
 end
 
 local function line_of(what, item)
-  local line = { type = what }
-  for name, value in pairs(item) do
-    line[name] = value
-  end
+  local line = tables.update({ type = what }, item)
   return json.encode(line) .. "\n"
 end
 
@@ -222,11 +221,7 @@ local function record_lines(lines, records)
   for _, record in ipairs(records) do
     local order, fields = names[record.kind], {}
     if not order then
-      order = {}
-      for name in pairs(record.fields) do
-        order[#order + 1] = name
-      end
-      table.sort(order)
+      order = ordered.keys(record.fields)
       names[record.kind] = order
     end
     for i, name in ipairs(order) do

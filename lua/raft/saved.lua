@@ -4,11 +4,11 @@
 
 local Handlers = require "raft.testing.calls.handlers"
 local Script = require "raft.saved.script"
-local cut = require "raft.shrink.cut"
 local outdated = require "raft.saved.outdated"
 local quantity = require "raft.support.quantity"
 local stderr = require "raft.support.warnings"
 local subject = require "raft.testing.subject"
+local tables = require "raft.support.tables"
 local user_line = require "raft.support.user_code.user_line"
 
 local saved = {}
@@ -20,7 +20,7 @@ local function reference_to(of, path)
     user_line.raise(('raft.saved.%s: expected a list such as { "order", "id" }')
       :format(of))
   end
-  local reference = cut.shallow(path)
+  local reference = tables.copy(path)
   reference.of = of
   reference.step = of == "answer" and table.remove(reference, 1) or path.before
   return setmetatable(reference, Script.REFERENCE)
@@ -49,7 +49,7 @@ function saved.unit(unit)
   local script, is_message, is_lacking, pause = Script.new(), {}, false, nil
   local handlers = Handlers.new((subject.describe(unit.machine)))
   local function call(verb, value, given)
-    given = cut.shallow(given or {})
+    given = tables.copy(given)
     local step = { verb = verb, may_fail = given.may_fail,
       caller = given.caller, name = verb } -- a spec may use any answer
     given.may_fail, pause = nil, nil

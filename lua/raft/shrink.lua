@@ -23,6 +23,7 @@ local members = require "raft.shrink.members"
 local rows = require "raft.shrink.rows"
 local sample = require "raft.shrink.sample"
 local schedules = require "raft.schedule"
+local tables = require "raft.support.tables"
 
 local count_of, is_action, is_decision = rows.count_of, rows.is_action,
   rows.is_decision
@@ -43,9 +44,7 @@ local Shrinker = {}
 Shrinker.__index = Shrinker
 
 for _, methods in ipairs { chance, sample } do
-  for name, method in pairs(methods) do
-    Shrinker[name] = method
-  end
+  tables.update(Shrinker, methods)
 end
 
 -- Extends the duration of a candidate schedule, because the failure may come
@@ -113,8 +112,7 @@ function Shrinker:try_seeds(candidate, seeds, is_smaller)
     return true
   end
   for seed = 1, seeds do
-    local other = cut.shallow(candidate)
-    other.seed = seed
+    local other = tables.copy(candidate, { seed = seed })
     if seed ~= candidate.seed and self:try(other, is_smaller) then
       return true
     end

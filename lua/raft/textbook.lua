@@ -22,6 +22,7 @@
 
 local core = require "raft.core"
 local membership = require "raft.textbook.membership"
+local tables = require "raft.support.tables"
 
 local MEMBERS_MAX = 15 -- RAFT_MEMBERS_MAX of core/base/limit.h
 
@@ -59,9 +60,7 @@ function Storage:write(ready)
     for index = #self.entries, ready.first, -1 do
       self.entries[index] = nil
     end
-    for _, entry in ipairs(ready.entries) do
-      self.entries[#self.entries + 1] = entry
-    end
+    tables.append(self.entries, ready.entries)
   end
 end
 
@@ -113,10 +112,7 @@ function textbook.node(options)
     id = options.id, now = 0, random = options.seed or options.id,
   }, options.storage:recovered())
   if not engine then return nil, message, code end
-  local entries = {}
-  for index, entry in ipairs(options.storage.entries) do
-    entries[index] = entry
-  end
+  local entries = tables.append({}, options.storage.entries)
   local self = setmetatable({
     id = options.id, engine = engine, entries = entries,
     storage = options.storage, now = 0, tick_us = options.tick_us or 10000,

@@ -17,6 +17,7 @@ local keys = require "raft.client.keys"
 local member = require "raft.unit.member"
 local quantity = require "raft.support.quantity"
 local scenario_machine = require "raft.scenario.machine"
+local tables = require "raft.support.tables"
 local upgrades = require "raft.scenario.result.upgrades"
 local user_line = require "raft.support.user_code.user_line"
 
@@ -210,9 +211,7 @@ function Unit:events(topic, given)
     elseif type(answer) ~= "table" or not answer.events then
       user_line.raise(where .. ": expected a machine made with raft.service")
     end
-    for _, event in ipairs(answer.events) do
-      list[#list + 1] = event
-    end
+    tables.append(list, answer.events)
     o.after = answer.position
   until not answer.more
   return list
@@ -323,10 +322,7 @@ end
 
 local function finish_class(name, class)
   user_line.check_calls(name, class)
-  local methods = {}
-  for key, method in pairs(class) do
-    methods[key] = method
-  end
+  local methods = tables.copy(class)
   class.__index, class.__metatable = methods, name
 end
 

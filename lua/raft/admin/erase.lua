@@ -6,6 +6,7 @@
 -- Rule: only a member's own answer counts as its confirmation.
 
 local core = require "raft.core"
+local ordered = require "raft.ordered"
 local request = require "raft.admin.request"
 
 local erase = {}
@@ -84,13 +85,7 @@ end
 ---@return raft.admin.Erased? detail
 local function conclude(members)
   local result, problems, texts = { erased = {} }, {}, {}
-  local ids = {}
-  for id in pairs(members) do
-    ids[#ids + 1] = id
-  end
-  table.sort(ids)
-  for _, id in ipairs(ids) do
-    local member = members[id]
+  for id, member in ordered.pairs(members) do
     if member.reason then
       table.insert(problems, { id = id, reason = member.reason })
       table.insert(texts, ("member %.0f %s"):format(id, member.reason))

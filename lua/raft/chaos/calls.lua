@@ -8,6 +8,7 @@
 
 local chaos_process = require "raft.chaos.process"
 local core = require "raft.core"
+local tables = require "raft.support.tables"
 
 ---@class Calls
 ---@field addresses string[]
@@ -238,11 +239,7 @@ end
 --- format as the simulator.
 ---@return table[]
 function Calls:operations()
-  local list = {}
-  for i, kept in ipairs(self.kept) do
-    list[i] = kept
-  end
-  return list
+  return tables.append({}, self.kept)
 end
 
 function Calls:close()

@@ -13,6 +13,7 @@
 local core = require "raft.core"
 local journal = require "raft.nemesis.journal"
 local streams = require "raft.chaos.streams"
+local tables = require "raft.support.tables"
 
 ---@class RealClock: RealBackend
 ---@field began integer monotonic time at the start of the run
@@ -147,10 +148,7 @@ end
 -- of a simulated run.
 ---@return SimResult
 function RealClock:result()
-  local made = {}
-  for name, value in pairs(self.counts) do
-    made[name] = value
-  end
+  local made = tables.copy(self.counts)
   made.seed, made.now = self.seed, self:now()
   made.events = self.records.last
   made.elections = self.records.elections

@@ -24,6 +24,7 @@ local real_clock = require "raft.chaos.clock"
 local records = require "raft.chaos.records"
 local shorten = require "raft.support.shorten"
 local state = require "raft.chaos.state"
+local tables = require "raft.support.tables"
 local upgrade = require "raft.chaos.upgrade"
 
 ---@class RealCluster: RealClock
@@ -51,9 +52,7 @@ local RealCluster = {}
 RealCluster.startup_timeout = "10s"
 
 for _, part in ipairs { real_clock, faults, membership, quiet_phase } do
-  for name, method in pairs(part) do
-    RealCluster[name] = method
-  end
+  tables.update(RealCluster, part)
 end
 
 local chaos_cluster = {}
@@ -152,10 +151,7 @@ function RealCluster:status(id)
   local shown = { id = id, state = member.state, paused = member.paused,
     code = member.code, detail = member.detail }
   shown.upgrade_code, shown.upgrade_text = upgrade.outcome(member)
-  for name, value in pairs(member:status() or {}) do
-    shown[name] = value
-  end
-  return shown
+  return tables.update(shown, member:status())
 end
 
 --- Returns the state of a member's machine.

@@ -13,6 +13,7 @@
 
 local parts = require "raft.check.parts"
 local search = require "raft.check.search"
+local tables = require "raft.support.tables"
 
 local check_counterexample = {}
 
@@ -325,10 +326,7 @@ function check_counterexample.make(part, model, setting, furthest)
   if not furthest.blocked then
     return nil -- out of memory before the offending operation was found
   end
-  local limits = {}
-  for name, value in pairs(setting.limits) do
-    limits[name] = value
-  end
+  local limits = tables.copy(setting.limits)
   limits.states = math.min(limits.states, TRY_STATES)
   limits.progress = nil
   local count, stuck = part:events(-furthest.blocked)

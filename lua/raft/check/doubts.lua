@@ -5,6 +5,7 @@
 
 local check_evidence = require "raft.check.evidence"
 local defaults = require "raft.support.defaults"
+local tables = require "raft.support.tables"
 
 local doubts = {}
 
@@ -69,10 +70,7 @@ function doubts.list(doubted)
   if doubted and doubted.doubt and doubted.doubt.text then
     list[1] = doubted.doubt
   end
-  for _, doubt in ipairs(doubted and doubted.doubts or {}) do
-    table.insert(list, doubt)
-  end
-  return list
+  return tables.append(list, doubted and doubted.doubts or {})
 end
 
 --- Returns whether a scenario accepts the doubt of that name.
@@ -80,12 +78,7 @@ end
 ---@param name string
 ---@return boolean
 function doubts.is_accepted(read, name)
-  for _, accepted in ipairs(read.accept or {}) do
-    if accepted == name then
-      return true
-    end
-  end
-  return false
+  return tables.contains(read.accept, name)
 end
 
 --- Removes the doubts that the scenario accepts. A recorded run has only

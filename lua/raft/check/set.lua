@@ -12,6 +12,8 @@
 -- Moments are positions in the list of events. A "step" is an operation with
 -- its 'position' in the part and the moments of its 'call' and 'finish'.
 
+local tables = require "raft.support.tables"
+
 local check_set = {}
 
 local ID = 4 -- bytes of an element's id, see models.new_ids
@@ -66,11 +68,7 @@ end
 -- show why that call comes before whatever follows.
 
 local function joined(steps, ...)
-  local all = { ... }
-  for _, step in ipairs(steps) do
-    all[#all + 1] = step
-  end
-  return all
+  return tables.append({ ... }, steps)
 end
 
 -- Returns the proof if one of an element's 'adds' has returned too early.

@@ -5,6 +5,7 @@
 
 local address = require "raft.support.address"
 local quantity = require "raft.support.quantity"
+local tables = require "raft.support.tables"
 
 local target = {}
 
@@ -94,11 +95,7 @@ end
 ---@return string? code
 function target.client(given)
   if not given.dir then
-    local wanted = { tls = given.tls }
-    for i, at in ipairs(given.to) do
-      wanted[i] = at
-    end
-    return wanted
+    return tables.append({ tls = given.tls }, given.to)
   end
   local ok, status, code = target.status(given)
   if not ok then

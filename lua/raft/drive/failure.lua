@@ -4,7 +4,6 @@
 -- with real calls. No scenario is saved before it has failed in the same way.
 
 local Runner = require "raft.testing.runner"
-local cut = require "raft.shrink.cut"
 local drive_steps = require "raft.drive.steps"
 local finding = require "raft.testing.finding"
 local logged = require "raft.drive.logged"
@@ -18,6 +17,7 @@ local scenario_subject = require "raft.scenario.result.subject"
 local shrink = require "raft.testing.shrink"
 local shrink_command = require "raft.scenario.result.shrink"
 local story = require "raft.scenario.result.story"
+local tables = require "raft.support.tables"
 local test_subject = require "raft.testing.subject"
 
 local wording_of = shrink_command.wording_of
@@ -39,7 +39,7 @@ local SLACKS_US = { 100000, 0, -100000, 10000 }
 ---@field result SimResult? its result
 
 local function new_case(subject, seed, name)
-  local options = cut.shallow(subject.scenario.driven)
+  local options = tables.copy(subject.scenario.driven)
   options.name = ("%s, seed %.0f: %s"):format(subject.label, seed, name)
   options.seed, options.bug = seed, subject.bug
   options.defaults = subject.defaults
@@ -53,7 +53,7 @@ end
 ---@return raft.shrink.Outcome
 local function play(case, steps, is_numbered)
   processes.check_interrupt()
-  local options = cut.shallow(case.options)
+  local options = tables.copy(case.options)
   options.steps = drive_steps.of_played(steps, is_numbered)
   local made = case.subject.scenario.remake(options)
   local result = made:run { lines = case.counts_lines }

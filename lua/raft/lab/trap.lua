@@ -6,6 +6,7 @@
 -- So a recorded run has these actions, and replays without the script.
 
 local source = require "raft.schedule.source"
+local tables = require "raft.support.tables"
 
 --- Selects messages. Any other key must equal that field of the message.
 ---@class LabFilter
@@ -38,12 +39,7 @@ local function is_among(id, wanted)
   if type(wanted) ~= "table" then
     return wanted == nil or wanted == id
   end
-  for _, one in ipairs(wanted) do
-    if one == id then
-      return true
-    end
-  end
-  return false
+  return tables.contains(wanted, id)
 end
 
 local function matches(filter, sent)
@@ -60,10 +56,7 @@ local function matches(filter, sent)
 end
 
 local function describe(filter)
-  local fields = {}
-  for key, wanted in pairs(filter) do
-    fields[key] = wanted
-  end
+  local fields = tables.copy(filter)
   fields.when = nil
   return source.value(fields) .. (filter.when and " and 'when'" or "")
 end

@@ -4,6 +4,7 @@
 
 local cycle = require "raft.nemesis.cycle"
 local nemesis = require "raft.nemesis.faults"
+local tables = require "raft.support.tables"
 
 local everything = {}
 
@@ -58,10 +59,7 @@ function everything.mix_options(o)
   end
   for _, row in ipairs(EVERYTHING) do
     if not without[row[1]] then
-      local one = { lasts = o.lasts }
-      for name, value in pairs(row[3] or {}) do
-        one[name] = value
-      end
+      local one = tables.update({ lasts = o.lasts }, row[3])
       local made = nemesis[row[1]](one)
       mixed[#mixed + 1] = NOT_IN_MAELSTROM[one.kind or row[1]]
         and unless_maelstrom(made) or made

@@ -6,6 +6,8 @@
 -- Only calls from the nemesis's coroutine and its descendants are recorded. The
 -- workload runs again in a replay, so it repeats any faults of its own.
 
+local tables = require "raft.support.tables"
+
 ---@class Journal
 ---@field faults ScheduledFault[]
 ---@field now fun(): integer microseconds; equal for the calls of one moment
@@ -55,17 +57,6 @@ function Journal:enter(fault)
   self.of[thread] = self.of[thread] and (fault or true)
 end
 
-local function copied(value)
-  if type(value) ~= "table" then
-    return value
-  end
-  local copy = {}
-  for key, item in pairs(value) do
-    copy[key] = copied(item)
-  end
-  return copy
-end
-
 --- Records a call of a method of the cluster.
 ---@param verb string
 ---@param ... any its arguments
@@ -74,7 +65,7 @@ function Journal:note(verb, ...)
   if not fault then
     return
   end
-  local row = copied { verb, ... }
+  local row = tables.deep_copy { verb, ... }
   row.at = ("%.0fms"):format((self.now() - self.began) / 1000)
   if fault == true then
     self.faults[#self.faults + 1] = row

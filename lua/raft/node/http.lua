@@ -3,6 +3,7 @@
 -- http.lua - reads the options of a member that concern HTTP.
 
 local list = require "raft.support.list"
+local tables = require "raft.support.tables"
 
 local http = {}
 
@@ -52,10 +53,7 @@ end
 
 -- Adds the host names of the options 'join' and 'advertise' to 'hosts'.
 local function with_own_names(hosts, o)
-  local addresses = { o.advertise }
-  for _, at in ipairs(o.join or {}) do
-    addresses[#addresses + 1] = at
-  end
+  local addresses = tables.append({ o.advertise }, o.join)
   for _, at in ipairs(addresses) do
     local name = read_host(at)
     if name then

@@ -5,6 +5,7 @@
 local names = require "raft.node.metric_names"
 local number = require "raft.support.number"
 local ordered = require "raft.ordered"
+local tables = require "raft.support.tables"
 local troubles = require "raft.node.troubles"
 
 local metrics = {}
@@ -44,10 +45,7 @@ end
 
 -- Returns a copy of 'labels' with one label added.
 local function with_label(labels, name, value)
-  local more = {}
-  for i, pair in ipairs(labels) do
-    more[i] = pair
-  end
+  local more = tables.append({}, labels)
   more[#more + 1] = { name, value }
   return more
 end

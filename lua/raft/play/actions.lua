@@ -8,6 +8,7 @@
 
 local core = require "raft.core"
 local json = require "raft.support.json"
+local tables = require "raft.support.tables"
 
 local actions = {}
 
@@ -68,12 +69,7 @@ end
 -- ---- links ------------------------------------------------------------------
 
 local function is_cut(run, from, to)
-  for _, id in ipairs(run.reader.cuts[from]) do
-    if id == to then
-      return true
-    end
-  end
-  return false
+  return tables.contains(run.reader.cuts[from], to)
 end
 
 -- The simulator counts how often a direction was cut, so each is cut only if it
@@ -208,15 +204,6 @@ local function idle_client(run, clients, member, home)
   end
 end
 
-local function is_among(list, value)
-  for _, one in ipairs(list) do
-    if one == value then
-      return true
-    end
-  end
-  return false
-end
-
 function ACTIONS.command(run, request, session)
   local subject, kind = session.subject, request.kind or "write"
   local member = whole(request.member or 0, "a member", 0, #run.reader.members)
@@ -228,7 +215,7 @@ function ACTIONS.command(run, request, session)
   local objection = ok and rule and rule(kind, command)
   if not ok then
     refuse("%s", bytes)
-  elseif kind ~= "write" and not is_among(subject.reads, kind) then
+  elseif kind ~= "write" and not tables.contains(subject.reads, kind) then
     refuse("Expected a write, or one of: %s.",
       table.concat(subject.reads, ", "))
   elseif objection then
@@ -298,7 +285,7 @@ function ACTIONS.transfer(run, request, session)
   local id, leader = id_of(run, request.member), leader_of(run)
   if id == leader then
     refuse("Member %d leads already.", id)
-  elseif not is_among(run.reader.members[leader].voters, id) then
+  elseif not tables.contains(run.reader.members[leader].voters, id) then
     refuse("Member %d is no voter.", id)
   end
   return function()

@@ -22,6 +22,7 @@ local save = require "raft.play.save"
 local session = require "raft.play.session"
 local stories = require "raft.play.stories"
 local subjects = require "raft.play.subjects"
+local tables = require "raft.support.tables"
 
 ---@class PlayAnswer
 ---@field take integer changes whenever frames are discarded
@@ -89,10 +90,7 @@ local function open(self, choice)
 end
 
 local function changed(choice, changes)
-  local copy = {}
-  for name, value in pairs(choice) do
-    copy[name] = value
-  end
+  local copy = tables.copy(choice)
   for name, value in pairs(changes) do
     copy[name] = value or nil
   end

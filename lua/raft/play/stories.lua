@@ -5,6 +5,7 @@
 local files = require "raft.support.files"
 local scenario_file = require "raft.scenario.file"
 local source = require "raft.support.user_code.source"
+local tables = require "raft.support.tables"
 
 local stories = {}
 
@@ -22,12 +23,7 @@ stories.names = { "figure_4", "figure_2", "terms", "split_vote",
 ---@param name any
 ---@return boolean
 function stories.has(name)
-  for _, known in ipairs(stories.names) do
-    if known == name then
-      return true
-    end
-  end
-  return false
+  return tables.contains(stories.names, name)
 end
 
 --- Returns the file of a story.

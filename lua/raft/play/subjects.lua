@@ -13,6 +13,7 @@ local shell = require "raft.support.shell"
 local sim = require "raft.sim"
 local source = require "raft.support.user_code.source"
 local stories = require "raft.play.stories"
+local tables = require "raft.support.tables"
 local test_subject = require "raft.testing.subject"
 local words = require "raft.report.film.words"
 
@@ -144,24 +145,16 @@ end
 
 -- ---- recordings -------------------------------------------------------------
 
-local function copy_of(given)
-  local copy = {}
-  for name, value in pairs(given) do
-    copy[name] = value
-  end
-  return copy
-end
-
 -- Returns a schedule whose final settling, if it has one, is an action, since
 -- a play goes on after it.
 local function with_settle(recorded)
-  local made, options = copy_of(recorded), recorded.options
+  local made, options = tables.copy(recorded), recorded.options
   for _, row in ipairs(recorded.schedule) do
     if row[1] == "settle" then
       return made
     end
   end
-  made.schedule = copy_of(recorded.schedule)
+  made.schedule = tables.copy(recorded.schedule)
   made.schedule[#made.schedule + 1] = options.settle_us ~= 0
     and options.checks ~= 0
     and { at = options.duration_us, after = 2 ^ 31, "settle" } or nil

@@ -5,6 +5,7 @@
 
 local ordered = require "raft.ordered"
 local show = require("raft.testing.compare.explain").show
+local tables = require "raft.support.tables"
 
 --- An argument that is looked up during a run. Its items are a path.
 ---@class raft.saved.Reference
@@ -141,12 +142,7 @@ local function has_shape(wanted, value)
       return false
     end
   end
-  for _, choice in ipairs(wanted.choices or {}) do
-    if choice == value then
-      return true
-    end
-  end
-  return not wanted.choices
+  return not wanted.choices or tables.contains(wanted.choices, value)
 end
 
 local function is_understood(handlers, step, call)

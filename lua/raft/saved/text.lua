@@ -3,16 +3,13 @@
 -- text.lua - writes steps with references as Lua.
 
 local Script = require "raft.saved.script"
-local cut = require "raft.shrink.cut"
 local source = require "raft.schedule.source"
+local tables = require "raft.support.tables"
 
 local text = {}
 
 local function call_of(reference)
-  local path = { key = reference.key }
-  for at, key in ipairs(reference) do
-    path[at] = key
-  end
+  local path = tables.append({ key = reference.key }, reference)
   if reference.of == "answer" then
     table.insert(path, 1, reference.step)
   else
@@ -48,7 +45,7 @@ end
 function text.prepare(steps, handlers)
   local copies, is_used = {}, {}
   for at = #steps, 1, -1 do
-    local step = cut.shallow(steps[at])
+    local step = tables.copy(steps[at])
     step.name, step.may_fail = is_used[step.name] and step.name, nil
     if (step.verb == "propose" or step.verb == "query") and not step.is_ok then
       local handler = handlers:find(step.value)

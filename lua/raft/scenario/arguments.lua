@@ -10,6 +10,7 @@ local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
+local tables = require "raft.support.tables"
 local user_line = require "raft.support.user_code.user_line"
 
 local arguments = {}
@@ -69,9 +70,7 @@ local function add_processes(ids, cluster, where, target)
     user_line.raise(where .. ": " .. select(2,
       messages.expected(table.concat(known, ", or "), target)))
   end
-  for _, id in ipairs(found) do
-    table.insert(ids, id)
-  end
+  tables.append(ids, found)
 end
 
 --- Checks an id, a name such as "worker", or a list of these.
@@ -147,11 +146,7 @@ function arguments.check_keys(where, given, names, aliases)
   end
   given = renamed --[[@as table]]
   for key in pairs(given) do
-    local known = false
-    for _, name in ipairs(names) do
-      known = known or name == key
-    end
-    if not known then
+    if not tables.contains(names, key) then
       local near = type(key) == "string" and messages.nearest(key, names)
       user_line.raise(('%s: unknown option "%s", %s'):format(where,
         tostring(key), near and ('did you mean "%s"?'):format(near)

@@ -14,6 +14,7 @@
 -- the two fields.
 
 local core = require "raft.core"
+local tables = require "raft.support.tables"
 
 local chances = {}
 
@@ -75,14 +76,9 @@ end
 ---@param schedule Schedule
 ---@return table options
 function chances.options(schedule)
-  local mixed = {}
-  for name, value in pairs(schedule.options or {}) do
-    mixed[name] = value
-  end
+  local mixed = tables.copy(schedule.options)
   if schedule.redraw then
-    for name, value in pairs(chances.rates(schedule) or {}) do
-      mixed[name] = value
-    end
+    tables.update(mixed, chances.rates(schedule))
     mixed.redraw = 1
     for longest, shortest in pairs { delay_max_us = "delay_min_us",
                                      sync_max_us = "sync_min_us" } do

@@ -5,6 +5,7 @@
 
 local core = require "raft.core"
 local number = require "raft.support.number"
+local tables = require "raft.support.tables"
 
 local source = {}
 
@@ -200,10 +201,7 @@ end
 ---  scenario
 ---@return string
 function source.text(given)
-  local copy = {}
-  for name, value in pairs(given) do
-    copy[name] = value
-  end
+  local copy = tables.copy(given)
   copy.machine = not given.of and (given.machine or "register") or nil
   return body_of(copy, { "local raft = require \"raft\"", "",
                           "return raft.scenario {" })

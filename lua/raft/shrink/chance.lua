@@ -15,6 +15,7 @@
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
 local chances = require "raft.schedule.chances"
+local tables = require "raft.support.tables"
 
 local count_of, is_action, is_decision = rows.count_of, rows.is_action,
   rows.is_decision
@@ -51,12 +52,6 @@ function Shrinker:has_many_decisions()
   return count_of(self.best, is_decision) > MANY
 end
 
-local function set_options(candidate, values)
-  for name, value in pairs(values) do
-    candidate.options[name] = value
-  end
-end
-
 --- Tries to reproduce the failure with all random decisions (lost messages,
 --- delays, …) removed from the schedule. If that does not work, removes only
 --- the decisions that are delays.
@@ -67,7 +62,7 @@ function Shrinker:calm_down(seeds)
   end } do
     for _, calm in ipairs(CALM) do
       local candidate = cut.without(self.best, is_dropped)
-      set_options(candidate, calm)
+      tables.update(candidate.options, calm)
       candidate.options.bits_by_time = 1
       if #candidate.schedule < #self.best.schedule
          and self:try_seeds(candidate, seeds) then
@@ -100,7 +95,7 @@ local function set_chance(candidate, number)
   candidate.options.bits_by_time = 1
   candidate.redraw = chances.rates(candidate) and number % 2 == 0 or nil
   if not candidate.redraw then
-    set_options(candidate, CALM[math.floor(number / 2) % #CALM + 1])
+    tables.update(candidate.options, CALM[math.floor(number / 2) % #CALM + 1])
   end
 end
 
@@ -164,7 +159,7 @@ function Shrinker:lower_rates()
   for _, name in ipairs(chances.names) do
     local best = self.best
     local calm = chances.calmest(name, best.options)
-    local rates = cut.shallow(chances.rates(best))
+    local rates = tables.copy(chances.rates(best))
     if calm and (rates[name] or 0) > calm then
       rates[name] = calm
       local candidate = chances.set_rates(Shrinker.drawn(best), rates)

@@ -9,7 +9,9 @@
 -- reductions may shrink the schedule after such a list was made. A reduction
 -- that no longer applies then returns nil.
 
+local ordered = require "raft.ordered"
 local rows = require "raft.shrink.rows"
+local tables = require "raft.support.tables"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
@@ -17,36 +19,13 @@ local shrink_cut = {}
 
 -- ---- modified copies of a schedule ----------------------------------------
 
---- Copies a value and all tables in it.
-local function copy_of(value)
-  if type(value) ~= "table" then
-    return value
-  end
-  local copy = {}
-  for key, item in pairs(value) do
-    copy[key] = copy_of(item)
-  end
-  return copy
-end
-
-shrink_cut.copy_of = copy_of
-
---- Copies a table, but not the tables in it.
-function shrink_cut.shallow(given)
-  local copy = {}
-  for key, value in pairs(given) do
-    copy[key] = value
-  end
-  return copy
-end
-
 --- Copies a schedule and its options. The rows are shared, since rows are
 --- never changed in place.
 ---@param schedule Schedule
 ---@return Schedule
 function shrink_cut.copy(schedule)
-  local copy = shrink_cut.shallow(schedule)
-  copy.options = copy_of(schedule.options)
+  local copy = tables.copy(schedule)
+  copy.options = tables.deep_copy(schedule.options)
   return copy
 end
 
@@ -89,7 +68,7 @@ function shrink_cut.window(schedule, from, length)
     elseif row.at < from or row.at > from + length then
       return nil
     end
-    local moved = shrink_cut.shallow(row)
+    local moved = tables.copy(row)
     moved.at, moved.after = row.at - from, nil
     return moved
   end)
@@ -101,15 +80,6 @@ end
 
 local KEPT = { duration_us = true, settle_us = true, clients = true,
                spares = true, settings = true }
-
-local function sorted_names(options)
-  local names = {}
-  for name in pairs(options) do
-    names[#names + 1] = name
-  end
-  table.sort(names)
-  return names
-end
 
 --- Returns functions that each simplify a schedule in one way: they set the
 --- seed to 1, remove unused spare members, or reset one option or limit to its
@@ -126,14 +96,14 @@ function shrink_cut.plainer_options(schedule)
     copy.options.spares = spares > 0 and spares or nil
     return spares < (best.options.spares or 0) and copy or nil
   end }
-  for _, name in ipairs(sorted_names(schedule.options)) do
+  for _, name in ipairs(ordered.keys(schedule.options)) do
     list[#list + 1] = not KEPT[name] and function (best)
       local copy = shrink_cut.copy(best)
       copy.options[name] = nil
       return best.options[name] ~= nil and copy or nil
     end or nil
   end
-  for _, name in ipairs(sorted_names(schedule.options.limits or {})) do
+  for _, name in ipairs(ordered.keys(schedule.options.limits or {})) do
     list[#list + 1] = function (best)
       local copy = shrink_cut.copy(best)
       if copy.options.limits then
@@ -182,7 +152,7 @@ local function move(schedule, at, time)
     if not row.at or number < at then
       return row
     end
-    local moved = copy_of(row)
+    local moved = tables.deep_copy(row)
     moved.at, moved.after = row.at - (from - time), nil
     return moved
   end)
@@ -234,7 +204,7 @@ end
 
 local function set_row(schedule, at, change)
   local row = schedule.schedule[at]
-  local copy = row and copy_of(row)
+  local copy = row and tables.deep_copy(row)
   if not copy or not change(copy) then
     return nil
   end

@@ -9,8 +9,7 @@
 local address = require "raft.support.address"
 local cut = require "raft.shrink.cut"
 local faults = require "raft.backend.faults"
-
-local copy_of = cut.copy_of
+local tables = require "raft.support.tables"
 
 local members = {}
 
@@ -35,7 +34,8 @@ local function side_without(side, gone)
 end
 
 local function action_without(row, gone)
-  local copy, subject = copy_of(row), faults.subject(faults.row(row[1]))
+  local copy = tables.deep_copy(row)
+  local subject = faults.subject(faults.row(row[1]))
   if subject == "link" then
     copy[2], copy[3] = side_without(row[2], gone), side_without(row[3], gone)
     return copy[2] and copy[3] and copy or nil
@@ -55,7 +55,7 @@ local function action_without(row, gone)
 end
 
 local function decision_without(row, gone)
-  local copy = copy_of(row)
+  local copy = tables.deep_copy(row)
   for _, name in ipairs { "from", "to", "member" } do
     if row[name] then
       copy[name] = without_member(row[name], gone)
@@ -133,7 +133,7 @@ local function give_client(schedule, from, to)
     if row.client == from then
       return nil
     elseif (row[1] == "invoke" or row[1] == "cancel") and row[2] == from then
-      local copy = copy_of(row)
+      local copy = tables.deep_copy(row)
       copy[2] = to
       return to and copy or nil
     end

@@ -15,6 +15,7 @@ local chances = require "raft.schedule.chances"
 local cut = require "raft.shrink.cut"
 local random = require "raft.support.random"
 local rows = require "raft.shrink.rows"
+local tables = require "raft.support.tables"
 
 ---@class Shrinker
 local Shrinker = {}
@@ -106,7 +107,7 @@ local function hurry(list, kept, drawn)
       local pause = before and row.at - before or math.min(row.at, FIRST_US)
       time = math.floor(time + pause / 2 ^ (drawn:number(halvings) - 1))
       before = row.at
-      local copy = to_leader(cut.shallow(row))
+      local copy = to_leader(tables.copy(row))
       copy.at, copy.after = time, nil
       made[#made + 1] = copy
     end

@@ -16,6 +16,7 @@ local options = require "raft.support.options"
 local quantity = require "raft.support.quantity"
 local schedule = require "raft.schedule"
 local swarm = require "raft.sim.swarm"
+local tables = require "raft.support.tables"
 local user_line = require "raft.support.user_code.user_line"
 
 local sim_options = {}
@@ -31,10 +32,7 @@ local FURTHER = {
     .. " leases and priorities" },
 }
 
-local ROWS, SCHEMA = {}, {}
-for name, row in pairs(FURTHER) do
-  SCHEMA[name] = row
-end
+local ROWS, SCHEMA = {}, tables.copy(FURTHER)
 for _, row in ipairs(core.sim_options()) do
   ROWS[row.name] = row
   SCHEMA[row.name] = SCHEMA[row.name] or { "any" }
@@ -118,24 +116,13 @@ function sim_options.value_of(name, value, level, alias)
   return number
 end
 
-local function is_group(name)
-  for _, group in ipairs(GROUPS) do
-    if group == name then
-      return true
-    end
-  end
-  return false
-end
-
 -- Flattens groups of options such as { faults = { crash = 3 } }, and resolves
 -- aliases. The second result has, for each option, the alias that was used.
 local function flatten(given)
   local flat = {}
   for name, value in pairs(given or {}) do
-    if is_group(name) and type(value) == "table" then
-      for inner, inner_value in pairs(value) do
-        flat[inner] = inner_value
-      end
+    if tables.contains(GROUPS, name) and type(value) == "table" then
+      tables.update(flat, value)
     else
       flat[name] = value
     end
@@ -154,9 +141,7 @@ end
 function sim_options.mix(...)
   local mixed = {}
   for i = 1, select("#", ...) do
-    for name, value in pairs((flatten((select(i, ...))))) do
-      mixed[name] = value
-    end
+    tables.update(mixed, (flatten((select(i, ...)))))
   end
   return mixed
 end

@@ -9,6 +9,7 @@
 -- the features that a cluster uses, such as leases.
 
 local random = require "raft.support.random"
+local tables = require "raft.support.tables"
 
 local MS = 1000
 
@@ -71,9 +72,7 @@ local CONTESTED = {
 
 local function draw_times(generator, options)
   if generator:number(3) == 1 then
-    for name, value in pairs(CONTESTED) do
-      options[name] = value
-    end
+    tables.update(options, CONTESTED)
     options.fault_us = 20 * MS * generator:number(6)
     options.fault_length_us = 40 * MS * generator:number(6)
   else
@@ -131,16 +130,6 @@ local function draw_uses(generator, options)
   end
 end
 
-local function laid_over(under, over)
-  local mixed = {}
-  for _, options in ipairs { under, over } do
-    for name, value in pairs(options or {}) do
-      mixed[name] = value
-    end
-  end
-  return mixed
-end
-
 --- Enables optional features such as leases at random, based on the seed.
 --- Options in 'given' keep their values.
 ---@param given table a flat table of options, without nested groups
@@ -149,8 +138,8 @@ end
 function swarm.add_uses(given, seed)
   local drawn = { limits = {}, heal = given.heal, obey = given.obey }
   draw_uses(random.new(seed), drawn)
-  local mixed = laid_over(drawn, given)
-  mixed.limits = laid_over(drawn.limits, given.limits)
+  local mixed = tables.copy(drawn, given)
+  mixed.limits = tables.copy(drawn.limits, given.limits)
   -- The option 'obey' ends a run by testing that a leadership transfer
   -- succeeds. That option must be off if members have priorities, because the
   -- preferred member would take the leadership back.

@@ -21,6 +21,7 @@ local ordered = require "raft.ordered"
 local path = require "raft.state.path"
 local printable = require "raft.support.printable"
 local records = require "raft.state.records"
+local tables = require "raft.support.tables"
 
 local shown = {}
 
@@ -74,11 +75,7 @@ local function keys_of(value)
       with_order[key] = HAS_ORDER[type(key)]
     end
   end
-  local keys = ordered.keys(with_order)
-  for _, key in ipairs(others) do
-    keys[#keys + 1] = key
-  end
-  return keys
+  return tables.append(ordered.keys(with_order), others)
 end
 
 --- Iterates over a table, a compact map or a view, in the order of the keys.

@@ -4,7 +4,6 @@
 
 local Handlers = require "raft.testing.calls.handlers"
 local Runner = require "raft.testing.runner"
-local cut = require "raft.shrink.cut"
 local explain = require "raft.testing.compare.explain"
 local outdated = require "raft.saved.outdated"
 local replay = require "raft.testing.shrink.replay"
@@ -13,6 +12,7 @@ local spec = require "raft.testing.spec"
 local stderr = require "raft.support.warnings"
 local story = require "raft.testing.story"
 local subject = require "raft.testing.subject"
+local tables = require "raft.support.tables"
 
 local finding = {}
 
@@ -100,7 +100,7 @@ local function marked_steps(runner)
     if step.is_generated then
       return runner.steps
     end
-    steps[at] = cut.shallow(step)
+    steps[at] = tables.copy(step)
     steps[at].is_generated = has_generator
   end
   return steps
@@ -123,7 +123,7 @@ function finding.shrunk(runner, handlers, given)
     return { kind = failure.kind, text = failure.text }
   end
   -- The lines and warnings of these attempts are no part of the report.
-  local other = Runner.new(runner.path, cut.shallow(runner.options))
+  local other = Runner.new(runner.path, tables.copy(runner.options))
   other.counts_lines, other.stops_at_errors = false, runner.stops_at_errors
   other.options.progress = given.progress or runner.options.progress
   local steps, small, runs = marked_steps(runner), nil, 0

@@ -8,8 +8,8 @@
 -- other value belongs to the machine, unless a client has sent it first.
 
 local Script = require "raft.saved.script"
-local cut = require "raft.shrink.cut"
 local ordered = require "raft.ordered"
+local tables = require "raft.support.tables"
 
 local references = {}
 
@@ -55,7 +55,7 @@ end
 ---@return raft.testing.Argument[]
 ---@return raft.machine.Handler?
 function references.open(step, handlers)
-  local copy, list = cut.shallow(step), {}
+  local copy, list = tables.copy(step), {}
   copy.value = Script.map(step.value, function(reference) return reference end)
   local handler = handlers:find(step.value,
     step.verb == "query" and "question" or "command")

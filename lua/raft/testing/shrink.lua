@@ -5,9 +5,9 @@
 
 local Script = require "raft.saved.script"
 local core = require "raft.core"
-local cut = require "raft.shrink.cut"
 local pauses = require "raft.testing.shrink.pauses"
 local references = require "raft.testing.references"
+local tables = require "raft.support.tables"
 local values = require "raft.testing.shrink.values"
 
 local shrink = {}
@@ -48,7 +48,7 @@ end
 -- Returns a step with its old values, or nil if it has lost their origin. A
 -- generator never sends an id that no answer gave, and a machine may trust it.
 local function literal_of(step, is_kept)
-  local copy, is_orphan = cut.shallow(step), false
+  local copy, is_orphan = tables.copy(step), false
   copy.value = Script.map(step.value, function(reference)
     if step.is_generated and not reference.is_guess then
       is_orphan = is_orphan or not is_kept[reference.step]
@@ -117,8 +117,7 @@ local function serialize(job, first, last)
   local changes = {}
   for at = first, math.min(last, #job.steps) do
     if job.steps[at].background then
-      changes[at] = cut.shallow(job.steps[at])
-      changes[at].background = false
+      changes[at] = tables.copy(job.steps[at], { background = false })
     end
   end
   job:try(changes)

@@ -7,6 +7,7 @@ local check_report = require "raft.check.report"
 local evidence = require "raft.chaos.directory.evidence"
 local guilty = require "raft.scenario.result.guilty"
 local picture = require "raft.scenario.result.picture"
+local tables = require "raft.support.tables"
 local trace_fault = require "raft.trace.fault"
 
 local summary = {}
@@ -45,10 +46,7 @@ end
 
 -- Beside a ready-made nemesis, the faults of a script are only in the trace.
 local function all_faults(run)
-  local faults = {}
-  for i, fault in ipairs(run.faults) do
-    faults[i] = fault
-  end
+  local faults = tables.append({}, run.faults)
   for _, band in ipairs(trace_fault.bands(run)) do
     if not is_part_of_any(band, run.faults) then
       table.insert(faults, band)

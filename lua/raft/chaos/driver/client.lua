@@ -15,6 +15,7 @@ local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local shorten = require "raft.support.shorten"
+local tables = require "raft.support.tables"
 
 local client = {}
 
@@ -38,11 +39,7 @@ end
 
 -- An empty table would be written as a list.
 local function object(fields)
-  local copy = setmetatable({}, {})
-  for name, value in pairs(fields) do
-    copy[name] = value
-  end
-  return copy
+  return setmetatable(tables.copy(fields), {})
 end
 
 local function member_of(place)

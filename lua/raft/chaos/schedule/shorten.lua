@@ -10,6 +10,7 @@
 
 local calls_of = require("raft.nemesis.schedule").calls_of
 local quantity = require "raft.support.quantity"
+local tables = require "raft.support.tables"
 local time_text = require("raft.schedule.source").time_text
 
 local shorten = {}
@@ -18,16 +19,6 @@ local TRIES = 2 -- of a candidate, if the whole schedule fails at once
 local MEASURE_SHARE = 1 / 4 -- of the budget
 local MARGIN_US = 1000 * 1000 -- workload before and after the faults
 
-local function with(given, changes)
-  local copy = {}
-  for _, fields in ipairs { given, changes } do
-    for key, value in pairs(fields) do
-      copy[key] = value
-    end
-  end
-  return copy
-end
-
 -- ---- candidates ------------------------------------------------------------
 
 local function without(plan, first, last)
@@ -35,7 +26,7 @@ local function without(plan, first, last)
   for i, fault in ipairs(plan.faults) do
     faults[#faults + 1] = (i < first or i > last) and fault or nil
   end
-  return with(plan, { faults = faults })
+  return tables.copy(plan, { faults = faults })
 end
 
 -- Returns the times of the first and the last call.
@@ -51,18 +42,19 @@ local function span_of(plan)
 end
 
 local function moved(call, by)
-  return with(call, { at = time_text(quantity.duration(call.at) - by) })
+  return tables.copy(call, { at = time_text(quantity.duration(call.at) - by) })
 end
 
 local function earlier(plan, by)
   local faults = {}
   for i, fault in ipairs(plan.faults) do
-    faults[i] = fault.at and moved(fault, by) or with(fault, {})
+    faults[i] = fault.at and moved(fault, by) or tables.copy(fault)
     for k, call in ipairs(fault.at and {} or fault) do
       faults[i][k] = moved(call, by)
     end
   end
-  return with(plan, { faults = faults, duration_us = plan.duration_us - by })
+  return tables.copy(plan,
+    { faults = faults, duration_us = plan.duration_us - by })
 end
 
 -- ---- the search ------------------------------------------------------------
@@ -101,7 +93,7 @@ end
 local function drop_time(search)
   local first, last = span_of(search.best)
   if search.best.duration_us >= last + 2 * MARGIN_US then
-    try(search, with(search.best, { duration_us = last + MARGIN_US }))
+    try(search, tables.copy(search.best, { duration_us = last + MARGIN_US }))
   end
   if first >= 2 * MARGIN_US then
     try(search, earlier(search.best, first - MARGIN_US))

@@ -12,6 +12,7 @@ local output = require "raft.support.output"
 local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
 local shorten = require "raft.support.shorten"
+local tables = require "raft.support.tables"
 
 ---@class ServicePlaces
 ---@field given ServiceOptions
@@ -104,10 +105,7 @@ local function wrap(self, place, words)
     line[#line + 1] = name .. "=" .. (fields.text(value)
       or refuse(self, "environment: " .. name, "a string", value))
   end
-  for _, word in ipairs(words) do
-    line[#line + 1] = word
-  end
-  return line
+  return tables.append(line, words)
 end
 
 -- ---- places ----------------------------------------------------------------

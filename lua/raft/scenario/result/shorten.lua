@@ -10,6 +10,7 @@ local chance = require "raft.shrink.chance"
 local chances = require "raft.schedule.chances"
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
+local tables = require "raft.support.tables"
 
 local shorten = {}
 
@@ -20,10 +21,7 @@ local SHORTEST_US = 20000
 -- Runs a candidate with the recorded random decisions, then with other seeds:
 -- in turn without any lost or late message, and with new ones.
 local function try(search, changes)
-  local candidate = cut.shallow(search.best)
-  for name, value in pairs(changes) do
-    candidate[name] = value
-  end
+  local candidate = tables.copy(search.best, changes)
   local ends = math.min(search.events + search.budget * CANDIDATE_SHARE,
     search.budget)
   for seed = 0, SEEDS do

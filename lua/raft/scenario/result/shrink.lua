@@ -15,16 +15,14 @@ local shrink = require "raft.shrink"
 local shorten = require "raft.scenario.result.shorten"
 local source = require "raft.schedule.source"
 local story = require "raft.scenario.result.story"
+local tables = require "raft.support.tables"
 
 local shrink_command = {}
 
 -- ---- methods --------------------------------------------------------------
 
 local function copied(given, change)
-  local copy = {}
-  for name, value in pairs(given) do
-    copy[name] = value
-  end
+  local copy = tables.copy(given)
   copy.schedule = {}
   for _, row in ipairs(given.schedule) do
     copy.schedule[#copy.schedule + 1] = change(row)
@@ -61,10 +59,7 @@ METHODS[3] = { name = "story", of = function(subject, given)
   local made = copied(given, function(row)
     return row.at == nil and row or nil
   end)
-  local options = {}
-  for name, value in pairs(given.options) do
-    options[name] = value
-  end
+  local options = tables.copy(given.options)
   local own = subject.options or {}
   options.duration_us, options.settle_us = own.duration_us, own.settle_us
   made.options, made.live, made.starts = options, true, nil

@@ -5,6 +5,8 @@
 -- A rule that is a function depends on the state. So this file remembers which
 -- callers each function has let pass, and prefers them.
 
+local tables = require "raft.support.tables"
+
 ---@class raft.lint.Names
 ---@field all string[]
 ---@field is_known table<string, true>
@@ -56,18 +58,12 @@ function Names:choose(handler, generator, owner)
         likely[#likely + 1] = name
       end
     end
-    for _, name in ipairs(self.passed[handler.rule] or {}) do
-      likely[#likely + 1] = name
-    end
+    tables.append(likely, self.passed[handler.rule])
     if handler.rule then
       odds = EXPLORE_ODDS
     end
   end
-  local is_owner_likely = not likely[1]
-  for _, name in ipairs(likely) do
-    is_owner_likely = is_owner_likely or name == owner
-  end
-  if owner and is_owner_likely then
+  if owner and (not likely[1] or tables.contains(likely, owner)) then
     likely = { owner }
   end
   if not likely[1] or generator:number(odds) == 1 then

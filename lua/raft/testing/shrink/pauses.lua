@@ -2,7 +2,7 @@
 --
 -- pauses.lua - how the shrinker changes the steps that let time pass.
 
-local cut = require "raft.shrink.cut"
+local tables = require "raft.support.tables"
 
 local pauses = {}
 
@@ -15,9 +15,7 @@ local function is_pause(step)
 end
 
 local function lasting(step, us)
-  local copy = cut.shallow(step)
-  copy.value = us
-  return copy
+  return tables.copy(step, { value = us })
 end
 
 --- Adds each pause to the next one, or the next one to it.

@@ -4,7 +4,7 @@
 
 local Script = require "raft.saved.script"
 local backend_state = require "raft.backend.state"
-local cut = require "raft.shrink.cut"
+local tables = require "raft.support.tables"
 
 local replay = {}
 
@@ -35,7 +35,7 @@ function replay.run(runner, steps, handlers, reads_state)
     if runner.failure then
       break
     end
-    local copy, bytes = cut.shallow(step), nil
+    local copy, bytes = tables.copy(step), nil
     if reads_state then
       bytes = runner.handle:view "state"
       runner.work = runner.work + #(bytes or "") / ENCODED_PER_WORK

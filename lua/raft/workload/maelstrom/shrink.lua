@@ -5,9 +5,9 @@
 -- The small run lists its additions and faults. The workload still heals the
 -- faults and waits before its last reads, so a correct program passes it.
 
-local cut = require "raft.shrink.cut"
 local processes = require "raft.scenario.processes"
 local source = require "raft.schedule.source"
+local tables = require "raft.support.tables"
 
 local shrink = {}
 
@@ -21,11 +21,7 @@ local FAULTS = { cut = true, mend = true, crash = true, kill = true,
 local function steps_of(given, result, duration_us)
   local steps, began = {}, result.history.operations[1].call_time
   if given.additions then
-    steps = cut.shallow(given.faults or {})
-    for _, row in ipairs(given.additions) do
-      table.insert(steps, row)
-    end
-    return steps
+    return tables.append(tables.copy(given.faults), given.additions)
   end
   for _, row in ipairs(result.schedule.schedule) do
     local at = FAULTS[row[1]] and row.at and START_US + row.at - began
@@ -44,7 +40,7 @@ end
 
 -- Returns options of raft.maelstrom, without the steps from 'first' to 'last'.
 local function options_of(given, steps, first, last)
-  local o, kept = cut.shallow(given), {}
+  local o, kept = tables.copy(given), {}
   o.additions, o.faults, o.nemesis = {}, {}, nil
   for i, step in ipairs(steps) do
     if i < first or i > last then

@@ -1,0 +1,65 @@
+-- SPDX-License-Identifier: MIT
+--
+-- tables.lua - copies, combines and searches tables. No copy has a metatable.
+
+local tables = {}
+
+local NONE = {}
+
+--- Sets the fields of 'more' in 'target'.
+---@param target table
+---@param more table?
+---@return table target
+function tables.update(target, more)
+  for key, value in pairs(more or NONE) do
+    target[key] = value
+  end
+  return target
+end
+
+--- Copies a table, but not the tables in it.
+---@param original table?
+---@param changes table? fields to set in the copy
+---@return table
+function tables.copy(original, changes)
+  return tables.update(tables.update({}, original), changes)
+end
+
+--- Copies a value and all tables in it.
+---@param value any without cycles
+---@return any
+function tables.deep_copy(value)
+  if type(value) ~= "table" then
+    return value
+  end
+  local copy = {}
+  for key, item in pairs(value) do
+    copy[key] = tables.deep_copy(item)
+  end
+  return copy
+end
+
+--- Adds the items of 'more' to the end of 'list'.
+---@param list table
+---@param more any[]?
+---@return table list
+function tables.append(list, more)
+  for _, item in ipairs(more or NONE) do
+    list[#list + 1] = item
+  end
+  return list
+end
+
+---@param list any[]?
+---@param value any
+---@return boolean
+function tables.contains(list, value)
+  for _, item in ipairs(list or NONE) do
+    if item == value then
+      return true
+    end
+  end
+  return false
+end
+
+return tables
