@@ -5,10 +5,9 @@
 --
 -- The shrinker repeats the run with fewer rows, members, clients and options.
 -- It keeps such a candidate schedule if the run fails the same check as the
--- original. The shrinker removes rows in chunks of decreasing size, as in delta
--- debugging (ddmin, Zeller & Hildebrandt 2002). Its budget counts runs and
--- simulator events rather than time, and its random choices use fixed seeds, so
--- the same schedule always gives the same result.
+-- original. Its budget counts runs and simulator events rather than time, and
+-- its random choices use fixed seeds, so the same schedule always gives the
+-- same result.
 --
 -- A recorded random decision refers to the Nth message of some kind, so
 -- removing one decision changes which messages the later decisions hit. If a
@@ -18,6 +17,7 @@
 
 local chance = require "raft.shrink.chance"
 local chances = require "raft.schedule.chances"
+local chunks = require "raft.support.chunks"
 local cut = require "raft.shrink.cut"
 local members = require "raft.shrink.members"
 local rows = require "raft.shrink.rows"
@@ -170,17 +170,11 @@ end
 --- chunks, from halves down to single rows.
 ---@param is_meant fun(row: table): boolean
 function Shrinker:drop_chunks(is_meant)
-  local size = math.ceil(count_of(self.best, is_meant) / 2)
-  while size >= 1 do
-    local first = 1
-    while first <= count_of(self.best, is_meant) and not self:is_spent() do
-      local last = first + size - 1
-      if not self:try_without(rows.nth_of(is_meant, first, last)) then
-        first = first + size
-      end
-    end
-    size = size == 1 and 0 or math.ceil(size / 2)
-  end
+  chunks.halve(chunks.forward, function ()
+    return self:is_spent() and 0 or count_of(self.best, is_meant)
+  end, function (first, last)
+    return self:try_without(rows.nth_of(is_meant, first, last))
+  end)
 end
 
 -- ---- steps ----------------------------------------------------------------

@@ -4,6 +4,7 @@
 -- a bare machine (finding.lua) or on a cluster (drive/failure.lua).
 
 local Script = require "raft.saved.script"
+local chunks = require "raft.support.chunks"
 local core = require "raft.core"
 local pauses = require "raft.testing.shrink.pauses"
 local references = require "raft.testing.references"
@@ -96,14 +97,13 @@ local function drop(job, is_dropped)
 end
 
 local function drop_chunks(job, size)
+  local function count() return job:is_spent() and 0 or #job.steps end
   while size > 0 do
-    local before, last = #job.steps, #job.steps
-    while last > 0 and not job:is_spent() do
-      local first = last - size + 1
-      drop(job, function(_, at) return at >= first and at <= last end)
-      -- Pairs overlap, since a step and its undoing can only go together.
-      last = math.min(size == 2 and last or first, #job.steps + 1) - 1
-    end
+    local before = #job.steps
+    -- Pairs overlap, since a step and its undoing can only go together.
+    chunks.backward(size == 2 and 1 or size, count, function(_, last)
+      drop(job, function(_, at) return at > last - size and at <= last end)
+    end)
     if size == 3 or size == 1 and #job.steps < before then
       size = 2
     else

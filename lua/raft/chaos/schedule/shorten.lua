@@ -9,6 +9,7 @@
 -- often it fails, so fresh ones measure that.
 
 local calls_of = require("raft.nemesis.schedule").calls_of
+local chunks = require "raft.support.chunks"
 local quantity = require "raft.support.quantity"
 local tables = require "raft.support.tables"
 local time_text = require("raft.schedule.source").time_text
@@ -72,22 +73,16 @@ local function try(search, candidate, tries)
   end
 end
 
--- Removes faults in chunks of decreasing size, as in delta debugging. Later
--- faults go first, since they may follow the failure.
+-- Later faults go first, since they may follow the failure.
 local function drop_faults(search)
-  local size = #search.best.faults
-  if size == 0 or try(search, without(search.best, 1, size), 1) then
+  local function count() return #search.best.faults end
+  if count() == 0 or try(search, without(search.best, 1, count()), 1) then
     return
   end
-  while size > 1 do
-    size = math.ceil(size / 2)
-    for last = #search.best.faults, 1, -size do
-      local candidate = without(search.best, last - size + 1, last)
-      if candidate.faults[1] then
-        try(search, candidate)
-      end
-    end
-  end
+  chunks.halve(chunks.backward, count, function(first, last)
+    local candidate = without(search.best, first, last)
+    return candidate.faults[1] and try(search, candidate)
+  end)
 end
 
 local function drop_time(search)

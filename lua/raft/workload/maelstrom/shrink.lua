@@ -5,6 +5,7 @@
 -- The small run lists its additions and faults. The workload still heals the
 -- faults and waits before its last reads, so a correct program passes it.
 
+local chunks = require "raft.support.chunks"
 local processes = require "raft.scenario.processes"
 local source = require "raft.schedule.source"
 local tables = require "raft.support.tables"
@@ -86,15 +87,8 @@ function shrink.run(original, given, new, result, path)
   if not try_without(0, 0) then
     return nil
   end
-  local size = #steps
-  while size > 1 do
-    size = math.ceil(size / 2)
-    for last = #steps, 1, -size do
-      if events < EVENTS then
-        try_without(last - size + 1, last)
-      end
-    end
-  end
+  chunks.halve(chunks.backward,
+    function() return events < EVENTS and #steps or 0 end, try_without)
   return ('return require "raft.maelstrom" %s\n'):format(source.value(best)),
     ("%d of its requests and %d of its faults"):format(#best.additions,
       #best.faults)
