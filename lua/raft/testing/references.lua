@@ -8,8 +8,8 @@
 -- other value belongs to the machine, unless a client has sent it first.
 
 local Script = require "raft.saved.script"
+local call_arguments = require "raft.testing.arguments"
 local ordered = require "raft.ordered"
-local tables = require "raft.support.tables"
 
 local references = {}
 
@@ -29,46 +29,6 @@ local AMOUNTS = { amount = true, count = true, n = true, by = true, qty = true,
 ---@field entries integer? the length of the runner's log after this step
 ---@field background boolean? on a cluster: the next step does not wait for it
 ---@field prolong boolean? on a cluster: this sleep may last longer
-
----@class raft.testing.Argument
----@field holder table
----@field key any of the value in its holder
----@field name string?
----@field wanted table its declaration; empty if it has none
-
-local function add_arguments(list, holder, key, name, wanted)
-  local value = holder[key]
-  table.insert(list, { holder = holder, key = key, name = name,
-    wanted = wanted })
-  if type(value) == "table" and getmetatable(value) ~= Script.REFERENCE then
-    for inner in ordered.pairs(value) do
-      add_arguments(list, value, inner, type(inner) == "string" and inner
-        or name, wanted.item or (wanted.fields or {})[inner] or {})
-    end
-  end
-end
-
---- Copies a step, and lists the arguments of the copy, nested ones too.
----@param step raft.testing.Played
----@param handlers raft.lint.Handlers
----@return raft.testing.Played copy
----@return raft.testing.Argument[]
----@return raft.machine.Handler?
-function references.open(step, handlers)
-  local copy, list = tables.copy(step), {}
-  copy.value = Script.map(step.value, function(reference) return reference end)
-  local handler = handlers:find(step.value,
-    step.verb == "query" and "question" or "command")
-  if handler then
-    for at = 2, math.max(#copy.value, #handler.parameters + 1) do
-      add_arguments(list, copy.value, at, handler.parameters[at - 1],
-        (handler.types or {})[at - 1] or {})
-    end
-  elseif step.verb ~= "advance" then
-    add_arguments(list, copy, "value", nil, {})
-  end
-  return copy, list, handler
-end
 
 local function is_scalar(value)
   return type(value) == "string" or type(value) == "number" and value == value
@@ -257,7 +217,7 @@ end
 function references.link(played, handlers)
   local steps, calls, chosen, firsts = {}, {}, {}, {}
   for at, original in ipairs(played) do
-    local step, arguments, handler = references.open(original, handlers)
+    local step, arguments, handler = call_arguments.of_step(original, handlers)
     step.name = (handler and handler.name or "step") .. "_" .. at
     steps[at], calls[at] = step, { step = step, handler = handler or {},
       sent = {}, answers = places_in(step.is_ok and step.answer, {}, {}, 0) }

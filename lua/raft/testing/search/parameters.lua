@@ -7,8 +7,14 @@
 -- the parameter is bound: it takes an id, an epoch or a token.
 
 local Samples = require "raft.testing.calls.samples"
-local arguments = require "raft.testing.search.arguments"
+local arguments = require "raft.testing.arguments"
 local random = require "raft.support.random"
+
+---@class raft.search.Argument: raft.testing.Argument
+---@field param raft.search.Parameter? what the search has learned about it
+---@field row raft.search.Row? the row of the state that its value comes from
+---@field column raft.search.Column? the value's column in that row
+---@field way number? how the value was chosen; see raft.search.Parameter
 
 ---@class raft.search.Parameter
 ---@field successes number weighted by UNAIDED
@@ -66,7 +72,7 @@ local function weight_of(arg, column)
   local share = ((param.hits[column] or 0) + 1) / (param.successes + 1)
   local is_id = is_named or column.is_key and arg.name:find "%f[%a]id$"
   if column.type ~= type(arg.holder[arg.key])
-     and (arg.wanted or not is_id) then
+     and (arg.wanted.kind or not is_id) then
     share = 0
   end
   local cube = share * share * share -- pow() differs between C libraries
@@ -115,7 +121,7 @@ end
 
 -- A handler without declarations may rely on numbers like the guessed ones.
 local function fits(arg, value)
-  if arg.wanted then
+  if arg.wanted.kind then
     return Samples.fits(arg.wanted, value)
   end
   return type(value) == "string" or value > 0 and value % 1 == 0
@@ -183,11 +189,17 @@ end
 ---@return table[] arguments for Parameters:learn
 ---@return integer case a hash of its choices, and of the rows that it names
 function Parameters:fill(handler, sample)
-  local call, list = arguments.open(handler, sample)
-  local taken, case = {}, 0
+  local call, all = arguments.of_call(sample, handler)
+  local list, taken, case = {}, {}, 0
+  for _, arg in ipairs(all) do
+    local kind = type(arg.holder[arg.key])
+    if arg.path and (kind == "string" or kind == "number") then
+      list[#list + 1] = arg
+    end
+  end
   for _, arg in ipairs(list) do
     local wanted = arg.wanted
-    if not wanted or wanted.min and wanted.kind ~= "duration" then
+    if not wanted.kind or wanted.min and wanted.kind ~= "duration" then
       local param = self.known[arg.path] or { successes = 0, hits = {},
         best = 1, weights = {}, tries = {}, wins = {} }
       self.known[arg.path], arg.param = param, param
@@ -197,7 +209,8 @@ function Parameters:fill(handler, sample)
       end
       if arg.row and param.best >= BOUND then
         case = case + arg.row.shape
-      elseif wanted and not (arg.row or wanted.from or wanted.examples) then
+      elseif wanted.kind and not (arg.row or wanted.from or wanted.examples)
+      then
         narrow(self, arg, appeal_of(list))
       end
     elseif wanted.choices and arg.holder == call then

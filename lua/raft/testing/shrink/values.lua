@@ -4,8 +4,8 @@
 -- within their ranges, and never a generator's: a machine may rely on both.
 
 local Samples = require "raft.testing.calls.samples"
+local call_arguments = require "raft.testing.arguments"
 local core = require "raft.core"
-local references = require "raft.testing.references"
 
 local values = {}
 
@@ -18,7 +18,7 @@ local function open(job, at)
   if not step or step.is_generated or job:is_spent() then
     return step, {}
   end
-  return references.open(step, job.handlers)
+  return call_arguments.of_step(step, job.handlers)
 end
 
 -- If a declaration has examples, the machine may understand nothing else.
