@@ -53,6 +53,12 @@ static inline void luaL_setfuncs (lua_State *L, const luaL_Reg *list,
 #endif
 #endif
 
+#if LUA_VERSION_NUM >= 503
+#define binding_push_integer(L, value) lua_pushinteger (L, (lua_Integer)(value))
+#else /* lua_Integer may have only 32 bits */
+#define binding_push_integer(L, value) lua_pushnumber (L, (lua_Number)(value))
+#endif
+
 /* The operators t[at], t[at] = (the value that is popped), #t and a < b, with
 ** their metamethods. The indexes must be positive. */
 #if LUA_VERSION_NUM >= 503

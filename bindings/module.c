@@ -86,16 +86,6 @@ static void push_limits (lua_State *L) {
   }
 }
 
-static const char *level_name (unsigned level) {
-  switch (level) {
-    case RAFT_TRACE_ERROR: return "error";
-    case RAFT_TRACE_WARN: return "warn";
-    case RAFT_TRACE_INFO: return "info";
-    case RAFT_TRACE_DEBUG: return "debug";
-    default: return "wire";
-  }
-}
-
 static void push_traces (lua_State *L) {
   int kind;
   lua_newtable (L);
@@ -104,7 +94,7 @@ static void push_traces (lua_State *L) {
     lua_createtable (L, 0, 2);
     lua_pushstring (L, raft_trace_name (row));
     lua_setfield (L, -2, "name");
-    lua_pushstring (L, level_name (raft_trace_level_of (row)));
+    lua_pushstring (L, raft_trace_level_name (row));
     lua_setfield (L, -2, "level");
     lua_rawseti (L, -2, kind);
   }

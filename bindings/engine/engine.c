@@ -18,6 +18,7 @@
 #include "bindings/engine/events.h"
 #include "bindings/engine/names.h"
 #include "bindings/value/field.h"
+#include "bindings/value/value.h"
 
 #define ENGINE "raft.engine"
 #define PANICKED 1 /* distinct from all error codes, which are negative */
@@ -120,10 +121,7 @@ static int fail (lua_State *L, struct engine *engine, int status) {
   if (status == PANICKED) {
     return luaL_error (L, "assert: %s", engine->why);
   }
-  lua_pushnil (L);
-  lua_pushstring (L, raft_error_text (status));
-  lua_pushstring (L, raft_error_name (status));
-  return 3;
+  return binding_push_failure (L, status, NULL);
 }
 
 /* new (options, recovered) creates an engine that starts from the state

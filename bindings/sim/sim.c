@@ -10,6 +10,7 @@
 #include "bindings/sim/sim.h"
 
 #include "bindings/value/field.h"
+#include "bindings/value/value.h"
 #include "sim/check/state.h"
 #include "sim/client/client.h"
 #include "sim/member/member.h"
@@ -280,10 +281,7 @@ static int method_invoke (lua_State *L) {
     sim_guarded (sim, call_invoke, &box);
   }
   if (box.number == 0) {
-    lua_pushnil (L);
-    lua_pushstring (L, raft_error_text (box.status));
-    lua_pushstring (L, raft_error_name (box.status));
-    return 3;
+    return binding_push_failure (L, box.status, NULL);
   }
   lua_pushinteger (L, (lua_Integer)box.number);
   return 1;

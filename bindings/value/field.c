@@ -305,14 +305,6 @@ void field_push_word (lua_State *L, const struct field_words *words,
   }
 }
 
-static void push_number (lua_State *L, uint64_t value) {
-#if LUA_VERSION_NUM >= 503
-  lua_pushinteger (L, (lua_Integer)value);
-#else
-  lua_pushnumber (L, (lua_Number)value);
-#endif
-}
-
 void field_push_hex (lua_State *L, uint64_t value) {
   char text[17];
   (void)snprintf (text, sizeof text, "%016llx", (unsigned long long)value);
@@ -321,14 +313,14 @@ void field_push_hex (lua_State *L, uint64_t value) {
 
 void field_push_bits (lua_State *L, uint64_t value) {
   if (value <= FIELD_MAX) {
-    push_number (L, value);
+    binding_push_integer (L, value);
   } else {
     field_push_hex (L, value);
   }
 }
 
 void field_set_number (lua_State *L, const char *name, uint64_t value) {
-  push_number (L, value);
+  binding_push_integer (L, value);
   lua_setfield (L, -2, name);
 }
 

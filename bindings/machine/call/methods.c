@@ -62,11 +62,7 @@ const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
 }
 
 static void set_number (lua_State *L, const char *name, uint64_t value) {
-#if LUA_VERSION_NUM >= 503
-  lua_pushinteger (L, (lua_Integer)value);
-#else
-  lua_pushnumber (L, (lua_Number)value);
-#endif
+  binding_push_integer (L, value);
   lua_setfield (L, -2, name);
 }
 

@@ -55,14 +55,6 @@ static inline int records_push (lua_State *L, int table,
 #endif
 }
 
-static inline void records_push_integer (lua_State *L, int64_t integer) {
-#if LUA_VERSION_NUM >= 503
-  lua_pushinteger (L, integer);
-#else
-  lua_pushnumber (L, (lua_Number)integer);
-#endif
-}
-
 RAFT_HIDDEN_BEGIN
 
 /* Returns whether a field of a table is true. */

@@ -102,7 +102,7 @@ static bool count (lua_State *L, const struct records_plan *plan) {
     set_field (L, PLAN_COLLECTION, UP_BYTES, OF_COLLECTION);
   }
   if (plan->last_id != 0) {
-    records_push_integer (L, plan->last_id);
+    binding_push_integer (L, plan->last_id);
     set_field (L, PLAN_COLLECTION, RECORDS_LAST_ID, OF_IDS);
   }
   return true;
