@@ -3,8 +3,8 @@
 -- saved.lua - raft.saved: what the files of saved failures call.
 
 local Handlers = require "raft.testing.calls.handlers"
-local Script = require "raft.saved.script"
-local outdated = require "raft.saved.outdated"
+local Script = require "raft.testing.saved.script"
+local outdated = require "raft.testing.saved.outdated"
 local quantity = require "raft.support.quantity"
 local stderr = require "raft.support.warnings"
 local subject = require "raft.testing.subject"

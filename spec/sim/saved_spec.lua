@@ -8,7 +8,7 @@ local core = require "raft.core"
 local drive = require "raft.drive"
 local failure = require "raft.drive.failure"
 local files = require "spec.lua.unit.files"
-local finding = require "raft.testing.finding"
+local finding = require "raft.lint.finding"
 local logged = require "raft.drive.logged"
 local output = require "raft.support.output"
 local saved = require "raft.saved"
@@ -369,7 +369,8 @@ describe("a saved failure #slow #once", function()
 
   it("writes any string as a string", function()
     assert.equal('{ "reference1", saved.answer { "a" } }',
-      require("raft.saved.text").value { "reference1", saved.answer { "a" } })
+      require("raft.testing.saved.text").value { "reference1",
+        saved.answer { "a" } })
   end)
 
   it("refuses a misspelt field or name", function()

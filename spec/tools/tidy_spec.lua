@@ -254,6 +254,14 @@ describe("tidy: includes", function ()
       :find("core/log.h has no row", 1, true))
   end)
 
+  it("finds a cycle through a module whose rows are apart", function ()
+    assert.matches("^core/b/b.h:1: core/b must not include core/a/low,",
+      dependencies({ ["core/a/low/low.h"] = "",
+        ["core/b/b.h"] = '#include "a/low/low.h"',
+        ["core/a/a.c"] = '#include "b/b.h"' },
+        "| `core/a/low` | x |\n| `core/b` | x |\n| `core/a` | x |\n"))
+  end)
+
   it("finds directories without a row, and rows without files", function ()
     assert.is_truthy(changed("core/new/a.c", ""):find("core/new/a.c:1: its "
       .. "directory has no row", 1, true))

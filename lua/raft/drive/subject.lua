@@ -6,7 +6,7 @@
 local Commands = require "raft.testing.calls.commands"
 local core = require "raft.core"
 local evidence = require "raft.scenario.evidence"
-local outdated = require "raft.saved.outdated"
+local outdated = require "raft.testing.saved.outdated"
 local test_subject = require "raft.testing.subject"
 
 ---@class DriveSubject

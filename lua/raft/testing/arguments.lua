@@ -3,7 +3,7 @@
 -- arguments.lua - lists the arguments of a call, for the search and the
 -- shrinker, which both change them in a copy.
 
-local Script = require "raft.saved.script"
+local Script = require "raft.testing.saved.script"
 local ordered = require "raft.ordered"
 local tables = require "raft.support.tables"
 

@@ -7,7 +7,7 @@
 -- Small values are often equal by chance, so their names must agree too. Any
 -- other value belongs to the machine, unless a client has sent it first.
 
-local Script = require "raft.saved.script"
+local Script = require "raft.testing.saved.script"
 local call_arguments = require "raft.testing.arguments"
 local ordered = require "raft.ordered"
 

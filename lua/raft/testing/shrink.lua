@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- shrink.lua - makes failing steps fewer and simpler. The caller plays them, on
--- a bare machine (finding.lua) or on a cluster (drive/failure.lua).
+-- a bare machine (lint/finding.lua) or on a cluster (drive/failure.lua).
 
-local Script = require "raft.saved.script"
+local Script = require "raft.testing.saved.script"
 local chunks = require "raft.support.chunks"
 local core = require "raft.core"
 local pauses = require "raft.testing.shrink.pauses"

@@ -11,8 +11,8 @@
 -- A table row covers both the directory and the Lua file with the row's name
 -- (lua/raft/chaos and lua/raft/chaos.lua). A file belongs to the row with the
 -- longest matching path. It may include only files of rows above its own, or of
--- its own module (core/sim and core/sim/net), so there is no cycle between
--- modules.
+-- its own module (core/sim and core/sim/net). Another module's last row counts,
+-- so there is no cycle between modules.
 
 local source = require "scripts.lib.rules.source"
 
@@ -93,15 +93,17 @@ end
 
 --- Parses the dependency tables of a document. Each row has a directory's
 --- 'path', its 'line' in the document, and the 'heading' above its table. The
---- resulting list is also indexed by path.
+--- list is also indexed by path, and its field 'ends' has each module's last
+--- line.
 function include.rows(document)
-  local rows, heading = {}, nil
+  local rows, heading = { ends = {} }, nil
   for number, line in ipairs(source.lines(document)) do
     heading = line:match("^#+ (.*)") or heading
     local path = line:match("^| `([%w_/]+)` |[^|]+|$")
     if path and root_of(path) then
       local row = { path = path, line = number, heading = heading }
       rows[#rows + 1], rows[path] = row, row
+      rows.ends[module_of(path)] = number
     end
   end
   return rows
@@ -173,7 +175,7 @@ local function check_order(rows, file, exists, found)
     local problem
     if target and not other then
       problem = ("%s has no row in %s"):format(target, include.DOCUMENT)
-    elseif other and other.line > row.line
+    elseif other and rows.ends[module_of(other.path)] > row.line
       and module_of(other.path) ~= module_of(row.path) then
       problem = ("%s must not include %s, which comes later in %s")
         :format(row.path, other.path, include.DOCUMENT)

@@ -2,7 +2,7 @@
 --
 -- replay.lua - plays steps that may have references on a runner.
 
-local Script = require "raft.saved.script"
+local Script = require "raft.testing.saved.script"
 local backend_state = require "raft.backend.state"
 local tables = require "raft.support.tables"
 

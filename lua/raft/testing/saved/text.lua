@@ -2,7 +2,7 @@
 --
 -- text.lua - writes steps with references as Lua.
 
-local Script = require "raft.saved.script"
+local Script = require "raft.testing.saved.script"
 local source = require "raft.schedule.source"
 local tables = require "raft.support.tables"
 

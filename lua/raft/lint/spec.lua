@@ -6,7 +6,7 @@
 local references = require "raft.testing.references"
 local quantity = require "raft.support.quantity"
 local saved = require "raft.saved"
-local saved_text = require "raft.saved.text"
+local saved_text = require "raft.testing.saved.text"
 local source = require "raft.schedule.source"
 local unit = require "raft.unit"
 local warnings = require "raft.watcher.warnings"

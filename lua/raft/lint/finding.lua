@@ -5,10 +5,10 @@
 local Handlers = require "raft.testing.calls.handlers"
 local Runner = require "raft.testing.runner"
 local explain = require "raft.testing.compare.explain"
-local outdated = require "raft.saved.outdated"
+local outdated = require "raft.testing.saved.outdated"
 local replay = require "raft.testing.shrink.replay"
 local shrink = require "raft.testing.shrink"
-local spec = require "raft.testing.spec"
+local spec = require "raft.lint.spec"
 local stderr = require "raft.support.warnings"
 local story = require "raft.testing.story"
 local subject = require "raft.testing.subject"
@@ -16,7 +16,7 @@ local tables = require "raft.support.tables"
 
 local finding = {}
 
-local CALL_WORK = 250 -- of a usual call, see runner/work.lua
+local CALL_WORK = 250 -- of a usual call, see testing/runner/work.lua
 local THOROUGH_CALLS = 1300 -- what the comparisons of a sequence count as
 
 --- Describes a failure, with the latest command before it.
