@@ -52,6 +52,15 @@ describe("revision 2 of Maelstrom's workloads", function()
     passes_without_revision "test-lin-kv.lua"
   end)
 
+  it("doubts refusals only from a member that serves other types", function()
+    local flags = "--node-count 3 --time-limit 3 --rate 10"
+    plant("kv.lua", 'BUG == "refuses".-then',
+      'request.command.type == "cas" then')
+    assert.matches("no cas succeeded, so", test(3, flags))
+    plant("kv.lua", 'BUG == "refuses".-then', "node.id > 1 then")
+    test(0, flags)
+  end)
+
   it("begins values at 0", function()
     plant("broadcast.lua", "if has%[value%]", "%0 or value == 0")
     assert.matches("add 0 ", test(1, "-w broadcast --time-limit 2"))
