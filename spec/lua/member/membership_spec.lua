@@ -139,6 +139,29 @@ describe("a member", function()
     assert.equal("learner", requests[1][2])
   end)
 
+  it("searches less often while there is no leader", function()
+    local now, second = 0, 1000 * 1000
+    local clock = stub(require "raft.core", "now").invokes(function()
+      return now
+    end)
+    finally(function() clock:revert() end)
+    local function next_pause()
+      now = node.jobs[1].due
+      step()
+      return (node.jobs[1].due - now) / second
+    end
+    node.options.advertise, status.role = "new", "follower"
+    Job.start(node, join.announce, function() end)
+    for _, pause in ipairs { 0.1, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 5, 5 } do
+      assert.equal(pause, next_pause())
+    end
+    status.role = "leader"
+    assert.equal(0.1, next_pause())
+    assert.same({ { 2, "at", "new" } }, requests)
+    status.role = "follower"
+    assert.equal(0.1, next_pause())
+  end)
+
   local function outcome_of_leave(timeout_us, ...)
     local outcome
     requests, codes = {}, { ... }
