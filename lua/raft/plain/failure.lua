@@ -84,7 +84,10 @@ function failure.why_unanswered(call)
   end
   local is_slow = call.sent_at and call.deadline - call.sent_at >= SLOW_US
   local code = not is_slow and is_reached and call.refusal.code
-  if code and UNTIL_DEADLINE[code] then
+  if code == "not_leader" and (call.refusal.detail.leader or 0) ~= 0 then
+    return "the leader was not reached, nothing was applied: "
+      .. members:describe(call.only), code
+  elseif code and UNTIL_DEADLINE[code] then
     return UNTIL_DEADLINE[code] .. members:describe(call.only), code
   elseif is_slow or call.unresolved > 0 then
     return "the deadline passed before a response arrived: "

@@ -451,6 +451,18 @@ describe("raft.plain", function()
     assert.equal("not_leader", code_of(client:query "x"))
   end)
 
+  it("tells a leader that it cannot reach from no leader", function()
+    for text, hint in pairs { ["^no leader is known"] = { leader = 0 },
+      ["^the leader was not reached"] = { leader = 4, address = "x:1" },
+    } do
+      local _, message, code = rig(function(request)
+        return request.to == "x" and DROPPED or refusal("not_leader", hint)
+      end):propose "x"
+      assert.equal("not_leader", code)
+      assert.matches(text, message)
+    end
+  end)
+
   it("reports misuse at the caller's line", function()
     local client = rig(script(1))
     for text, fn in pairs {

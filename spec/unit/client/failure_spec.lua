@@ -83,15 +83,21 @@ describe("client: failure", function ()
   it("names a leader that it cannot reach, as behind a tunnel", function ()
     local leader = "luaraft-3.luaraft-members.default.svc.cluster.local:7101"
     local runtime = new { addresses = { "localhost:7101" } }
-    runtime.client:propose(encode "x")
-    local done = finish(runtime, function (what, endpoint, request)
+    local function redirect(what, endpoint, request)
       if what == "connect" and endpoint == 0 then
         runtime.client:connected(endpoint)
       elseif what == "send" then
         runtime:refuse(endpoint, request.id, "not_leader",
           { leader = 3, address = leader })
       end
-    end)
+    end
+    runtime.client:query(encode "x", "linear")
+    assert.matches("^the leader was not reached, nothing was applied: ",
+      finish(runtime, redirect).detail)
+    runtime.client:propose(encode "x")
+    local done = finish(runtime, redirect)
+    assert.equal("not_leader", done.code)
+    assert.matches("^the leader was not reached", done.detail)
     assert.matches("cannot connect to " .. leader, done.detail, 1, true)
   end)
 
