@@ -6,6 +6,7 @@
 -- from this file. These begin with a letter, and the client's own with "_".
 
 local json = require "raft.support.json"
+local set_of = require("raft.support.list").set_of
 
 local methods = {}
 
@@ -23,17 +24,6 @@ local methods = {}
 ---@field scope table<string, true> the names that a further parameter avoids
 ---@field answer raft.arguments.Type
 ---@field shape string of the answer, as code
-
---- Returns a set of names that are taken.
----@param words string with spaces between them
----@return table<string, true>
-function methods.scope(words)
-  local scope = {}
-  for word in words:gmatch "%S+" do
-    scope[word] = true
-  end
-  return scope
-end
 
 local function identifier(text)
   return (text:gsub("[^A-Za-z0-9]", "_"):gsub("^[0-9_]", "x%0"):gsub("^$", "x"))
@@ -121,7 +111,7 @@ local function shape_of(wanted)
 end
 
 local function method_of(handler, verb, keywords)
-  local scope, parameters = methods.scope(keywords), {}
+  local scope, parameters = set_of(keywords), {}
   local names = claim_all(scope, handler.parameters, {})
   local may_be_omitted = true
   for i = #names, 1, -1 do

@@ -3,6 +3,7 @@
 -- python.lua - writes a typed client for Python 3.9 and later.
 
 local methods = require "raft.stubs.methods"
+local set_of = require("raft.support.list").set_of
 
 local python = {}
 
@@ -214,7 +215,7 @@ end
 ---@param description raft.machine.Description
 ---@return string
 function python.write(description)
-  local scope = methods.scope(RESERVED)
+  local scope = set_of(RESERVED)
   local list = methods.of(description, scope, RESERVED)
   for _, method in ipairs(list) do -- parameters hide types too
     for name in pairs(method.scope) do

@@ -3,6 +3,7 @@
 -- typescript.lua - writes a typed client for TypeScript.
 
 local methods = require "raft.stubs.methods"
+local set_of = require("raft.support.list").set_of
 
 local typescript = {}
 
@@ -121,7 +122,7 @@ end
 ---@param description raft.machine.Description
 ---@return string
 function typescript.write(description)
-  local file, class = { HEAD, scope = methods.scope(RESERVED) }, { CLASS }
+  local file, class = { HEAD, scope = set_of(RESERVED) }, { CLASS }
   for _, method in ipairs(methods.of(description, file.scope, KEYWORDS)) do
     local parameters = {}
     for i, one in ipairs(method.parameters) do

@@ -9,6 +9,7 @@ local address = require "raft.support.address"
 local change = require "raft.support.change"
 local quantity = require "raft.support.quantity"
 local messages = require "raft.support.messages"
+local tables = require "raft.support.tables"
 
 local options = {}
 
@@ -140,24 +141,6 @@ local function unknown_key(key, schema)
     table.concat(names, ", "))
 end
 
--- Compares two values. Tables are compared by content.
-local function is_same(one, other)
-  if type(one) ~= "table" or type(other) ~= "table" then
-    return one == other
-  end
-  for key, value in pairs(one) do
-    if not is_same(value, other[key]) then
-      return false
-    end
-  end
-  for key in pairs(other) do
-    if one[key] == nil then
-      return false
-    end
-  end
-  return true
-end
-
 --- Replaces aliases of options, such as earlier names, by the current names.
 --
 --   local SCHEMA = { timeout = { "duration" },
@@ -176,7 +159,7 @@ function options.rename(given, schema)
     local name = schema[key] and schema[key].alias or key
     if name ~= key and given[name] == nil then
       written[name] = key
-    elseif name ~= key and not is_same(value, given[name]) then
+    elseif name ~= key and not tables.equal(value, given[name]) then
       return nil, ("options %s and %s are the same: expected one of them, got"
         .. " both with different values"):format(name, key)
     end

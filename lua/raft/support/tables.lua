@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- tables.lua - copies, combines and searches tables. No copy has a metatable.
+-- tables.lua - copies, compares and searches tables. No copy has a metatable.
 
 local tables = {}
 
@@ -60,6 +60,27 @@ function tables.contains(list, value)
     end
   end
   return false
+end
+
+--- Compares two values. Tables are compared by content.
+---@param one any
+---@param other any
+---@return boolean
+function tables.equal(one, other)
+  if type(one) ~= "table" or type(other) ~= "table" then
+    return one == other
+  end
+  for key, value in pairs(one) do
+    if not tables.equal(value, other[key]) then
+      return false
+    end
+  end
+  for key in pairs(other) do
+    if one[key] == nil then
+      return false
+    end
+  end
+  return true
 end
 
 return tables
