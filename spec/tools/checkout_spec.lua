@@ -153,7 +153,7 @@ describe("a checkout #once", function ()
   it("refuses a group that it does not know", function ()
     assert.same(
       { 2, "usage: scripts/setup [--check]"
-        .. " [demo|build|quick|test|all|full|bench|platforms]\n" },
+        .. " [demo|build|quick|test|all|full|bench|platforms|kernel]\n" },
       { sh "scripts/setup --check tests" })
   end)
 
