@@ -3,7 +3,7 @@
 ** socket.c - the userdata raft.socket: a TCP socket that never blocks.
 **
 **   socket_connect (host, port)   a socket that is connecting; or nil, message
-**   socket_listen (host)          a listener at a free port; or nil, message
+**   socket_listen (host, port?)   a listener and its port; or nil, message, code
 **   socket:is_connected (wait_us) true, false (not yet); or nil, message
 **   socket:send (text)            how many bytes it took; or nil, message
 **   socket:receive ()             what has arrived, possibly ""; nil at the end
@@ -65,6 +65,13 @@ static struct socket_box *push_box (lua_State *L) {
   return box;
 }
 
+static void close_box (struct socket_box *box) {
+  if (box->fd >= 0) {
+    (void)close (box->fd);
+    box->fd = -1;
+  }
+}
+
 static bool configure (int fd) {
   int on = 1;
   return fd >= 0 && fcntl (fd, F_SETFD, FD_CLOEXEC) == 0
@@ -72,48 +79,88 @@ static bool configure (int fd) {
          && setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0;
 }
 
-static bool begin (int fd, const struct addrinfo *at, bool listens) {
-  if (listens) {
-    return bind (fd, at->ai_addr, at->ai_addrlen) == 0
-           && listen (fd, BACKLOG) == 0;
+static void push_port (lua_State *L, int fd, bool is_own) {
+  union socket_address at;
+  socklen_t size = sizeof at;
+  memset (&at, 0, sizeof at);
+  if ((is_own ? getsockname (fd, &at.any, &size)
+              : getpeername (fd, &at.any, &size)) != 0) {
+    lua_pushnil (L);
+  } else {
+    lua_pushinteger (L, ntohs (at.any.sa_family == AF_INET ? at.v4.sin_port
+                                                           : at.v6.sin6_port));
   }
-  return connect (fd, at->ai_addr, at->ai_addrlen) == 0 || errno == EINPROGRESS;
-}
-
-/* Pushes a socket for the host in argument 1, or nil and a message. */
-static int push_socket (lua_State *L, const char *port, bool listens) {
-  const char *host = luaL_checkstring (L, 1);
-  struct socket_box *box = push_box (L);
-  struct addrinfo hints, *found;
-  int reason;
-  memset (&hints, 0, sizeof hints);
-  hints.ai_family = strchr (host, ':') != NULL ? AF_INET6 : AF_INET;
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICSERV;
-  reason = getaddrinfo (host, port, &hints, &found);
-  if (reason != 0) {
-    return push_failure (L, gai_strerror (reason));
-  }
-  box->fd = socket (found->ai_family, SOCK_STREAM, 0);
-  reason = configure (box->fd) && begin (box->fd, found, listens) ? 0 : errno;
-  freeaddrinfo (found);
-  if (reason != 0 && box->fd >= 0) {
-    (void)close (box->fd);
-    box->fd = -1;
-  }
-  return reason == 0 ? 1 : push_failure (L, strerror (reason));
 }
 
 static int socket_connect (lua_State *L) {
   lua_Integer port = luaL_checkinteger (L, 2);
+  const char *host = luaL_checkstring (L, 1);
+  const char *service = lua_pushfstring (L, "%d", (int)port);
+  struct socket_box *box = push_box (L);
+  struct addrinfo hints = { .ai_socktype = SOCK_STREAM,
+                            .ai_flags = AI_NUMERICSERV };
+  struct addrinfo *found;
+  int reason;
   if (port < 1 || port > UINT16_MAX) {
     return push_failure (L, "expected a port from 1 to 65535");
   }
-  return push_socket (L, lua_pushfstring (L, "%d", (int)port), false);
+  hints.ai_family = strchr (host, ':') != NULL ? AF_INET6 : AF_INET;
+  reason = getaddrinfo (host, service, &hints, &found);
+  if (reason != 0) {
+    return push_failure (L, gai_strerror (reason));
+  }
+  box->fd = socket (found->ai_family, SOCK_STREAM, 0);
+  if (!configure (box->fd)
+      || connect (box->fd, found->ai_addr, found->ai_addrlen) != 0) {
+    reason = errno == EINPROGRESS ? 0 : errno;
+  }
+  freeaddrinfo (found);
+  if (reason != 0) {
+    close_box (box);
+    return push_failure (L, strerror (reason));
+  }
+  return 1;
+}
+
+/* Returns 0, or an errno. */
+static int listen_at (struct socket_box *box, const struct addrinfo *at) {
+  int on = 1, reason = 0;
+  box->fd = socket (at->ai_family, SOCK_STREAM, 0);
+  if (!configure (box->fd)
+      || setsockopt (box->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0
+      || bind (box->fd, at->ai_addr, at->ai_addrlen) != 0
+      || listen (box->fd, BACKLOG) != 0) {
+    reason = errno;
+    close_box (box);
+  }
+  return reason;
+}
+
+int *binding_socket_listen (lua_State *L) {
+  const char *host = luaL_checkstring (L, 1);
+  const char *service = luaL_optstring (L, 2, "0");
+  struct socket_box *box = push_box (L);
+  struct addrinfo hints = { .ai_socktype = SOCK_STREAM,
+                            .ai_flags = AI_NUMERICSERV };
+  struct addrinfo *found;
+  int reason = 0, lookup = getaddrinfo (host, service, &hints, &found);
+  if (lookup == 0) {
+    for (struct addrinfo *at = found; at && box->fd < 0; at = at->ai_next) {
+      reason = listen_at (box, at);
+    }
+    freeaddrinfo (found);
+  }
+  if (box->fd < 0) {
+    push_failure (L, lookup != 0 ? gai_strerror (lookup) : strerror (reason));
+    lua_pushstring (L, reason == EADDRINUSE ? "address_in_use" : "invalid");
+    return NULL;
+  }
+  push_port (L, box->fd, true);
+  return &box->fd;
 }
 
 static int socket_listen (lua_State *L) {
-  return push_socket (L, "0", true);
+  return binding_socket_listen (L) != NULL ? 2 : 3;
 }
 
 /* ---- methods ----------------------------------------------------------- */
@@ -163,19 +210,6 @@ static int socket_accept (lua_State *L) {
   return configure (box->fd) ? 1 : 0;
 }
 
-static void push_port (lua_State *L, int fd, bool is_own) {
-  union socket_address at;
-  socklen_t size = sizeof at;
-  memset (&at, 0, sizeof at);
-  if ((is_own ? getsockname (fd, &at.any, &size)
-              : getpeername (fd, &at.any, &size)) != 0) {
-    lua_pushnil (L);
-  } else {
-    lua_pushinteger (L, ntohs (at.any.sa_family == AF_INET ? at.v4.sin_port
-                                                           : at.v6.sin6_port));
-  }
-}
-
 static int socket_ports (lua_State *L) {
   int fd = check_fd (L);
   push_port (L, fd, true);
@@ -189,11 +223,7 @@ static int socket_fd (lua_State *L) {
 }
 
 static int socket_close (lua_State *L) {
-  struct socket_box *box = luaL_checkudata (L, 1, SOCKET);
-  if (box->fd >= 0) {
-    (void)close (box->fd);
-    box->fd = -1;
-  }
+  close_box (luaL_checkudata (L, 1, SOCKET));
   return 0;
 }
 
