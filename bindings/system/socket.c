@@ -3,7 +3,7 @@
 ** socket.c - the userdata raft.socket: a TCP socket that never blocks.
 **
 **   socket_connect (host, port)   a socket that is connecting; or nil, message
-**   socket_listen (host, port?)   a listener and its port; or nil, message, code
+**   socket_listen (host, port?)   a listener, its port; or nil, message, code
 **   socket:is_connected (wait_us) true, false (not yet); or nil, message
 **   socket:send (text)            how many bytes it took; or nil, message
 **   socket:receive ()             what has arrived, possibly ""; nil at the end
