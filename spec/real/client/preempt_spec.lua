@@ -342,19 +342,23 @@ describe("a shared client", function()
     end, one))
   end)
 
-  it("keeps a hook in C on the callback of a single request", function()
+  it("keeps a hook in C on the program's own functions", function()
     open("raft.client", Host.poll)
     local hooks = {}
     local function note() hooks[#hooks + 1] = debug.gethook() end
     host:run(start(function()
+      client:go(note)
       client:propose(add(0), note)
+      client:propose(add(0), { index = true }, note)
       client:run()
     end, many))
-    assert.equal("external hook", table.concat(hooks))
+    assert.equal(("external hook"):rep(3), table.concat(hooks))
   end)
 
-  for owner, wanted in pairs { host = 0, debugger = 2 } do
-    it("gives its coroutines only a debugger's hook: " .. owner, function()
+  for owner, wanted in pairs { HAProxy = 0, debugger = 2, host = 2 } do
+    it("gives its coroutines each hook but HAProxy's: " .. owner, function()
+      rawset(_G, "core", { register_task = owner ~= "host" and print or nil })
+      finally(function() rawset(_G, "core", nil) end)
       open("raft.client", Host.poll)
       local hooks, mirror = {}, nil
       local function note() hooks[#hooks + 1] = debug.gethook() end
