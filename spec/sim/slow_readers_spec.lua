@@ -50,6 +50,26 @@ describe("sim: readers", function ()
     end)
   end)
 
+  it("stay at a stalled member if no other can lead", function ()
+    for _, case in ipairs { { 1, "4s", "1ms" }, { 2, "4s", "1ms" },
+      { 2, "1800ms", "900ms" } } do -- in 900 ms, member 3 begins a term
+      local id, sync, gap = case[1], case[2], case[3]
+      passes({}, function (cluster, writer)
+        cluster:disk(id, { slow = sync })
+        cluster:spawn(function () writer:try("propose", { "set", "x", 1 }) end)
+        cluster:sleep "20ms"
+        cluster:spawn(function ()
+          cluster:sleep "50ms"
+          cluster:crash(3 - id)
+          cluster:sleep(gap)
+          cluster:crash(3)
+        end)
+        assert.equal(1, cluster:client(id):query({ "get", "x" },
+          { read = "follower", wait = "5s" }).value)
+      end)
+    end
+  end)
+
   it("leave a leader that has stood aside with a hung disk", function ()
     passes({ 3 }, function (cluster, writer)
       local seen = mirror_at(cluster, 1)

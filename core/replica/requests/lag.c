@@ -17,6 +17,7 @@
 
 #include "replica/common/activity.h"
 #include "replica/inside.h"
+#include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/requests/inside.h"
 
@@ -145,8 +146,18 @@ static void refuse_reads (struct replica *replica, const char *why) {
 }
 
 /* Without a leader, watch_log notices no hung disk. That is typical of a leader
-** that has stood aside (raft/unfit.c). Its queries with a wait have no near
-** timeout, so they would miss the new leader's writes until apply_stall. */
+** that has stood aside (raft/unfit.c). Unless a later term has begun, this
+** member may be the only one that can still answer its reads. */
+static bool is_stranded (const struct replica *replica) {
+  raft_term term;
+  return replica->leader == RAFT_ID_NONE && replica->stall.is_sync
+         && is_overdue (replica, replica_log_syncs (replica).started)
+         && raft_term_of (replica->raft, replica->commit, &term) == RAFT_OK
+         && term < replica->term;
+}
+
+/* Queries with a wait have no near timeout, so they would miss the new leader's
+** writes until apply_stall. */
 static void refuse_stranded (struct replica *replica) {
   struct replica_reads *reads = &replica->requests->reads;
   uint32_t slot = reads->lists[READ_APPLYING].first;
@@ -177,7 +188,7 @@ bool replica_process_lag (struct replica *replica) {
   why = replica_why_lagging (replica);
   if (why != NULL) {
     refuse_reads (replica, why);
-  } else if (replica->leader == RAFT_ID_NONE && replica->stall.is_sync
+  } else if (is_stranded (replica)
              && (replica->options.old_rules & RAFT_OLD_SLOWNESS) == 0) {
     refuse_stranded (replica);
   }
