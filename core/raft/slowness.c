@@ -32,6 +32,7 @@
 #define REPORTED 2 /* it reports its second worst window */
 #define FACTOR 3
 #define PATIENCE_US (15 * RAFT_SECOND) /* before the second hand-over */
+#define QUIET_US (60 * RAFT_SECOND)    /* an earlier relapse logs no warning */
 #define MEMORY_US (3600 * RAFT_SECOND) /* until past slowness is forgotten */
 
 /* A paused process shows in the later gauges too, so it comes first. */
@@ -85,6 +86,8 @@ static void become_slow (struct raft *raft, unsigned part, raft_time delay_us) {
   struct raft_slowness *slow = &raft->slowness;
   if (raft->now >= slow->until) {
     slow->since = raft->now;
+  }
+  if (slow->until == 0 || raft->now >= slow->until + QUIET_US) {
     raft_trace_event (raft, SLOW, part_names[part], delay_us);
   }
   if (raft->now >= longer (slow->until, raft->took_over) + MEMORY_US) {

@@ -178,6 +178,15 @@ describe("sim: seats:", function ()
     assert.equal("swapping 3>5, swapping 2>4", moves())
   end)
 
+  it("a slow spare does not warn again at each rare write", function ()
+    start()
+    cluster:slow(4, 0.1 * SECOND)
+    run(10)
+    cluster:run_for(20 * SECOND)
+    run(2)
+    assert.equal(1, #cluster:records "^raft%.slow")
+  end)
+
   it("a voter that flaps lends its seat once, and gets it back", function ()
     start(SWAPS)
     for _ = 1, 3 do
