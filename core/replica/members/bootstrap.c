@@ -152,14 +152,17 @@ bool replica_is_twin_cluster (const struct replica *replica, uint64_t cluster) {
   return differing != 0 && (differing & WIRE_UNSALTED_BITS) == 0;
 }
 
-/* Returns whether this member has made its cluster with a salt. */
+/* Returns whether this member has made its cluster with a salt, or has always
+** been its only member. */
 static bool is_founder (const struct replica *replica) {
   const struct raft_slice *first = &replica->members->first;
   struct wire_configuration value;
   struct wire_entry entry;
   return first->data != NULL
          && wire_entry_decode (first->data, first->size, &entry) == RAFT_OK
-         && entry.random != 0
+         && (entry.random != 0
+             || replica->members->configuration.used
+                  == replica->identity.member)
          && wire_configuration_decode (
               (struct wire_view){ entry.payload, entry.payload_size }, &value,
               NULL) == RAFT_OK

@@ -57,11 +57,23 @@ with_site("create", function ()
       site:run(2, { listen = "0.0.0.0:7100" })
     end, "needs the option listen")
   end)
+end)
 
+with_site("a second founder", function ()
   it("ends when the peers of an earlier founder call #long #all", function ()
     site:grow(2)
     site:stop(1)
     assert(site:run(1, { create = true, dir = site:dir_of "again" }))
+    assert.equal("wiped", (site:fate(1)))
+  end)
+
+  it("ends also if init has made its directory", function ()
+    site:grow(2)
+    site:stop(1)
+    local dir = site:dir_of "again"
+    assert(require "raft".init { dir = dir, id = 1, name = "spec",
+      members = { site:at(1) } })
+    assert(site:run(1, { dir = dir }))
     assert.equal("wiped", (site:fate(1)))
   end)
 
