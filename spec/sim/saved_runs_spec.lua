@@ -4,13 +4,18 @@
 
 local sim_command = require "spec.support.sim_command"
 
--- Returns the output of a run, which must fail.
-local function replay(release, name)
+-- Returns a directory with the files of a release, and one of them as run.lua.
+local function open(release, name)
   local command = sim_command.open()
   finally(function() command:close() end)
   command:shell(("cp %s/spec/fixture/runs_%s/* . && mv %s.txt run.lua")
     :format(command.root, release, name))
-  local code, out = command:sim "run.lua --no-shrink"
+  return command
+end
+
+-- Returns the output of a run, which must fail.
+local function replay(release, name)
+  local code, out = open(release, name):sim "run.lua --no-shrink"
   assert.equal(1, code, out)
   return out
 end
@@ -54,4 +59,29 @@ describe("a run of 1.5.0 #once", function()
     assert.matches("the other server leads (at 7.414 s)",
       replay("1.5.0", "aside-1-small"), 1, true)
   end)
+end)
+
+describe("a run of 1.6.0 #once", function()
+  for _, row in ipairs {
+    { "doors-1-small", "the timer lock(1): it returned false (at 61.451 s)" },
+    { "tickets-1-small", '["take"] gives 1 here (at 1.530 s)' },
+    { "slow-1-small", "another member leads (at 4.246 s)" },
+    { "test-g-set-1-small", "did not reach every member (at 21.011 s)" },
+  } do
+    it("replays: " .. row[1], function()
+      assert.matches(row[2], replay("1.6.0", row[1]), 1, true)
+    end)
+  end
+
+  for _, row in ipairs {
+    { "doors_found_spec", '"doors lock" is broken after entry 11' },
+    { "tickets_found_spec", "answers differently: 1, not 2" },
+  } do
+    it("replays: " .. row[1], function()
+      local command = open("1.6.0", row[1])
+      local _, _, err = command:shell(command:words():match "^%S+"
+        .. " -e 'function it(_, body) body() end describe = it' run.lua")
+      assert.matches(row[2], err, 1, true)
+    end)
+  end
 end)

@@ -104,6 +104,14 @@ describe("sim: seats:", function ()
     assert.is_nil(cluster:leader())
   end)
 
+  it("a swap has the trace of 1.6.0 #recorded", function ()
+    start(SWAPS)
+    cluster:kill(3)
+    run(10)
+    assert.same({ "swapping 3>4", "d586e985efc16b7b" },
+      { moves(), cluster:result().trace_hash })
+  end)
+
   local FAULTS = {
     { "a full disk", function (id) cluster:fill(id, 0) end },
     { "a hung disk", function (id) cluster:slow(id, 100 * SECOND) end },

@@ -52,6 +52,13 @@ describe("a tour #once", function()
     assert.same({}, process.find(program))
   end)
 
+  it_with_links("replays a cell that 1.6.0 has saved #full", function()
+    Cluster.sh("cp spec/fixture/runs_1.6.0/tour* " .. runs.dir)
+    local code, said = runs:run(runs:write("run", runs:read "tour-replay.txt"))
+    assert.equal(1, code, said)
+    assert.matches("\n  worker +REPEATED", said)
+  end)
+
   it_with_links("leaves no process after Ctrl-C #full", function()
     local pid = runs:start(test)
     Runs.wait("a visit", function() return runs:read "run.out":find "1 of" end)

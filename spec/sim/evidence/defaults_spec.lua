@@ -2,6 +2,7 @@
 --
 -- What defaults = "1.6" changes, and that a test without it keeps its verdict.
 
+local defaults = require "raft.support.defaults"
 local doubts = require "raft.check.doubts"
 local drive = require "raft.drive"
 local faults_file = require "raft.chaos.schedule.file"
@@ -26,6 +27,24 @@ local function writer(condition)
 end
 
 local COUNTS = "run = function() count = count + 1; assert(count == 1) end"
+
+describe("the defaults of 1.6", function()
+  it("never change", function()
+    local names = {}
+    for _, row in ipairs(defaults.ROWS) do
+      if row.since == "1.6" then
+        table.insert(names, row.rule or row.doubt)
+      end
+    end
+    assert.same({ "settings", "fresh_file", "strict_search", "refuses_unused",
+      "turns", "prompt_end", "real_endings", "no_write", "no_read",
+      "unanswered", "unheard_member", "missed_fault", "no_last_write",
+      "refused_read", "idle_fault", "untested_cell", "failed_act",
+      "judge_result", "blind_judge", "blind_model", "no_value", "no_check" },
+      names)
+    assert.equal(5, defaults.get("1.6", "settings"))
+  end)
+end)
 
 describe("the option defaults", function()
   local command
