@@ -197,7 +197,7 @@ local function settle(self)
 end
 
 -- Returns how much time has passed, which may be less than 'us'.
-local function advance(self, us)
+local function advance(self, us, from_entry)
   local start, jumps = math.max(self.wall, self.time), 0
   while self.wall < start + us and not self.failure do
     local jump = start + us - self.wall
@@ -209,6 +209,9 @@ local function advance(self, us)
     if self.wanted then
       tick(self)
       settle(self)
+    end
+    if from_entry and self.time > self.wall then -- a tick may have set a timer
+      start, self.wall = start + self.time - self.wall, self.time
     end
     if jumps == JUMPS_MAX then
       us = math.max(self.wall - start, 0)
@@ -250,7 +253,7 @@ function Runner:play(step)
     if step.from_entry then
       self.wall = math.max(self.wall, self.time)
     end
-    return true, advance(self, step.value)
+    return true, advance(self, step.value, step.from_entry)
   elseif step.verb == "propose" then
     local ok, answer = apply(self,
       { command = step.value, client = step.caller })

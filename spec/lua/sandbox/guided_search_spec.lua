@@ -114,7 +114,11 @@ describe("the guided search #slow", function()
         self.ends = self:time() + 10000000
         self:after("10s", "expire")
       end
-      function S.timer:expire() self.is_wrong = self:time() < self.ends end
+      function S.timer:expire()
+        self.is_wrong = self:time() < self.ends
+        if math.random(2) == 1 then self:after("0s", "renew") end
+      end
+      S.timer.renew = S.command.take
     ]], 200)
   end)
 
