@@ -51,6 +51,7 @@ describe("the search of luaraft sim #once", function()
       assert.is_not_nil(line[key], key)
     end
     assert.is_number(line.failure.time_us)
+    assert.is_true(line.story.blames_service)
     assert.matches('<failure type="invariant".*open 4854347',
       command:read "a.xml")
     assert.equal(1, (command:sim "door-1-small.lua --no-shrink"))

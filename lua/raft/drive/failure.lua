@@ -221,6 +221,9 @@ function failure.of_search(subject, runner, given, progress)
   local found, played, runs = finding.shrunk(runner, case.handlers,
     { progress = progress, is_whole = given.no_shrink })
   ---@cast found table
+  if found.story then
+    found.story.blames_service = true
+  end
   local saved = { finding = found, story = found.story, kind = "spec" }
   local base, text = scenario_subject.base_name(subject.label, seed), found.spec
   local path, listed = base:gsub("%-%d+$", "") .. "_found_spec.lua", ""
