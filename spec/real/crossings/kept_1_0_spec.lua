@@ -28,6 +28,8 @@ local STORED = {
   { release = "1.4.0", semantics = 8, source = "backup" },
   { release = "1.5.0", semantics = 8, source = "directory" },
   { release = "1.5.0", semantics = 8, source = "backup" },
+  { release = "1.6.0", semantics = 8, source = "directory" },
+  { release = "1.6.0", semantics = 8, source = "backup" },
 }
 local MINUTE = 60 * 1000 * 1000
 
