@@ -61,6 +61,15 @@ describe("the search of luaraft sim #once", function()
     assert.matches("4854347", command:read "a.html")
   end)
 
+  it("leaves a failure to the default seed that has it", function()
+    local body = BREAKS .. [[ end
+      args.command(S, "guess")
+      function S.command:guess() self.door.is_open = math.random(101) == 1]]
+    local _, without = report(body, "--no-shrink --no-search")
+    assert.is_true(without.failure.seed > 1)
+    assert.same(without.failure, select(2, report(body, "--no-shrink")).failure)
+  end)
+
   it("also runs with --no-shrink", function()
     local code, line = report(BREAKS, "--no-shrink")
     assert.equal(1, code)

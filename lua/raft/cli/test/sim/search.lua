@@ -34,6 +34,12 @@ local function is_asked(given)
   return (given.search or given.search_steps or given.search_seed) ~= nil
 end
 
+---@param given table the parsed command line
+---@return boolean
+function sim_search.is_opted_in(given)
+  return is_asked(given) or is_strict(given)
+end
+
 --- Returns what is wrong with the options of the search, or nil.
 ---@param list table[] the subjects
 ---@param given table the parsed command line
