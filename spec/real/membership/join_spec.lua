@@ -110,7 +110,7 @@ with_site("a joiner", function ()
     site:grow(1)
     assert.equal("address_in_use",
       code_of(site:run(2, { listen = site:at(1) })))
-    local listen = stub(raft.core, "web_listen").returns(nil, "a stub")
+    local listen = stub(raft.core, "socket_listen").returns(nil, "a stub")
     finally(function () listen:revert() end)
     assert.equal("denied", code_of(join.prepare { listen = "host:7100" }))
   end)
