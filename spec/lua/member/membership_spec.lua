@@ -139,27 +139,50 @@ describe("a member", function()
     assert.equal("learner", requests[1][2])
   end)
 
-  it("searches less often while there is no leader", function()
-    local now, second = 0, 1000 * 1000
-    local clock = stub(require "raft.core", "now").invokes(function()
-      return now
+  describe("that finds no leader", function()
+    local second = 1000 * 1000
+    local now, clock
+    before_each(function()
+      now, node.options.advertise, status.role = 0, "new", "follower"
+      clock = stub(require "raft.core", "now").invokes(function()
+        return now
+      end)
     end)
-    finally(function() clock:revert() end)
-    local function next_pause()
-      now = node.jobs[1].due
+    after_each(function() clock:revert() end)
+
+    local function assert_pauses(pauses)
+      for _, pause in ipairs(pauses) do
+        step()
+        assert.equal(pause, (node.jobs[1].due - now) / second)
+        now = node.jobs[1].due
+      end
+    end
+
+    it("searches less and less often", function()
+      Job.start(node, join.announce, function() end)
+      assert_pauses { 0.1, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 5, 5 }
+      status.role = "leader"
+      assert_pauses { 0.1 }
+      assert.same({ { 2, "at", "new" } }, requests)
+      status.role = "follower"
+      assert_pauses { 0.1 }
+    end)
+
+    for _, option in ipairs { "replace_after", "swap_after" } do
+      it("searches several times within " .. option, function()
+        node.options[option] = 2 * second
+        Job.start(node, join.announce, function() end)
+        assert_pauses { 0.1, 0.1, 0.2, 0.4, 0.5, 0.5 }
+      end)
+    end
+
+    it("slows its first join too, and ends it on time", function()
+      node.options.join_timeout = 4 * second
+      Job.start(node, join.make_log, function() end)
+      assert_pauses { 0.1, 0.1, 0.2, 0.4, 0.8, 1, 1, 0.4 }
       step()
-      return (node.jobs[1].due - now) / second
-    end
-    node.options.advertise, status.role = "new", "follower"
-    Job.start(node, join.announce, function() end)
-    for _, pause in ipairs { 0.1, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 5, 5 } do
-      assert.equal(pause, next_pause())
-    end
-    status.role = "leader"
-    assert.equal(0.1, next_pause())
-    assert.same({ { 2, "at", "new" } }, requests)
-    status.role = "follower"
-    assert.equal(0.1, next_pause())
+      assert.same({}, node.jobs)
+    end)
   end)
 
   local function outcome_of_leave(timeout_us, ...)
