@@ -10,6 +10,8 @@ from typing import Callable
 
 SIZE = 320 << 20  # XFS needs 300 MiB
 SUPERBLOCKS = 128 << 10  # file systems expect atomic pages below this offset
+# Linux 6.1 does not mount an ext4 whose journal has a torn commit block.
+EXT4_COMMIT = bytes.fromhex("c03b3998 00000002")
 READ, WRITE, FLUSH = 0, 1, 3  # the commands of NBD
 EIO = 5
 
@@ -39,7 +41,7 @@ class Disk:
             for offset, data in self.cache:
                 share = random.choice([0, 0.5, 0.9, 1])
                 unit = random.choice([512, 4096])
-                if offset < SUPERBLOCKS:
+                if offset < SUPERBLOCKS or data.startswith(EXT4_COMMIT):
                     unit = 4096
                 whole = slice(offset, offset + len(data))
                 old = self.durable[whole]
