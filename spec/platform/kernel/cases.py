@@ -55,7 +55,10 @@ def flush(guest: Guest, member: Member) -> str:
     for count in range(1, FAILED_FLUSHES + 1):
         member.write(20)
         guest.disk.plan(guest.disk.fail_flush)
-        member.write_until("the member's exit", lambda: not member.is_running())
+        most = sum(member.acknowledged) + 400  # far more than 40 flushes hold
+        member.write_until("the member's exit", lambda: not member.is_running()
+                           or sum(member.acknowledged) > most)
+        assert not member.is_running(), "the member ignored a failed flush"
         reason = guest.run("tail -n 1 /log")
         assert guest.disk.failed_flushes == count, reason
         assert reason.endswith("(io)"), reason
