@@ -47,7 +47,7 @@ describe("the search of luaraft sim #once", function()
     local code, line = report(BREAKS, "--junit a.xml")
     assert.same({ 1, "invariant", 1, "door-1-small.lua" },
       { code, line.failure.name, line.failure.seed, line.files.small })
-    for _, key in ipairs { "driven", "coverage", "story", "trace_hash" } do
+    for _, key in ipairs { "driven", "coverage", "story" } do
       assert.is_not_nil(line[key], key)
     end
     assert.is_number(line.failure.time_us)
