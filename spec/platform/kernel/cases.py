@@ -12,7 +12,7 @@ from pathlib import Path
 from guest import Guest
 from member import Member, wait
 
-CUTS, CUTS_MAX, FAILED_FLUSHES = 10, 60, 2
+CUTS, CUTS_MAX, FAILED_FLUSHES = 30, 100, 2
 HAS_SOCKET = "test -S /mnt/data/admin.sock"
 
 
