@@ -242,7 +242,7 @@ describe("a costly invariant in a dry run #long", function()
   end)
 
   it("is checked after the timers #full", function()
-    assert.matches("a tick: n is 0", (try("not self.has_rung", "true")))
+    assert.matches("the timer ring: n is 0", (try("not self.has_rung", "true")))
   end)
 
   it("is checked for each name, on separate states #full", function()
