@@ -242,7 +242,9 @@ describe("a costly invariant in a dry run #long", function()
   end)
 
   it("is checked after the timers #full", function()
-    assert.matches("the timer ring: n is 0", (try("not self.has_rung", "true")))
+    -- Its budget of CPU time decides after which tick.
+    assert.matches('"costly" is broken .*: n is 0',
+      (try("not self.has_rung", "true")))
   end)
 
   it("is checked for each name, on separate states #full", function()
