@@ -9,7 +9,7 @@
 local defaults = {}
 
 --- The values of the option 'defaults', oldest first.
-defaults.VERSIONS = { "1.6" }
+defaults.VERSIONS = { "1.6", "1.7" }
 
 ---@class DefaultsRow
 ---@field since string the first version that has the row
@@ -39,6 +39,8 @@ defaults.ROWS = {
   { since = "1.6", rule = "real_endings",
     text = "In namespaces, peers hear nothing of a crash, and a reset also ends"
       .. " half-closed connections." },
+  { since = "1.7", rule = "settings", value = 6,
+    text = "Simulated members have settings 6, unless you choose others." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },

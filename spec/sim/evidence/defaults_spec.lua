@@ -43,6 +43,7 @@ describe("the defaults of 1.6", function()
       "judge_result", "blind_judge", "blind_model", "no_value", "no_check" },
       names)
     assert.equal(5, defaults.get("1.6", "settings"))
+    assert.equal(6, defaults.get("1.7", "settings"))
   end)
 end)
 
