@@ -79,6 +79,23 @@ describe("luaraft dev #long", function ()
     assert.equal(0, code)
   end)
 
+  it("checks invariants on one copy of the machine, until a reset", function ()
+    Runner.edit(file, "return S", [[
+      local checks = 0
+      function S:init() self.n = 0 end
+      function S.command:add() self.n = self.n + 1 end
+      require("raft.service").invariant(S, "counts", function (self)
+        checks = checks + 1
+        return self.n < 4, ("n=%d, %s"):format(self.n,
+          checks >= self.n and "one copy" or "a new copy")
+      end)
+      return S]])
+    local lines = ("add\n"):rep(4)
+    local _, out = pipe(lines .. "kill\nadd\n:reset\n" .. lines)
+    assert.matches("n=4, one copy.*n=5, one copy.*:reset.*n=4, one copy", out)
+    assert.equal(3, select(2, out:gsub("invariant: ", "")), out)
+  end)
+
   it("tries a refused file again when it is saved again", function ()
     dev = Runner.start(dir)
     dev:type "remind"

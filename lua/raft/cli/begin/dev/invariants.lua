@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- invariants.lua - prints a broken invariant after a typed command. Members
--- never check invariants, so this replays the leader's log, as 'state' does.
+-- never check invariants, so this keeps a copy of the machine, and applies the
+-- leader's new entries to it.
 
+local core = require "raft.core"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
 local replay = require "raft.state.replay"
@@ -15,30 +17,65 @@ local SNAPSHOT_GROWTH = 8 -- when it is restored
 local SECONDS_MAX = 0.5 -- of CPU time
 local TOO_COSTLY = {}
 
--- Returns the first complaint about the entries that are not checked yet.
-local function find_broken(session, run, dir)
-  local ends = os.clock() + SECONDS_MAX
-  local function limit(bytes)
-    if bytes > BYTES_MAX or os.clock() > ends then
-      error(TOO_COSTLY)
-    end
+-- Raises TOO_COSTLY beyond BYTES_MAX, or after the CPU time 'ends'.
+local function limit(bytes, ends)
+  if bytes > BYTES_MAX or os.clock() > ends then
+    error(TOO_COSTLY)
   end
+end
+
+-- Restores the copy from a snapshot, before the first unchecked entry if the
+-- log still has that.
+local function start_copy(session, dir, ends)
+  local copy = { source = {}, remarks = {} }
   local options = { dir = dir,
-    on_load = function(bytes) limit(bytes * SNAPSHOT_GROWTH) end }
-  source.open(run.source, options)
-  local from = math.max(session.checked, run.source.starts[1])
-  local last = run.source.present
-  replay.start(run, options, from, last)
-  local function before_entry()
-    limit(run.player.machine:status().bytes)
-    if run.player.index >= from then
-      run.player.machine:watch(true)
+    on_load = function(bytes) limit(bytes * SNAPSHOT_GROWTH, ends) end }
+  session.copy = copy
+  source.open(copy.source, options)
+  replay.start(copy, options, math.max(session.checked, copy.source.starts[1]),
+    copy.source.present)
+end
+
+-- Returns the leader's last applied entry, once that can be read from its disk.
+local function last_applied(session, leader)
+  local last
+  return player.need(session.members:await(function()
+    local status = player.need(leader:status(), "the leader does not respond")
+    last = last or status.applied
+    return status.stable >= last and last
+  end), "the leader's log cannot be read")
+end
+
+-- Returns the first complaint about the entries that are not checked yet.
+local function find_broken(session, leader)
+  local ends, last = os.clock() + SECONDS_MAX, last_applied(session, leader)
+  if not session.copy then
+    start_copy(session, leader.dir, ends)
+  end
+  local playing = assert(session.copy.player)
+  playing.machine:forget() -- the complaint of the last call
+  while playing.index < last do
+    local entries = leader:operate("read_log", { playing.index + 1 })
+    for _, bytes in ipairs(player.need(entries, "the log cannot be read")) do
+      if playing.index >= session.checked then
+        playing.machine:watch(true)
+      end
+      playing:apply(core.survey_entry(bytes))
+      limit(playing.machine:status().bytes, ends)
     end
   end
-  before_entry()
-  replay.advance(run, last, before_entry)
-  session.checked = last
-  return run.player.machine:broken()
+  session.checked = math.max(session.checked, playing.index)
+  return playing.machine:broken()
+end
+
+--- Discards the copy of the machine. The next check makes a new one.
+---@param session raft.dev.Session
+function invariants.close(session)
+  if session.copy then
+    replay.close(session.copy)
+    source.close(session.copy.source)
+    session.copy = nil
+  end
 end
 
 --- Checks the entries since the last call. If the log cannot be read just now,
@@ -50,10 +87,11 @@ function invariants.check(session)
   if not leader then
     return
   end
-  local run = { source = {}, remarks = {} }
-  local ok, result = pcall(find_broken, session, run, leader.dir)
-  replay.close(run)
-  source.close(run.source)
+  local had_copy = session.copy ~= nil
+  local ok, result = pcall(find_broken, session, leader)
+  if not ok then
+    invariants.close(session)
+  end
   if ok and result then
     session.terminal:say("invariant: %s", printable.line(result))
   elseif result == TOO_COSTLY then
@@ -62,6 +100,8 @@ function invariants.check(session)
       .. " takes too long; use luaraft state --check")
   elseif not ok and not player.is_failure(result) then
     error(result, 0)
+  elseif not ok and had_copy then -- a snapshot may have replaced its next entry
+    invariants.check(session)
   end
 end
 

@@ -8,6 +8,7 @@ local Messages = require "raft.cli.begin.dev.messages"
 local bare = require "raft.machine.bare"
 local client = require "raft.client"
 local core = require "raft.core"
+local invariants = require "raft.cli.begin.dev.invariants"
 local version = require "raft.upgrade.version"
 
 ---@class raft.dev.Session
@@ -25,6 +26,7 @@ local version = require "raft.upgrade.version"
 ---@field complaint string? what was last said against the files
 ---@field waiting integer how many typed commands wait
 ---@field checked integer? invariants are checked after this entry; nil: never
+---@field copy raft.state.Replay? the machine on which they are checked
 ---@field has_quit boolean?
 ---@field failure string? why it cannot go on
 local Session = {}
@@ -147,6 +149,7 @@ function Session:start()
   end
   self.messages:begin(last == 0 and 0 or last + 1)
   self.in_force, self.page, self.is_behind = nil, nil, true
+  invariants.close(self)
   self.checked = last
   members:start(members, { machine = code and source.machine,
     machine_options = source.options, format = 2 })
@@ -178,6 +181,7 @@ function Session:close_clients()
 end
 
 function Session:close()
+  invariants.close(self)
   self:close_clients()
   self.members:close()
 end
