@@ -18,6 +18,17 @@ for line in io.lines() do
   print(last)
 end]]
 
+-- A child whose ids are its clients' names. Its arguments are the in_reply_to
+-- of all answers, or "right", and further text of each message.
+local NAMES = [[
+io.stdout:setvbuf "line"
+for line in io.lines() do
+  local src, id = line:match '"src":"(%w+)"', line:match '"msg_id":(%d+)'
+  print(('{"src":"n0","dest":"%s","body":{"type":"%s_ok","in_reply_to":%s,'
+    .. '"id":"%s"}%s}'):format(src, line:match '"type":"(%a+)"',
+    tonumber(arg[1]) or id, src, arg[2] or ""))
+end]]
+
 describe("revision 2 of Maelstrom's workloads", function()
   local command
 
@@ -38,6 +49,11 @@ describe("revision 2 of Maelstrom's workloads", function()
 
   local function test(expected, flags)
     return run(expected, "maelstrom test --bin a.lua " .. flags)
+  end
+
+  local function write_child(text)
+    command:shell("chmod +x " .. command:write("a.lua",
+      ("#!/usr/bin/env %s\n%s"):format(command:words():match "%S+", text)))
   end
 
   local function passes_without_revision(name)
@@ -83,14 +99,20 @@ describe("revision 2 of Maelstrom's workloads", function()
   end)
 
   it("lets each client count its own messages #once #slow", function()
-    command:shell("chmod +x " .. command:write("a.lua",
-      ("#!/usr/bin/env %s\n%s"):format(command:words():match "%S+", IDS)))
+    write_child(IDS)
     local flags = "-w unique-ids --node-count 2 --time-limit 1 --rate 50 "
     assert.matches('same id.*returned "1"', test(1, flags .. "id"))
     assert.matches('"names_from":0',
       command:read "test-unique-ids-1-chaos/page.html")
     assert.matches('faults: one%-way cuts.*without "src"',
       test(0, flags .. "src.id --nemesis partition --nemesis-interval 0.1"))
+  end)
+
+  it("gives each request a new client under --revision 1 #once", function()
+    write_child(NAMES)
+    local flags = "-w unique-ids --node-count 1 --time-limit 1 --rate 20 right"
+    assert.matches("same id", test(1, flags))
+    test(0, flags .. " --revision 1")
   end)
 
   it("shrinks to a broadcast and a cut, which pass after the fix", function()
