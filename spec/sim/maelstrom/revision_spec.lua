@@ -115,6 +115,14 @@ describe("revision 2 of Maelstrom's workloads", function()
     test(0, flags .. " --revision 1")
   end)
 
+  it("remarks on a field beside the body #once", function()
+    write_child(NAMES)
+    local out = test(1, "-w unique-ids --node-count 1 --time-limit 1 --rate 20"
+      .. [[ right ',"id":1,"clock":1']])
+    assert.matches('would refuse the field "clock" beside "body"', out)
+    assert.not_matches('the field "id"', out)
+  end)
+
   it("shrinks to a broadcast and a cut, which pass after the fix", function()
     plant("broadcast.lua", "node.options.bug", '"no_retry"')
     assert.matches("1 of its requests and 1 of its faults",
