@@ -2,6 +2,7 @@
 --
 -- outcome.lua - adds what a ProgramHost knows to the simulator's result.
 
+local ordered = require "raft.ordered"
 local recorded = require "raft.sim.recorded"
 
 local outcome = {}
@@ -18,6 +19,8 @@ function outcome.of(host)
   result.service_calls = host.turns.services.calls
   result.sent_messages = host.turns.network.sent
   result.stale_reads = host.turns.services.stale_reads
+  local wrong = host.turns.network.wrong_replies
+  result.wrong_reply = wrong[ordered.keys(wrong)[1]]
   if host.real_time and host.real_time.is_strict then
     result.lag_us = host.real_time.lag_us
   end

@@ -123,6 +123,12 @@ describe("revision 2 of Maelstrom's workloads", function()
     assert.not_matches('the field "id"', out)
   end)
 
+  it("fails answers that all name the first request #once #slow", function()
+    write_child(NAMES)
+    assert.matches('expected "in_reply_to": 2 in generate_ok to c%d, got 1',
+      test(1, "-w unique-ids --node-count 2 --time-limit 1 --rate 20 1"))
+  end)
+
   it("shrinks to a broadcast and a cut, which pass after the fix", function()
     plant("broadcast.lua", "node.options.bug", '"no_retry"')
     assert.matches("1 of its requests and 1 of its faults",
