@@ -46,14 +46,13 @@ local function resume(client, task, ...)
   on_resumed(client, task, coroutine.resume(task, ...))
 end
 
---- Runs fn(...) in a new coroutine of the client, until it first waits.
+--- Makes a new coroutine one of the client's, and runs it until it first waits.
 ---@param client raft.Client
----@param on_error fun(problem: any)? is called before an error of fn is raised
----@param fn function
----@param ... any
+---@param on_error fun(problem: any)? is called before its error is raised
+---@param task thread made by shield.create or shield.create_detached
+---@param ... any the arguments of its function
 ---@return thread
-function coroutines.start(client, on_error, fn, ...)
-  local task = shield.create(fn)
+function coroutines.start(client, on_error, task, ...)
   client.error_handlers[task] = on_error
   shield.call(resume, client, task, ...)
   return task

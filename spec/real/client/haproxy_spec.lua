@@ -2,7 +2,7 @@
 --
 -- Tests coroutines of a client that outlive the task of HAProxy that started
 -- them. scripts/platforms/debian13 runs this with HAProxy 3, which crashes if
--- they inherit its hook.
+-- they inherit its hook or its context. Its flag -dMuaf unmaps freed memory.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
@@ -14,14 +14,25 @@ local client = require "raft.client" { os.getenv "MEMBER", timeout = "1min",
   poll = function() core.msleep(2) end }
 local mirror, copy
 core.register_task(function()
-  mirror = client:mirror("/", function(items) copy = items end)
+  mirror = client:mirror("/", function(items)
+    copy = items
+    if core.get_info().Version:find "^3" then -- 2.6 fails in any coroutine
+      core.register_task(function() end)
+    end
+  end)
   client:go(function() while client:sleep "10ms" do end end)
 end)
 core.register_action("site", { "http-req" }, function(txn)
   local path = txn.sf:path()
   assert(client:propose { "set", path, "mirrored" })
   assert(mirror:sync())
-  txn:set_var("txn.text", copy[path].value)
+  local text = copy[path].value
+  if core.get_info().Version:find "^3" then -- go keeps the request's context
+    client:go(function() txn:set_priv(text) end)
+    txn:set_var("txn.text", txn:get_priv())
+  else
+    txn:set_var("txn.text", text)
+  end
 end)
 ]]
 
@@ -53,8 +64,9 @@ describe("a mirror in HAProxy #once #all", function ()
       CONFIGURATION:format(web.write(cluster.dir .. "/site.lua", SITE), at))
     local _, pid = Cluster.sh(([[
       export LUA_PATH="lua/?.lua;lua/?/init.lua" LUA_CPATH="%s/?.so"
-      PATH=$PATH:/usr/sbin MEMBER=%s haproxy -db -f %s > %s 2>&1 & echo $!]])
-      :format(modules, cluster.addresses[1], file, log))
+      PATH=$PATH:/usr/sbin MEMBER=%s haproxy -db %s -f %s > %s 2>&1 & echo $!]])
+      :format(modules, cluster.addresses[1],
+        about:find "version 3" and "-dMuaf" or "", file, log))
     finally(function ()
       Cluster.sh("kill -9 " .. tonumber(pid))
       cluster:close()
