@@ -30,6 +30,19 @@ describe("luaraft #once", function ()
       .. "LUA_PATH_5_4=nowhere LUA_PATH_5_3=nowhere"))
   end)
 
+  it("says why a library does not load, also if it is installed", function ()
+    local dir = Cluster.folder()
+    finally(function () Cluster.sh("rm -r " .. dir) end)
+    assert.equal(0, (Cluster.sh(("cp scripts/luaraft %s && echo broken >"
+      .. " %s/libmicrohttpd.so.12"):format(dir, dir))))
+    local reason = "libmicrohttpd.so.12: file too short; run "
+    assert.matches(reason, told("LD_LIBRARY_PATH=" .. dir), 1, true)
+    local code, text = Cluster.sh(("LD_LIBRARY_PATH=%s sh %s/luaraft 2>&1")
+      :format(dir, dir))
+    assert.equal(1, code)
+    assert.matches(reason, text, 1, true)
+  end)
+
   it("disables the JIT on LuaJIT versions that may crash #all", function ()
     local _, out = Cluster.sh("luajit -e 'local leave = os.exit; "
       .. "function os.exit(code) print(jit.version, (jit.status())) "
