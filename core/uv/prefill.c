@@ -7,7 +7,9 @@
 
 #include "uv/prefill.h"
 
+#include <errno.h>
 #include <sys/uio.h>
+#include <unistd.h>
 #ifdef __linux__
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -19,6 +21,22 @@
 ** larger writes, the zeros would cost more time than they save in later
 ** syncs. */
 #define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)
+
+static const uint8_t zeros[PREFILL_BLOCK_BYTES];
+
+int real_prefill_extend (const struct real_file *file, uint64_t size) {
+  for (uint64_t end = file->written; end < size;) {
+    size_t part = size - end < sizeof zeros ? (size_t)(size - end)
+                                            : sizeof zeros;
+    ssize_t filled = pwrite (file->descriptor, zeros, part, (off_t)end);
+    if (filled > 0) {
+      end += (uint64_t)filled;
+    } else if (filled == 0 || errno != EINTR) {
+      return filled == 0 ? EIO : errno;
+    }
+  }
+  return 0;
+}
 
 /* Enables writing zeros ahead of the appends to 'file', but only on ext4 and
 ** XFS. On a copy-on-write file system the zeros would only use up space. */
@@ -38,7 +56,6 @@ void real_prefill_on_allocated (struct real_file *file, uint64_t size) {
 
 void real_prefill_on_written (struct real_file *file, uint64_t offset,
                               uint64_t size) {
-  static const uint8_t zeros[PREFILL_BLOCK_BYTES];
   struct iovec parts[PREFILL_BLOCKS];
   ssize_t filled;
   if (offset + size <= file->written) {

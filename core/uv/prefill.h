@@ -28,6 +28,9 @@ struct real_file {
 
 RAFT_HIDDEN_BEGIN
 
+/* Reserves space without fallocate(2): writes zeros after the file's data, up
+** to 'size' bytes. Returns 0 or an errno. */
+int real_prefill_extend (const struct real_file *file, uint64_t size);
 /* Call this after preallocating the file up to 'size' bytes. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size);
 /* Call this after writing 'size' bytes at 'offset'. It may write zeros after
