@@ -18,6 +18,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+/* Version 0.8 declared the values of 0.7.4 final. */
+_Static_assert (XXH_VERSION_NUMBER >= 704,
+                "this xxHash computes other checksums: install 0.8 or newer");
+
 __attribute__ ((flatten))
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt) {
   return XXH3_64bits_withSeed (data, size, salt);

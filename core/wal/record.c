@@ -92,8 +92,10 @@ int wal_segment_head_decode (const uint8_t *data, size_t size,
   }
   if (raft_load_u64 (data + HEAD_CHECKSUM)
       != raft_checksum (data, HEAD_CHECKSUM, WAL_HEAD_SALT)) {
+    /* Before 1.7, luaraft could be built with an xxHash whose values differ. */
     return raft_fail (detail, RAFT_ECORRUPT, "%s: the head at offset 0 does "
-                      "not match its checksum", name);
+                      "not match its checksum (written with xxHash 0.7?)",
+                      name);
   }
   status = check_version (data, name, detail);
   if (status != RAFT_OK) {

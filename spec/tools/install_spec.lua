@@ -52,6 +52,24 @@ describe("the rock's scripts #once #all", function ()
     assert.equal("OpenSSL 3 or newer; ", missing "OPENSSL_LIBDIR=old")
   end)
 
+  it("name an old library behind new headers", function ()
+    assert(shell.run("cd %s && gcc -shared -fPIC core/a.c -o old/libuv.so",
+      dir))
+    assert.equal("libuv 1.41 or newer; ", missing "LIBUV_LIBDIR=old")
+  end)
+
+  it("refuse only an xxHash whose checksums differ", function ()
+    local function claim(version)
+      assert(shell.run("printf '%%s\\n' %s > %s/old/xxhash.h",
+        { "#include_next <xxhash.h>", "#undef XXH_VERSION_NUMBER",
+          "#define XXH_VERSION_NUMBER " .. version }, dir))
+    end
+    claim(703)
+    assert.equal("xxHash 0.8 or newer; ", missing "XXHASH_INCDIR=old")
+    claim(704)
+    assert(compile "XXHASH_INCDIR=old")
+  end)
+
   it("accept linker flags that name the module's entry point", function ()
     assert(shell.run("echo 'int luaopen_raft_core;' > %s/core/a.c", dir))
     assert(compile "LIBFLAG=-shared -Wl,--require-defined=luaopen_raft_core")

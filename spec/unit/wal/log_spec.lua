@@ -103,6 +103,17 @@ describe("wal: open", function ()
     assert.truthy(text:find(harness.segment(3), 1, true))
   end)
 
+  it("names xxHash for a header's checksum, and changes nothing", function ()
+    local log, disk = harness.fresh()
+    harness.close(log, disk)
+    disk:flip(harness.segment(1), 504, 1) -- the checksum; see record.h
+    local before = disk:hash()
+    local status, text = harness.refused(disk)
+    assert.equal("corrupt", status)
+    assert.matches("its checksum (written with xxHash 0.7?)", text, 1, true)
+    assert.equal(before, disk:hash())
+  end)
+
   it("refuses a segment from another incarnation of the directory", function ()
     local log, disk = harness.fresh()
     harness.close(log, disk)
