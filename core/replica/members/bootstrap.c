@@ -186,3 +186,20 @@ bool replica_maybe_stop_founder (struct replica *replica,
   replica_stop (replica, RAFT_EWIPED, why.text);
   return true;
 }
+
+/* A joiner does not follow the new founder by itself. The repetition may be a
+** mistake, and the cluster that prepared the joiner may still want it. */
+void replica_advise_joiner (const struct replica *replica,
+                            const struct wire_greeting *greeting,
+                            struct raft_detail *why) {
+  struct raft_detail what = *why;
+  bool is_joiner = !replica_is_member (replica, replica->identity.member);
+  if (replica_is_twin_cluster (replica, greeting->cluster)
+      && is_joiner != (greeting->address[0] == '\0')) {
+    (void)raft_fail (why, RAFT_EWRONG_CLUSTER, "%s: create was repeated. If "
+                     "on purpose, remove member %llu, and join with a new id "
+                     "and directory", what.text,
+                     (unsigned long long)(is_joiner ? replica->identity.member
+                                                    : greeting->member));
+  }
+}

@@ -77,6 +77,18 @@ with_site("a second founder", function ()
     assert.equal("wiped", (site:fate(1)))
   end)
 
+  it("tells a joiner of the first founder what to do", function ()
+    site:grow(1)
+    assert(raft.join { id = 2, dir = site:dir_of(2), to = { site:at(1) } })
+    site:stop(1)
+    assert(site:run(1, { create = true, dir = site:dir_of "again" }))
+    assert(site:run(2))
+    local advice = "remove member 2, and join with a new id and directory"
+    site:traced(1, advice, "replica.refused")
+    site:traced(2, advice, "replica.refused_by")
+    assert.are_not.equal(site:status(1).cluster_id, site:status(2).cluster_id)
+  end)
+
   it("makes a cluster of its own, which stops no real member", function ()
     site:grow(2)
     local id = site:status(1).cluster_id
