@@ -74,6 +74,9 @@ static void machine_submit (struct port_machine *port,
     machine->busy_until += sim->options.copy_us;
   } else if (request->operation == MACHINE_APPLY) {
     machine->busy_until += work (sim, request);
+  } else if (request->operation == MACHINE_QUERY) {
+    request->took_us = sim->options.query_us;
+    machine->busy_until += request->took_us;
   }
   event->target = (uint32_t)member->id;
   event->process = member->process;
