@@ -1,21 +1,37 @@
 /* SPDX-License-Identifier: MIT
 **
-** slowness.c - detects that this member is much slower than a majority.
+** slowness.c - a leader that is much slower than a majority lends its
+** leadership to another member, and asks for it back once it has recovered.
 **
 ** A member samples how long a command would wait for its process, its disk, its
 ** machine and its links. The member is slow if one of these delays is often
-** three times the delay that a majority of other voters reports.
+** three times the delay that a majority of other voters reports. Distance is no
+** delay, and neither is the wait behind queries, which follow the leader.
 **
-** A slow leader transfers leadership. A slow member reports the backlog of a
-** member that replays its log. So older releases, too, rank it last as a
-** successor (successor.c), and ignore its priority (priority.c).
+**             ┌──────── asks its successor for the return, ────────┐
+**             ▼         RETURN_US after 'until'                    │
+**          LEADING ── slow ──▶ SLOW ── for patience_us ──▶ LENT ───┘
+**           ▲  ▲     ('since')  │ ▲    (patience_us grows)  │ (in 'lent_in')
+**           │  └──── 'until' ───┘ │                         │ another transfer
+**     the delay ends     the delay triples                  ▼
+**           └───────── ACCEPTED ──┘ ◀── a transfer to ── FOLLOWING
+**                   ('accepted_us')     it, while slow
 **
-** Three things keep leadership from moving back and forth:
-** - Distance is not slowness. Only the growth of a round trip counts, and a
-**   transfer must save more than the clients' way to another member.
-** - A delay that came with a transfer is no reason for the next transfer. The
-**   load causes that delay, or an operator has chosen it.
-** - After each hand-over, a member must be slow for longer before the next. */
+** Example: members 1 and 2 share a site, 3 is 30 ms away, and syncs take 1 ms.
+** Leader 1 is slow above 3 * 31 + 10 = 103 ms. From 0 s to 5 s its syncs take
+** 300 ms. At 2.4 s five windows have shown that, and it hands over to member 2.
+** If 2 is a witness, it takes 3. Member 1 counts as slow until 10.6 s, and at
+** 25.6 s it asks 3 for the return. It would not ask 2, which is just as good.
+** Its next hand-over needs 15 s of slowness, and the one after that 60 s.
+**
+** Rule: a member is never slow in comparison with a slow member.
+** Rule: a delay that came with a transfer is no reason for the next transfer.
+**       The load causes that delay, or an operator has chosen it.
+** Rule: each return needs a hand-over, and each hand-over raises the patience.
+**       So leadership cannot keep moving back and forth.
+** Rule: a loan ends with any other transfer, so it never undoes an operator's.
+** Rule: a slow member reports the backlog of a member that replays its log. So
+**       older releases, too, rank it last as a successor. */
 
 #include "raft/slowness.h"
 
@@ -32,6 +48,8 @@
 #define REPORTED 2 /* it reports its second worst window */
 #define FACTOR 3
 #define PATIENCE_US (15 * RAFT_SECOND) /* before the second hand-over */
+#define RETURN_US (15 * RAFT_SECOND)   /* from recovery to the return */
+#define NEAR_US RAFT_MILLISECOND       /* a smaller gain is worth no return */
 #define QUIET_US (60 * RAFT_SECOND)    /* an earlier relapse logs no warning */
 #define MEMORY_US (3600 * RAFT_SECOND) /* until past slowness is forgotten */
 
@@ -44,6 +62,35 @@ static const enum raft_reason part_names[RAFT_GAUGES] = {
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
 
+static bool has_old_rules (const struct raft *raft) {
+  return (raft->options.old_rules & RAFT_OLD_HAND_OVERS) != 0;
+}
+
+/* ---- reports ------------------------------------------------------------ */
+
+bool raft_report_is_slow (const struct raft_report *report) {
+  return report->backlog_us == RAFT_REPLAYING_US;
+}
+
+bool raft_report_is_replaying (const struct raft_report *report) {
+  return report->backlog_us >= RAFT_REPLAYING_US;
+}
+
+/* An operator who has said who leads, or when a leader must go, has to ask for
+** the hand-over. */
+static bool hands_over (const struct raft *raft) {
+  const struct raft_options *options = &raft->options;
+  return options->limits.has_set_margin
+         || !(options->limits.has_set_stall || options->has_fixed_timeouts
+              || raft->membership.latest.priority_count > 0);
+}
+
+raft_time raft_slowness_backlog_us (const struct raft *raft) {
+  raft_assert (raft->slowness.reported_us < RAFT_REPLAYING_US);
+  return raft->now < raft->slowness.until && hands_over (raft)
+           ? RAFT_REPLAYING_US : raft->slowness.reported_us;
+}
+
 /* ---- judging ------------------------------------------------------------ */
 
 static raft_time nth_worst (const struct raft_gauge *gauge, uint32_t n) {
@@ -54,6 +101,16 @@ static raft_time nth_worst (const struct raft_gauge *gauge, uint32_t n) {
   return sorted[RAFT_WINDOWS - n];
 }
 
+/* Returns the greatest delay that a part has shown in its newest window. */
+static raft_time newest_delay (const struct raft_slowness *slow) {
+  raft_time delay_us = 0;
+  for (unsigned part = 0; part < RAFT_GAUGES; part++) {
+    delay_us = longer (delay_us, slow->gauges[part].means_us[0]);
+  }
+  return delay_us;
+}
+
+/* Returns how long a command would take if 'other' were the leader. */
 static raft_time delay_of (const struct raft *raft, raft_id other) {
   const struct raft_report *report = raft_report_of (raft, other);
   if (report == NULL || other == raft->options.id) {
@@ -73,8 +130,9 @@ static raft_time delay_of_majority (const struct raft *raft) {
   return sorted[voters->count / 2];
 }
 
-/* Delays count only up to RAFT_REPLAYING_US, which a slow member reports. So no
-** member is slow in comparison with a slow one. */
+/* Returns whether the delay 'own' is above FACTOR times the delay 'other', plus
+** two round trips for the clients' way to another member, plus the margin.
+** Delays count only up to RAFT_REPLAYING_US, which a slow member reports. */
 static bool exceeds (const struct raft *raft, raft_time own, raft_time other) {
   return other < own
          && shorter (own, RAFT_REPLAYING_US)
@@ -91,7 +149,7 @@ static void become_slow (struct raft *raft, unsigned part, raft_time delay_us) {
     raft_trace_event (raft, SLOW, part_names[part], delay_us);
   }
   if (raft->now >= longer (slow->until, raft->took_over) + MEMORY_US) {
-    slow->patience_us = slow->accepted_us = 0;
+    slow->patience_us = slow->accepted_us = slow->lent_in = 0;
   }
   slow->until = raft_time_after (raft, SPAN_US);
   slow->part = part;
@@ -110,15 +168,35 @@ static raft_time end_window (struct raft_gauge *gauge) {
   return shorter (means[0], nth_worst (gauge, JUDGED));
 }
 
+/* Forgets an accepted delay after RAFT_WINDOWS windows without it. Only windows
+** with samples of the slow part count, since an unused disk proves nothing. */
+static void review_accepted (struct raft_slowness *slow) {
+  bool is_fast = FACTOR * newest_delay (slow) < slow->accepted_us;
+  slow->fast_windows = is_fast ? slow->fast_windows + 1 : 0;
+  if (slow->fast_windows >= RAFT_WINDOWS) {
+    slow->accepted_us = 0;
+  }
+}
+
+/* The distance is measured anew for new members, but not during a loan for slow
+** links: these would then look recovered. */
+static void measure_distance (struct raft *raft) {
+  struct raft_slowness *slow = &raft->slowness;
+  bool is_outdated = slow->distance_of != raft->membership.latest_index
+                     && !(slow->part == LINKS && slow->lent_in == raft->term);
+  if (is_outdated || raft->timing.own.round_trip_us < slow->distance_us) {
+    slow->distance_of = raft->membership.latest_index;
+    slow->distance_us = raft->timing.own.round_trip_us;
+  }
+}
+
 static void judge (struct raft *raft) {
   struct raft_slowness *slow = &raft->slowness;
   raft_time others = delay_of_majority (raft), found = 0, worst = 0;
   unsigned cause = PROCESS;
-  if (others != RAFT_TIME_MAX
-      && (slow->distance_of != raft->membership.latest_index
-          || raft->timing.own.round_trip_us < slow->distance_us)) {
-    slow->distance_of = raft->membership.latest_index;
-    slow->distance_us = raft->timing.own.round_trip_us;
+  bool has_samples = slow->gauges[slow->part].samples > 0;
+  if (others != RAFT_TIME_MAX) {
+    measure_distance (raft);
   }
   for (unsigned part = 0; part < RAFT_GAUGES; part++) {
     raft_time own = end_window (&slow->gauges[part]);
@@ -132,7 +210,11 @@ static void judge (struct raft *raft) {
     }
   }
   if (found != 0) {
+    raft_assert (others < RAFT_REPLAYING_US);
     become_slow (raft, cause, found);
+  }
+  if (has_samples && !has_old_rules (raft)) {
+    review_accepted (slow);
   }
   /* More would change no verdict, but disturb the choice of a successor. */
   slow->reported_us = shorter (worst, RAFT_REPLAYING_US / FACTOR);
@@ -154,8 +236,23 @@ void raft_slowness_on_apply (struct raft *raft) {
   raft_slowness_on_work (raft);
 }
 
-void raft_slowness_on_applied (struct raft *raft) {
-  raft->slowness.batch_us = raft->now - raft->slowness.batch_began;
+/* Returns how long the machine has had the batch, without the time for queries
+** that were ahead of it. */
+static raft_time batch_age (const struct raft *raft, raft_time queried_at) {
+  raft_time began = raft->slowness.batch_began;
+  raft_assert (queried_at <= raft->now);
+  return raft->now - longer (began, has_old_rules (raft) ? 0 : queried_at);
+}
+
+void raft_slowness_on_applied (struct raft *raft, raft_time queried_at) {
+  raft->slowness.batch_us = batch_age (raft, queried_at);
+}
+
+void raft_slowness_on_measured (struct raft *raft,
+                                const struct raft_event *event) {
+  raft->slowness.queried_at = event->as.measured.queried_at;
+  raft->slowness.is_needed = event->as.measured.is_needed
+                             && !has_old_rules (raft);
 }
 
 raft_time raft_slowness_deadline (const struct raft *raft) {
@@ -182,7 +279,8 @@ void raft_slowness_on_time (struct raft *raft) {
   }
   late = shorter (raft->now - due, SPAN_US);
   count = late / SAMPLE_US + 1;
-  batch = raft->applying > raft->applied ? raft->now - slow->batch_began : 0;
+  batch = raft->applying > raft->applied ? batch_age (raft, slow->queried_at)
+                                         : 0;
   add (&slow->gauges[PROCESS], count, (late + late % SAMPLE_US) / 2);
   if (slow->applied != raft->log.last) { /* otherwise these two are outdated */
     add (&slow->gauges[DISK], count, own->sync_us);
@@ -202,8 +300,6 @@ void raft_slowness_on_time (struct raft *raft) {
   }
 }
 
-/* ---- consequences ------------------------------------------------------- */
-
 const char *raft_why_slow (const struct raft *raft, raft_time *delay_us) {
   bool is_slow = raft->now < raft->slowness.until;
   if (delay_us != NULL) {
@@ -212,24 +308,13 @@ const char *raft_why_slow (const struct raft *raft, raft_time *delay_us) {
   return is_slow ? raft_reason_text (part_names[raft->slowness.part]) : NULL;
 }
 
-/* An operator who has said who leads, or when a leader must go, has to ask for
-** the hand-over. */
-static bool hands_over (const struct raft *raft) {
-  const struct raft_options *options = &raft->options;
-  return options->limits.has_set_margin
-         || !(options->limits.has_set_stall || options->has_fixed_timeouts
-              || raft->membership.latest.priority_count > 0);
-}
-
-raft_time raft_slowness_backlog_us (const struct raft *raft) {
-  return raft->now < raft->slowness.until && hands_over (raft)
-           ? RAFT_REPLAYING_US : raft->slowness.reported_us;
-}
+/* ---- handing over ------------------------------------------------------- */
 
 void raft_slowness_on_takeover (struct raft *raft) {
   struct raft_slowness *slow = &raft->slowness;
   (void)raft_why_slow (raft, &slow->accepted_us);
   slow->accepted_in = raft->term;
+  slow->fast_windows = 0;
   memset (slow->gauges, 0, sizeof slow->gauges);
 }
 
@@ -241,10 +326,10 @@ static bool should_stay (const struct raft *raft) {
   if (slow->part == LINKS && latest->lease_us != 0) {
     return true;
   }
-  /* A distant leader may be near its clients, and only a priority would bring
-  ** it back. So it waits for the end of a short fault. */
-  if (slow->distance_us > raft->options.limits.slow_margin_us
-      && latest->priority_count == 0 && lasted < 4 * PATIENCE_US) {
+  /* In 1.6.0 leadership never returned, so a distant leader waited. */
+  if (has_old_rules (raft) && latest->priority_count == 0
+      && slow->distance_us > raft->options.limits.slow_margin_us
+      && lasted < 4 * PATIENCE_US) {
     return true;
   }
   return lasted < slow->patience_us
@@ -252,21 +337,105 @@ static bool should_stay (const struct raft *raft) {
              && !exceeds (raft, slow->delay_us, slow->accepted_us));
 }
 
+bool raft_slowness_may_transfer (const struct raft *raft) {
+  return raft->commit >= raft->term_start && !raft_is_changing (raft)
+         && !raft->slowness.is_needed;
+}
+
+/* Returns how long a command of a client beside this member would take if
+** 'other' were the leader. */
+static raft_time delay_through (const struct raft *raft, raft_id other) {
+  raft_time delay_us = delay_of (raft, other);
+  if (delay_us == RAFT_TIME_MAX) {
+    return delay_us;
+  }
+  return delay_us + raft_measured_of (raft, other)->round_trip_us;
+}
+
+/* raft_best_successor ignores differences below 100 ms. Of the members with its
+** priority, this function returns the fastest for this leader's clients. */
+static raft_id nearest_successor (const struct raft *raft) {
+  const struct raft_configuration *latest = &raft->membership.latest;
+  raft_id best = raft_best_successor (raft);
+  for (uint32_t i = 0; i < raft->progress_count && !has_old_rules (raft); i++) {
+    raft_id id = raft->progress[i].id;
+    if (raft_can_take_over (raft, &raft->progress[i])
+        && raft_configuration_priority (latest, id)
+             == raft_configuration_priority (latest, best)
+        && delay_through (raft, id) < delay_through (raft, best)) {
+      best = id;
+    }
+  }
+  return best;
+}
+
 raft_id raft_slowness_take_successor (struct raft *raft) {
   struct raft_slowness *slow = &raft->slowness;
   bool is_in_last_window = raft->now + SPAN_US - WINDOW_US < slow->until;
   raft_id successor;
   if (!is_in_last_window || !hands_over (raft) || should_stay (raft)
-      || raft->commit < raft->term_start || raft_is_changing (raft)) {
+      || !raft_slowness_may_transfer (raft)) {
     return RAFT_ID_NONE;
   }
-  successor = raft_best_successor (raft);
+  successor = nearest_successor (raft);
   if (successor == RAFT_ID_NONE
       || raft_configuration_priority (&raft->membership.latest, successor) == 0
       || !exceeds (raft, slow->delay_us, delay_of (raft, successor))) {
     return RAFT_ID_NONE;
   }
+  raft_assert (raft->now - slow->since >= slow->patience_us);
+  raft_assert (slow->accepted_in != raft->term
+               || slow->delay_us > FACTOR * slow->accepted_us);
   slow->since = raft->now;
   slow->patience_us = longer (PATIENCE_US, 4 * slow->patience_us);
+  slow->lent_in = has_old_rules (raft) ? 0 : raft->term + 1;
+  slow->leader_us = RAFT_TIME_MAX;
   return successor;
+}
+
+/* ---- the return --------------------------------------------------------- */
+
+void raft_slowness_end_loan (struct raft *raft) {
+  raft->slowness.lent_in = 0;
+}
+
+/* The loan lasts only through elections that this member has seen, because a
+** term that it has missed may have begun with an operator's transfer. */
+void raft_slowness_on_election (struct raft *raft, raft_term term) {
+  struct raft_slowness *slow = &raft->slowness;
+  if (slow->lent_in != 0 && term == slow->lent_in + 1) {
+    slow->lent_in = term;
+    slow->leader_us = RAFT_TIME_MAX;
+  }
+}
+
+/* A near leader that is at most a fifth slower is as good as this member. Only
+** its best time counts, since load would follow the leadership. */
+static bool is_leader_as_good (struct raft *raft) {
+  const struct raft_measured *leader = raft_measured_of (raft, raft->leader);
+  struct raft_slowness *slow = &raft->slowness;
+  raft_time own = raft->timing.own.sync_us;
+  slow->leader_us = shorter (slow->leader_us,
+                             leader->round_trip_us + leader->report.sync_us
+                               + leader->report.round_trip_us);
+  return slow->leader_us <= own + own / 5 + NEAR_US;
+}
+
+/* The request is a TIMEOUT_NOW to the leader, which older releases ignore. An
+** idle member takes no samples, so its last ones must show the recovery. */
+void raft_slowness_maybe_recall (struct raft *raft) {
+  struct raft_slowness *slow = &raft->slowness;
+  if (slow->lent_in != raft->term || raft_report_of (raft, raft->leader) == NULL
+      || is_leader_as_good (raft)) {
+    return;
+  }
+  raft_assert (slow->patience_us >= PATIENCE_US);
+  if (raft->now >= longer (slow->until + RETURN_US, slow->recalled_at + SPAN_US)
+      && raft->deference == RAFT_DEFERS_NOT
+      && !exceeds (raft, newest_delay (slow), delay_of (raft, raft->leader))) {
+    struct raft_message m
+      = { .kind = RAFT_MESSAGE_TIMEOUT_NOW, .to = raft->leader };
+    slow->recalled_at = raft->now;
+    raft_outbox_send (raft, &m, RAFT_NEED_TERM);
+  }
 }

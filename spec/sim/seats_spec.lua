@@ -210,6 +210,23 @@ describe("sim: seats:", function ()
     assert.is_true(cluster:leader() <= 3)
   end)
 
+  for _, sync_us in ipairs { 300000, 950000 } do
+    it(("a voter with syncs of %d us gets its seat back"):format(sync_us),
+    function ()
+      start(SWAPS, { settings = 6, limits = {} })
+      cluster:kill(3)
+      run(2)
+      cluster:start(3)
+      run(2)
+      cluster:slow(3, sync_us)
+      for _ = 1, 160 do -- the disk is never idle
+        client:propose { "set", "x", 1 }
+        cluster:run_for(SECOND / 10)
+      end
+      assert.equal("swapping 3>4, swapping 4>3", moves())
+    end)
+  end
+
   it("a leader may return its seat in the quiet phase", function ()
     start(SWAPS, { calm_us = 15 * SECOND })
     cluster:kill(2)

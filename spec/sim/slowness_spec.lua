@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A leader that is much slower than a majority hands over, and leadership never
--- moves back and forth for that.
+-- A leader that is much slower than a majority hands over. Leadership returns
+-- once that leader has recovered, but never keeps moving back and forth.
 
 local raft = require "raft"
 local sim = require "raft.sim"
@@ -31,7 +31,7 @@ end
 local function passes(options, story, prepare)
   local result = raft.scenario {
     members = options.members, timeout = "2h",
-    sim_options = sim.mix({ settings = 5, delay_min_us = 100,
+    sim_options = sim.mix({ settings = 6, delay_min_us = 100,
       delay_max_us = 200 }, options),
     run = function (cluster)
       local client, t = cluster:client(), { writes = true }
@@ -68,6 +68,12 @@ local function passes(options, story, prepare)
         cluster:sleep(time)
         return cluster:status(cluster:await_leader()).term - term
       end
+      -- Makes the disk of member 2 slow for five seconds.
+      function t.glitch()
+        cluster:disk(2, { slow = "300ms" })
+        cluster:sleep "5s"
+        cluster:disk(2, { slow = false })
+      end
       if prepare then
         prepare(cluster)
       end
@@ -94,6 +100,16 @@ end
 
 local function leader(cluster)
   return cluster:leader()
+end
+
+-- Returns a 'prepare' that puts the members 'far' 15 ms away from all others.
+local function distant(far, near)
+  return function (cluster)
+    for _, side in ipairs { near, "clients" } do
+      cluster:slow_link(far, side, "15ms")
+      cluster:slow_link(side, far, "15ms")
+    end
+  end
 end
 
 local PARTS = { { "disk", disk }, { "links", links }, { "machine", machine },
@@ -244,6 +260,62 @@ describe("sim: slowness moves no leader #long", function ()
     end)
   end)
 
+  it("that an operator has chosen, after a time without writes", function ()
+    passes({}, function (cluster, t)
+      t.slow(disk, 2)
+      assert.equal(1, t.elections_after "6s")
+      t.writes = false
+      cluster:transfer(2)
+      local reader = cluster:client()
+      for _ = 1, 40 do
+        reader:query { "get", "x" }
+        cluster:sleep "500ms"
+      end
+      t.writes = true
+      assert.equal(2, t.elections_after "30s")
+    end)
+  end)
+
+  for _, row in ipairs {
+    { "answers costly queries", { query_us = 60000 }, "query", 1 },
+    { "gets too many queries", { query_us = 10000 }, "query", 40 },
+    { "gets too many commands", { apply_byte_us = 200 }, "propose", 40 },
+  } do
+    it("that " .. row[1], function ()
+      passes(row[2], function (cluster, t)
+        local ends = cluster:now() + 10e6
+        for number = 1, row[4] do
+          local client, key = cluster:client(), ("%040d"):format(number)
+          local call = row[3] == "query" and { "get", key } or { "set", key, 1 }
+          cluster:spawn(function ()
+            while cluster:now() < ends do
+              client:try(row[3], call)
+            end
+          end)
+        end
+        local longest_us = 0
+        while cluster:now() < ends do
+          assert.equal(0, t.elections_after "100ms")
+          longest_us = math.max(longest_us, t.latency_us)
+        end
+        assert.is_true(longest_us > 40000)
+        assert.is_nil(cluster:status(2).slow)
+      end)
+    end)
+  end
+
+  it("while a new voter catches up", function ()
+    passes({ spares = 1 }, function (cluster, t)
+      cluster:start(4)
+      cluster:pause(4)
+      cluster:set_members { 1, 2, 3, 4 }
+      t.slow(disk, 2)
+      assert.equal(0, t.elections_after "8s")
+      cluster:resume(4)
+      assert.equal(1, t.elections_after "5s")
+    end)
+  end)
+
   it("with leases and slow links", function ()
     passes({ lease_us = 200000 }, function (_, t)
       t.slow(links, 2)
@@ -251,8 +323,8 @@ describe("sim: slowness moves no leader #long", function ()
     end)
   end)
 
-  it("that is distant, until a fault has lasted a minute", function ()
-    passes({}, function (cluster, t)
+  it("that is distant, for a minute, with settings 5", function ()
+    passes({ settings = 5 }, function (cluster, t)
       cluster:disk(2, { slow = "50ms" }) -- less than the way to the others
       cluster:sleep "6s"
       assert.is_nil(cluster:status(2).slow)
@@ -260,6 +332,103 @@ describe("sim: slowness moves no leader #long", function ()
       assert.equal(0, t.elections_after "55s")
       assert.equal(1, t.elections_after "15s")
     end, function (cluster) links(cluster, 2, true) end)
+  end)
+end)
+
+describe("sim: a hand-over is a loan:", function ()
+  local WITNESS = { witnesses = { 1 } } -- so the only successor is member 3
+  local FAR = distant({ 3 }, { 1, 2 })
+
+  it("it goes to a near member, which keeps it", function ()
+    passes({ members = 5 }, function (cluster, t)
+      t.glitch()
+      assert.is_true(cluster:leader() >= 4)
+      assert.equal(1, t.elections_after "40s")
+    end, distant({ 1, 3 }, { 2, 4, 5 }))
+  end)
+
+  for _, writes in ipairs { true, false } do
+    it("a distant member returns it" .. (writes and "" or " while idle"),
+    function ()
+      passes(WITNESS, function (cluster, t)
+        t.glitch()
+        assert.equal(1, t.elections_after "2s")
+        t.writes = writes
+        assert.equal(1, t.elections_after "13s")
+        assert.equal(2, t.elections_after "15s")
+        assert.equal(2, cluster:leader())
+      end, FAR)
+    end)
+  end
+
+  it("a near member with a slower disk returns it", function ()
+    passes(WITNESS, function (cluster, t)
+      cluster:disk(3, { slow = "5ms" })
+      t.glitch()
+      assert.equal(2, t.elections_after "30s")
+    end)
+  end)
+
+  it("a distant leader lends at once", function ()
+    passes({}, function (cluster, t)
+      t.glitch()
+      assert.equal(1, t.elections_after "1ms")
+      assert.equal(2, t.elections_after "30s")
+      assert.equal(2, cluster:leader())
+    end, distant({ 1, 3 }, { 2 }))
+  end)
+
+  it("with settings 5 it does not return", function ()
+    passes(sim.mix(WITNESS, { settings = 5 }), function (_, t)
+      t.glitch()
+      assert.equal(1, t.elections_after "30s")
+    end, FAR)
+  end)
+
+  for _, part in ipairs { PARTS[1], PARTS[2] } do
+    it("it stays away from a slow " .. part[1] .. ", also while idle",
+    function ()
+      passes({ spares = 1 }, function (cluster, t)
+        cluster:disk(2, { slow = part[2] == disk and "400ms" })
+        if part[2] == links then
+          cluster:slow_link(2, { 1, 3 }, "200ms")
+        end
+        assert.equal(1, t.elections_after "8s")
+        cluster:set_members({ 1, 2, 3 }, { 4 })
+        assert.equal(1, t.elections_after "30s")
+        t.writes = false
+        assert.equal(1, t.elections_after "60s")
+      end, FAR)
+    end)
+  end
+
+  it("an operator's transfer ends it", function ()
+    passes({}, function (cluster, t)
+      t.glitch()
+      cluster:transfer(4 - cluster:leader()) -- from 1 to 3, or from 3 to 1
+      assert.equal(2, t.elections_after "60s")
+    end, distant({ 1, 3 }, { 2 }))
+  end)
+
+  it("it lasts through an election", function ()
+    passes({ members = 5, witnesses = { 4, 5 } }, function (cluster, t)
+      cluster:disk(2, { slow = "300ms" })
+      assert.equal(1, t.elections_after "6s")
+      local borrower = cluster:leader()
+      cluster:kill(borrower)
+      cluster:sleep "5s"
+      assert.equal(4 - borrower, cluster:leader())
+      cluster:disk(2, { slow = false })
+      cluster:sleep "30s"
+      assert.equal(2, cluster:leader())
+    end, distant({ 1, 3 }, { 2, 4, 5 }))
+  end)
+
+  it("glitches that recur move it only once #long", function ()
+    passes(WITNESS, function (_, t)
+      t.cycle(disk, function () return 2 end, "5s", "35s")
+      assert.equal(2, t.elections_after "200s")
+    end, FAR)
   end)
 end)
 
@@ -291,7 +460,19 @@ describe("sim: slowness soon stops moving the leader #long", function ()
     end)
   end)
 
-  it("but forgets an operator's choice after a fast hour", function ()
+  it("but accepts a delay only until it has ended", function ()
+    passes({}, function (cluster, t)
+      cluster:transfer(1)
+      t.slow(disk, 1)
+      assert.equal(1, t.elections_after "10s")
+      disk(cluster, 1, false)
+      cluster:sleep "8s"
+      t.slow(disk, 1)
+      assert.equal(2, t.elections_after "5s")
+    end)
+  end)
+
+  it("but forgets its hand-overs after a fast hour", function ()
     passes({}, function (cluster, t)
       t.slow(disk, 2)
       cluster:sleep "6s"
