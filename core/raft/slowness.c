@@ -66,31 +66,6 @@ static bool has_old_rules (const struct raft *raft) {
   return (raft->options.old_rules & RAFT_OLD_HAND_OVERS) != 0;
 }
 
-/* ---- reports ------------------------------------------------------------ */
-
-bool raft_report_is_slow (const struct raft_report *report) {
-  return report->backlog_us == RAFT_REPLAYING_US;
-}
-
-bool raft_report_is_replaying (const struct raft_report *report) {
-  return report->backlog_us >= RAFT_REPLAYING_US;
-}
-
-/* An operator who has said who leads, or when a leader must go, has to ask for
-** the hand-over. */
-static bool hands_over (const struct raft *raft) {
-  const struct raft_options *options = &raft->options;
-  return options->limits.has_set_margin
-         || !(options->limits.has_set_stall || options->has_fixed_timeouts
-              || raft->membership.latest.priority_count > 0);
-}
-
-raft_time raft_slowness_backlog_us (const struct raft *raft) {
-  raft_assert (raft->slowness.reported_us < RAFT_REPLAYING_US);
-  return raft->now < raft->slowness.until && hands_over (raft)
-           ? RAFT_REPLAYING_US : raft->slowness.reported_us;
-}
-
 /* ---- judging ------------------------------------------------------------ */
 
 static raft_time nth_worst (const struct raft_gauge *gauge, uint32_t n) {
@@ -309,6 +284,21 @@ const char *raft_why_slow (const struct raft *raft, raft_time *delay_us) {
 }
 
 /* ---- handing over ------------------------------------------------------- */
+
+/* An operator who has said who leads, or when a leader must go, has to ask for
+** the hand-over. */
+static bool hands_over (const struct raft *raft) {
+  const struct raft_options *options = &raft->options;
+  return options->limits.has_set_margin
+         || !(options->limits.has_set_stall || options->has_fixed_timeouts
+              || raft->membership.latest.priority_count > 0);
+}
+
+raft_time raft_slowness_backlog_us (const struct raft *raft) {
+  raft_assert (raft->slowness.reported_us < RAFT_REPLAYING_US);
+  return raft->now < raft->slowness.until && hands_over (raft)
+           ? RAFT_REPLAYING_US : raft->slowness.reported_us;
+}
 
 void raft_slowness_on_takeover (struct raft *raft) {
   struct raft_slowness *slow = &raft->slowness;

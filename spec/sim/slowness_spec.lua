@@ -1,115 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- A leader that is much slower than a majority hands over. Leadership returns
--- once that leader has recovered, but never keeps moving back and forth.
+-- A leader that is much slower than a majority hands over, and leadership never
+-- keeps moving back and forth for that.
 
-local raft = require "raft"
 local sim = require "raft.sim"
+local story = require "spec.sim.slow_story"
 
 local MARGIN = { slow_margin = "10ms" }
 local RANKED = { priorities = 1, limits = MARGIN } -- prefers member 2
 
--- Each of these makes a part of a member slow, or fast again.
-local function disk(cluster, id, on)
-  cluster:disk(id, { slow = on and "200ms" })
-end
-
-local function links(cluster, id, on)
-  cluster:slow_link(id, cluster:others(id), on and "40ms")
-  cluster:slow_link(cluster:others(id), id, on and "40ms")
-end
-
-local function machine(cluster, id, on)
-  cluster:machine(id, { stalls = on })
-end
-
-local function process(cluster, id, on)
-  cluster[on and "pause" or "resume"](cluster, id)
-end
-
--- Runs a story beside a writer, after member 2 has led for a while.
-local function passes(options, story, prepare)
-  local result = raft.scenario {
-    members = options.members, timeout = "2h",
-    sim_options = sim.mix({ settings = 6, delay_min_us = 100,
-      delay_max_us = 200 }, options),
-    run = function (cluster)
-      local client, t = cluster:client(), { writes = true }
-      local is_over, term = false, 0
-      local function repeatedly(fn)
-        cluster:spawn(function ()
-          while not is_over do
-            fn()
-          end
-        end)
-      end
-      -- 'choose' returns the member for the next round, if any.
-      function t.cycle(switch, choose, on, off)
-        repeatedly(function ()
-          local id = choose(cluster)
-          if id then
-            switch(cluster, id, true)
-          end
-          cluster:sleep(on or "80ms")
-          if id then
-            switch(cluster, id, false)
-          end
-          cluster:sleep(off or "20ms")
-        end)
-      end
-      function t.slow(switch, id)
-        if switch == disk or switch == links then
-          switch(cluster, id, true)
-        else
-          t.cycle(switch, function () return id end)
-        end
-      end
-      function t.elections_after(time)
-        cluster:sleep(time)
-        return cluster:status(cluster:await_leader()).term - term
-      end
-      -- Makes the disk of member 2 slow for five seconds.
-      function t.glitch()
-        cluster:disk(2, { slow = "300ms" })
-        cluster:sleep "5s"
-        cluster:disk(2, { slow = false })
-      end
-      if prepare then
-        prepare(cluster)
-      end
-      client:propose { "set", "x", 0 }
-      if cluster:await_leader() ~= 2 then
-        cluster:transfer(2)
-      end
-      repeatedly(function ()
-        local start = cluster:now()
-        if t.writes then
-          client:try("propose", { "set", "x", 1 })
-        end
-        t.latency_us = cluster:now() - start
-        cluster:sleep { "50ms", "250ms" }
-      end)
-      term = t.elections_after "7s"
-      assert.equal(2, cluster:leader())
-      story(cluster, t)
-      is_over = true
-    end }:run { seed = 1 }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
-end
+local disk, links, machine = story.disk, story.links, story.machine
+local passes, process = story.passes, story.process
 
 local function leader(cluster)
   return cluster:leader()
-end
-
--- Returns a 'prepare' that puts the members 'far' 15 ms away from all others.
-local function distant(far, near)
-  return function (cluster)
-    for _, side in ipairs { near, "clients" } do
-      cluster:slow_link(far, side, "15ms")
-      cluster:slow_link(side, far, "15ms")
-    end
-  end
 end
 
 local PARTS = { { "disk", disk }, { "links", links }, { "machine", machine },
@@ -332,103 +236,6 @@ describe("sim: slowness moves no leader #long", function ()
       assert.equal(0, t.elections_after "55s")
       assert.equal(1, t.elections_after "15s")
     end, function (cluster) links(cluster, 2, true) end)
-  end)
-end)
-
-describe("sim: a hand-over is a loan:", function ()
-  local WITNESS = { witnesses = { 1 } } -- so the only successor is member 3
-  local FAR = distant({ 3 }, { 1, 2 })
-
-  it("it goes to a near member, which keeps it", function ()
-    passes({ members = 5 }, function (cluster, t)
-      t.glitch()
-      assert.is_true(cluster:leader() >= 4)
-      assert.equal(1, t.elections_after "40s")
-    end, distant({ 1, 3 }, { 2, 4, 5 }))
-  end)
-
-  for _, writes in ipairs { true, false } do
-    it("a distant member returns it" .. (writes and "" or " while idle"),
-    function ()
-      passes(WITNESS, function (cluster, t)
-        t.glitch()
-        assert.equal(1, t.elections_after "2s")
-        t.writes = writes
-        assert.equal(1, t.elections_after "13s")
-        assert.equal(2, t.elections_after "15s")
-        assert.equal(2, cluster:leader())
-      end, FAR)
-    end)
-  end
-
-  it("a near member with a slower disk returns it", function ()
-    passes(WITNESS, function (cluster, t)
-      cluster:disk(3, { slow = "5ms" })
-      t.glitch()
-      assert.equal(2, t.elections_after "30s")
-    end)
-  end)
-
-  it("a distant leader lends at once", function ()
-    passes({}, function (cluster, t)
-      t.glitch()
-      assert.equal(1, t.elections_after "1ms")
-      assert.equal(2, t.elections_after "30s")
-      assert.equal(2, cluster:leader())
-    end, distant({ 1, 3 }, { 2 }))
-  end)
-
-  it("with settings 5 it does not return", function ()
-    passes(sim.mix(WITNESS, { settings = 5 }), function (_, t)
-      t.glitch()
-      assert.equal(1, t.elections_after "30s")
-    end, FAR)
-  end)
-
-  for _, part in ipairs { PARTS[1], PARTS[2] } do
-    it("it stays away from a slow " .. part[1] .. ", also while idle",
-    function ()
-      passes({ spares = 1 }, function (cluster, t)
-        cluster:disk(2, { slow = part[2] == disk and "400ms" })
-        if part[2] == links then
-          cluster:slow_link(2, { 1, 3 }, "200ms")
-        end
-        assert.equal(1, t.elections_after "8s")
-        cluster:set_members({ 1, 2, 3 }, { 4 })
-        assert.equal(1, t.elections_after "30s")
-        t.writes = false
-        assert.equal(1, t.elections_after "60s")
-      end, FAR)
-    end)
-  end
-
-  it("an operator's transfer ends it", function ()
-    passes({}, function (cluster, t)
-      t.glitch()
-      cluster:transfer(4 - cluster:leader()) -- from 1 to 3, or from 3 to 1
-      assert.equal(2, t.elections_after "60s")
-    end, distant({ 1, 3 }, { 2 }))
-  end)
-
-  it("it lasts through an election", function ()
-    passes({ members = 5, witnesses = { 4, 5 } }, function (cluster, t)
-      cluster:disk(2, { slow = "300ms" })
-      assert.equal(1, t.elections_after "6s")
-      local borrower = cluster:leader()
-      cluster:kill(borrower)
-      cluster:sleep "5s"
-      assert.equal(4 - borrower, cluster:leader())
-      cluster:disk(2, { slow = false })
-      cluster:sleep "30s"
-      assert.equal(2, cluster:leader())
-    end, distant({ 1, 3 }, { 2, 4, 5 }))
-  end)
-
-  it("glitches that recur move it only once #long", function ()
-    passes(WITNESS, function (_, t)
-      t.cycle(disk, function () return 2 end, "5s", "35s")
-      assert.equal(2, t.elections_after "200s")
-    end, FAR)
   end)
 end)
 

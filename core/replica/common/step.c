@@ -50,6 +50,10 @@ void replica_wake_soon (struct replica *replica) {
     = replica->state == REPLICA_OPEN && raft_is_idle (replica->raft);
 }
 
+void replica_note_query (struct replica *replica) {
+  replica->probes.queried_at = replica->now;
+}
+
 struct raft_entry *replica_entries (struct replica *replica, size_t count) {
   void *array = replica->entries;
   int status = raft_reserve (replica->memory, &array,
