@@ -212,20 +212,24 @@ void raft_slowness_on_apply (struct raft *raft) {
 }
 
 /* Returns how long the machine has had the batch, without the time for queries
-** that were ahead of it. */
-static raft_time batch_age (const struct raft *raft, raft_time queried_at) {
-  raft_time began = raft->slowness.batch_began;
-  raft_assert (queried_at <= raft->now);
-  return raft->now - longer (began, has_old_rules (raft) ? 0 : queried_at);
+** that were ahead of it. 'queries_us' is the total of all such times. */
+static raft_time batch_age (const struct raft *raft, raft_time queries_us) {
+  const struct raft_slowness *slow = &raft->slowness;
+  raft_time age = raft->now - slow->batch_began;
+  if (has_old_rules (raft) || queries_us < slow->excused_us) {
+    return age;
+  }
+  return age - shorter (age, queries_us - slow->excused_us);
 }
 
-void raft_slowness_on_applied (struct raft *raft, raft_time queried_at) {
-  raft->slowness.batch_us = batch_age (raft, queried_at);
+void raft_slowness_on_applied (struct raft *raft, raft_time queries_us) {
+  raft->slowness.batch_us = batch_age (raft, queries_us);
+  raft->slowness.excused_us = longer (raft->slowness.excused_us, queries_us);
 }
 
 void raft_slowness_on_measured (struct raft *raft,
                                 const struct raft_event *event) {
-  raft->slowness.queried_at = event->as.measured.queried_at;
+  raft->slowness.queries_us = event->as.measured.queries_us;
   raft->slowness.is_needed = event->as.measured.is_needed
                              && !has_old_rules (raft);
 }
@@ -254,7 +258,7 @@ void raft_slowness_on_time (struct raft *raft) {
   }
   late = shorter (raft->now - due, SPAN_US);
   count = late / SAMPLE_US + 1;
-  batch = raft->applying > raft->applied ? batch_age (raft, slow->queried_at)
+  batch = raft->applying > raft->applied ? batch_age (raft, slow->queries_us)
                                          : 0;
   add (&slow->gauges[PROCESS], count, (late + late % SAMPLE_US) / 2);
   if (slow->applied != raft->log.last) { /* otherwise these two are outdated */

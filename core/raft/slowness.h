@@ -24,7 +24,8 @@ struct raft_slowness {
   raft_time worked;       /* when the latest batch or read began */
   raft_time batch_began;  /* when the machine got its latest batch */
   raft_time batch_us;     /* how long the last finished batch took */
-  raft_time queried_at;   /* when the machine last had a query */
+  raft_time queries_us;   /* as in the latest MEASURED event */
+  raft_time excused_us;   /* 'queries_us' of the latest APPLIED event */
   uint64_t is_needed;     /* an operator's request needs this leader */
   raft_index applied;     /* when the current window began */
   raft_time distance_us;  /* the shortest round trip to a majority so far */
@@ -50,7 +51,7 @@ raft_time raft_slowness_deadline (const struct raft *raft);
 void raft_slowness_on_time (struct raft *raft);
 void raft_slowness_on_work (struct raft *raft);
 void raft_slowness_on_apply (struct raft *raft);
-void raft_slowness_on_applied (struct raft *raft, raft_time queried_at);
+void raft_slowness_on_applied (struct raft *raft, raft_time queries_us);
 /* Called with this member's measurements of itself. */
 void raft_slowness_on_measured (struct raft *raft,
                                 const struct raft_event *event);

@@ -17,7 +17,7 @@ struct replica_probes {
   /* The total duration of those 'syncs' syncs. */
   raft_time synced_us;
   raft_time sync_us;     /* mean duration of the most recent syncs */
-  raft_time queried_at;  /* when the machine last answered a query */
+  raft_time queries_us;  /* how long queries have run ahead of batches */
   /* Number of consecutive checks that found a wrong clock. Either this member's
   ** clock was far from the clocks of the majority, or the log's timestamps were
   ** far ahead of those clocks. */

@@ -99,6 +99,11 @@ describe("sim: a slow leader", function ()
     end)
   end
 
+  it("hands over although its machine stalls in queries", function ()
+    assert.is_nil(sim.run(sim.mix(sim.profiles.slow_leader,
+      { seed = 1, settings = 6, slow_leader_us = 1000000 })).violation)
+  end)
+
   it("fails the profile slow_leader if it stays", function ()
     for seed = 1, 4 do
       local options = sim.mix(sim.profiles.slow_leader,
@@ -182,7 +187,7 @@ describe("sim: slowness moves no leader #long", function ()
 
   for _, row in ipairs {
     { "answers costly queries", { query_us = 60000 }, "query", 1 },
-    { "gets too many queries", { query_us = 10000 }, "query", 40 },
+    { "gets too many queries", { query_us = 30000 }, "query", 40 },
     { "gets too many commands", { apply_byte_us = 200 }, "propose", 40 },
   } do
     it("that " .. row[1], function ()

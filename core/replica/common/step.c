@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/upward.h"
 
@@ -50,8 +51,10 @@ void replica_wake_soon (struct replica *replica) {
     = replica->state == REPLICA_OPEN && raft_is_idle (replica->raft);
 }
 
-void replica_note_query (struct replica *replica) {
-  replica->probes.queried_at = replica->now;
+void replica_note_query (struct replica *replica, raft_time took_us) {
+  if (replica_is_active (replica, ACTIVITY_APPLY)) {
+    replica->probes.queries_us += took_us;
+  }
 }
 
 struct raft_entry *replica_entries (struct replica *replica, size_t count) {
