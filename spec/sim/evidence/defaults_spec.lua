@@ -69,7 +69,7 @@ describe("the option defaults", function()
   end
 
   it("refuses an unknown version or doubt", function()
-    for _, field in ipairs { 'defaults = "1.7"', "defaults = 1.6",
+    for _, field in ipairs { 'defaults = "1.5"', "defaults = 1.6",
       'accept = { "no_raed" }', "accept = { no_read = true }" } do
       assert.error_matches(function() load(field .. "," .. COUNTS) end,
         "a.lua:2: .*option " .. field:match "%a+")
