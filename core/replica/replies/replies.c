@@ -2,6 +2,7 @@
 **
 ** replies.c - the connections of clients, and their limits. */
 
+#include "raft/old_rules.h"
 #include "replica/common/status_map.h"
 #include "replica/inside.h"
 #include "replica/replies/inside.h"
@@ -33,6 +34,9 @@ void replica_replies_map (const struct replica *replica,
   const struct replica_replies *replies = replica->replies;
   map_number (map, "connections", replies->calls.connection_count);
   map_number (map, "denied", replies->denials.count);
+  if ((replica->options.old_rules & RAFT_OLD_OVERLOAD) == 0) {
+    map_boolean (map, "overloaded", replica_is_overloaded (replica));
+  }
   replica_outcomes_map (&replies->proposed, map, "commands",
                         "propose_us", "propose_total_us");
   replica_outcomes_map (&replies->queried, map, "queries",
@@ -57,6 +61,15 @@ int replica_connection_open (struct replica *replica, uint64_t number,
   }
   *connection = replica_connection_make (calls, number);
   return *connection != NULL ? RAFT_OK : RAFT_ENOMEM;
+}
+
+struct replica_connection *replica_connection_of (const struct replica *replica,
+                                                  uint64_t number) {
+  return replica_connection_find (&replica->replies->calls, number);
+}
+
+void replica_connection_end (struct replica_connection *connection) {
+  connection->has_ended = true;
 }
 
 void replica_connection_close (struct replica *replica, uint64_t number) {
@@ -103,7 +116,7 @@ struct replica_caller replica_connection_caller (
     .connection = connection->number, .serial = connection->serial, .id = id,
     .outcomes = counted == COUNTED_COMMAND ? &replies->proposed
                 : counted == COUNTED_QUERY ? &replies->queried : NULL,
-    .arrived = replica->now
+    .counted = (uint8_t)counted, .arrived = replica->now
   };
 }
 
@@ -134,10 +147,12 @@ void replica_connection_admit (struct replica *replica,
     connection->waits++;
     connection->wait_bytes += size;
   }
+  replica_overload_on_call (replica, connection, caller);
   replica_keep_alive_start (replica, connection);
 }
 
-void replica_connection_discount (struct replica_connection *connection,
+void replica_connection_discount (struct replica *replica,
+                                  struct replica_connection *connection,
                                   const struct replica_caller *caller) {
   raft_assert (connection->requests > 0 && connection->bytes >= caller->bytes);
   connection->requests--;
@@ -146,10 +161,12 @@ void replica_connection_discount (struct replica_connection *connection,
     connection->waits--;
     connection->wait_bytes -= caller->bytes;
   }
+  replica_overload_on_answer (replica, connection, caller);
 }
 
-void replica_connection_withdraw (struct replica_connection *connection,
+void replica_connection_withdraw (struct replica *replica,
+                                  struct replica_connection *connection,
                                   struct replica_caller *caller) {
-  replica_connection_discount (connection, caller);
+  replica_connection_discount (replica, connection, caller);
   caller->bytes = 0;
 }

@@ -37,6 +37,7 @@ struct replica_caller {
   /* Bytes that the request counts towards its connection's limit. */
   uint32_t bytes;
   bool may_wait; /* a query with a wait, which has limits of its own */
+  uint8_t counted; /* enum replica_counted */
   uint16_t work_class; /* under which it counts as pending (work.h), or 0 */
   struct replica_outcomes *outcomes; /* where the answer is counted, or NULL */
   raft_time arrived;
@@ -44,6 +45,12 @@ struct replica_caller {
 
 /* Under which key the status counts the outcome of a request. */
 enum replica_counted { COUNTED_NOWHERE, COUNTED_COMMAND, COUNTED_QUERY };
+
+/* Returns whether a request is a query without a wait. */
+static inline bool replica_is_plain_query (
+  const struct replica_caller *caller) {
+  return caller->counted == COUNTED_QUERY && !caller->may_wait;
+}
 
 RAFT_HIDDEN_BEGIN
 
@@ -60,6 +67,11 @@ void replica_replies_map (const struct replica *replica,
 ** many connections), RAFT_ENOMEM. */
 int replica_connection_open (struct replica *replica, uint64_t number,
                              struct replica_connection **connection);
+/* Returns the connection with this 'number', or NULL. */
+struct replica_connection *replica_connection_of (const struct replica *replica,
+                                                  uint64_t number);
+/* Records that the client has stopped sending. */
+void replica_connection_end (struct replica_connection *connection);
 void replica_connection_close (struct replica *replica, uint64_t number);
 /* Records how the client wants its errors and keep-alives. */
 void replica_connection_greeted (struct replica_connection *connection,
@@ -83,7 +95,8 @@ bool replica_connection_is_full (const struct replica *replica,
 void replica_connection_admit (struct replica *replica,
                                struct replica_connection *connection,
                                struct replica_caller *caller, uint32_t size);
-void replica_connection_withdraw (struct replica_connection *connection,
+void replica_connection_withdraw (struct replica *replica,
+                                  struct replica_connection *connection,
                                   struct replica_caller *caller);
 /* Returns where the caller's connection keeps its lane (requests/lanes.c), or
 ** NULL if the connection has closed. */
@@ -102,6 +115,9 @@ void replica_await_entry (struct replica *replica,
                           const struct replica_caller *caller,
                           const struct wire_entry *entry);
 size_t replica_waiting_count (const struct replica *replica);
+/* Returns the sender of one of those calls. The oldest has position 0. */
+const struct replica_caller *replica_waiting_at (const struct replica *replica,
+                                                 size_t position);
 /* Reserves memory for 'count' calls of replica_expect_retries. Errors:
 ** RAFT_ENOMEM. */
 int replica_retries_reserve (struct replica *replica, size_t count);

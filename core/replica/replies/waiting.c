@@ -53,6 +53,11 @@ size_t replica_waiting_count (const struct replica *replica) {
   return replica->replies->calls.waiting_count;
 }
 
+const struct replica_caller *replica_waiting_at (const struct replica *replica,
+                                                 size_t position) {
+  return &replica_calls_at (&replica->replies->calls, position)->caller;
+}
+
 /* ---- the end of the wait ---------------------------------------------- */
 
 bool replica_take_call (struct replica *replica, raft_index index,

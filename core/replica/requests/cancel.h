@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** cancel.h - ends the queries that their client has given up. */
+** cancel.h - handles the calls that their client has given up. */
 
 #ifndef RAFT_REPLICA_REQUESTS_CANCEL_H
 #define RAFT_REPLICA_REQUESTS_CANCEL_H
@@ -11,10 +11,14 @@
 RAFT_HIDDEN_BEGIN
 
 /* Handles the notification "cancel". 'params' lists ids of requests on this
-** connection. Ids that name no unanswered query are ignored. */
-void replica_cancel_reads (struct replica *replica,
-                           const struct replica_connection *connection,
-                           struct wire_view params);
+** connection. Ids that name no unanswered query or command are ignored. */
+void replica_cancel (struct replica *replica,
+                     const struct replica_connection *connection,
+                     struct wire_view params);
+/* Called when the client of the connection 'number' has stopped sending.
+** 'is_closed' says that no answer can reach it either. */
+void replica_give_up_connection (struct replica *replica, uint64_t number,
+                                 bool is_closed);
 /* Returns whether no client waits for this query, which the machine has. */
 bool replica_is_given_up (const struct replica *replica,
                           const struct machine_request *query);

@@ -6,6 +6,9 @@
 #define RAFT_REPLICA_REQUESTS_LANES_H
 
 #include "replica/replies/replies.h"
+#include "replica/replies/retries.h"
+
+struct cancelled;
 
 struct lane_list {
   struct replica_lane *first, *last;
@@ -13,6 +16,10 @@ struct lane_list {
 
 struct replica_lanes {
   struct lane_list turns; /* the first lane is served next */
+  struct lane_list left;  /* lanes of callers that left during an overload */
+  uint32_t rounds;        /* how often the lanes were served */
+  /* The commands with a session or a key. 'index' counts their attempts. */
+  struct replica_commands attempts;
   size_t count;           /* proposals in all lanes */
   uint64_t bytes;         /* their weight */
   uint64_t work_changes;  /* replica_work_changes when they were last served */
@@ -26,6 +33,14 @@ RAFT_HIDDEN_BEGIN
 int replica_lanes_propose (struct replica *replica,
                            struct replica_caller *caller,
                            const struct wire_entry *entry);
+/* Marks the waiting commands that 'cancelled' names. Returns whether there were
+** any. */
+bool replica_lanes_cancel (struct replica *replica,
+                           const struct cancelled *cancelled);
+/* Drops and answers the marked commands of the caller's connection that have
+** met an overload. */
+void replica_lanes_drop (struct replica *replica,
+                         const struct replica_caller *caller);
 uint64_t replica_lanes_bytes (const struct replica *replica);
 /* Queues the waiting proposals for which the machine has time now. */
 bool replica_process_lanes (struct replica *replica);

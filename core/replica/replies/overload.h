@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT
+**
+** overload.h - notices that callers give up while they wait for the machine.
+**
+** If calls arrive faster than they are served, the oldest call is always about
+** to be given up. In order of arrival, the machine would then work only for
+** callers that have left. So the member measures how much of the recent waiting
+** was in vain. It weighs by time, so that an impatient caller counts no more
+** than a patient one. Commands and queries are measured apart.
+**
+** Rule: the member is "overloaded" if more than a tenth of the calls' waiting
+**       was in vain. Then it drops cancelled commands, serves callers that have
+**       left last, and serves the newest call of a connection that gives up.
+** Rule: it is also "crowded" if that holds with each connection counted as one
+**       caller. Only then do new connections pass others, so one connection
+**       cannot starve the others by cancelling.
+** Rule: both states end by the clock, so an idle member keeps neither. */
+
+#ifndef RAFT_REPLICA_REPLIES_OVERLOAD_H
+#define RAFT_REPLICA_REPLIES_OVERLOAD_H
+
+#include "replica/replies/replies.h"
+
+enum overload_kind { OVERLOAD_COMMANDS, OVERLOAD_QUERIES, OVERLOAD_KINDS };
+
+/* The calls of one kind that a connection waits for. */
+struct overload_calls {
+  uint32_t count;
+  raft_time since;          /* their waiting is counted up to this time */
+  raft_time gives_up_until; /* the connection counts as one that gives up */
+};
+
+/* Sums of recent waiting. */
+struct overload_share {
+  raft_time all_us;
+  raft_time vain_us;
+  raft_time high_until; /* the share counts as too high until then */
+};
+
+struct replica_overload {
+  struct overload_share of_calls, of_connections;
+  raft_time halved_at;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Called when a request has been admitted, and when it is answered or
+** withdrawn. Only commands and queries without a wait count. */
+void replica_overload_on_call (struct replica *replica,
+                               struct replica_connection *connection,
+                               const struct replica_caller *caller);
+void replica_overload_on_answer (struct replica *replica,
+                                 struct replica_connection *connection,
+                                 const struct replica_caller *caller);
+/* Called when the connection of 'caller' gives up calls of this kind, while
+** such calls are queued for the machine. */
+void replica_overload_on_give_up (struct replica *replica,
+                                  const struct replica_caller *caller,
+                                  enum overload_kind kind);
+
+/* Returns whether the member has been overloaded at 'since' or later. */
+bool replica_overload_met (const struct replica *replica,
+                           enum overload_kind kind, raft_time since);
+bool replica_overload_is_crowded (const struct replica *replica,
+                                  enum overload_kind kind);
+/* Returns whether the newest call of the caller's connection goes first. */
+bool replica_overload_reorders (const struct replica *replica,
+                                const struct replica_caller *caller,
+                                enum overload_kind kind);
+/* Returns whether the caller has left, and its call has met an overload. */
+bool replica_overload_demotes (const struct replica *replica,
+                               const struct replica_caller *caller,
+                               enum overload_kind kind);
+
+RAFT_HIDDEN_END
+
+#endif
