@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** cancel.c - frees the places that cancelled queries have at a member.
+** cancel.c - tells a member which calls the client has given up.
 **
-** The client sends their ids in the notification "cancel", and the member
-** answers those queries, or interrupts one that keeps running. An older member
-** ignores the notification, and counts the queries against the connection's
-** limit until their waits end. If it reaches that limit, the client makes a new
-** connection. */
+** The client sends their ids in the notification "cancel". The member answers
+** such a query, or interrupts one that keeps running. It drops such a command
+** only under overload, so the command's outcome stays unknown.
+**
+** An older member ignores the notification, and counts the queries against the
+** connection's limit until their waits end. If it reaches that limit, the
+** client makes a new connection. */
 
 #include "client/inside.h"
 #include "wire/value.h"
@@ -26,7 +28,7 @@ static int encode (const struct client_cancels *cancels,
   return status;
 }
 
-/* If memory runs out, the queries stay as they do at an older member. */
+/* If memory runs out, the calls stay as they do at an older member. */
 void client_cancels_send (struct client *client) {
   struct client_cancels *cancels = &client->cancels;
   struct raft_buffer *out = &client->envelope;
@@ -41,12 +43,20 @@ void client_cancels_send (struct client *client) {
   cancels->count = 0;
 }
 
+/* An urgent command renews or releases a lock, which helps even if late. */
+static bool is_told (const struct client *client,
+                     const struct client_call *call) {
+  if (call->kind == CLIENT_PROPOSE) {
+    return client->options.cancels_commands && call->lane != CLIENT_LANE_URGENT;
+  }
+  return call->kind == CLIENT_QUERY
+         && (call->lane == CLIENT_LANE_WAIT || client->options.cancels_queries);
+}
+
 void client_cancels_add (struct client *client,
                          const struct client_call *call) {
   struct client_cancels *cancels = &client->cancels;
-  bool is_wait = call->lane == CLIENT_LANE_WAIT;
-  if (call->kind != CLIENT_QUERY || call->place != CLIENT_SENT
-      || !(is_wait || client->options.cancels_queries)) {
+  if (call->place != CLIENT_SENT || !is_told (client, call)) {
     return;
   }
   if (cancels->count == WIRE_CANCEL_MAX
@@ -55,7 +65,7 @@ void client_cancels_add (struct client *client,
   }
   cancels->endpoint = call->endpoint;
   cancels->ids[cancels->count++] = call->id;
-  client->endpoints[call->endpoint].abandoned += is_wait;
+  client->endpoints[call->endpoint].abandoned += call->lane == CLIENT_LANE_WAIT;
 }
 
 void client_cancels_on_late (struct client *client, unsigned endpoint) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** cancel.h - frees the places that cancelled queries have at a member. */
+** cancel.h - tells a member which calls the client has given up. */
 
 #ifndef RAFT_CLIENT_CANCEL_H
 #define RAFT_CLIENT_CANCEL_H
@@ -9,7 +9,7 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* The cancelled queries that one endpoint has yet to hear of (cancel.c). */
+/* The cancelled calls that one endpoint has yet to hear of (cancel.c). */
 struct client_cancels {
   unsigned endpoint;
   unsigned count;
@@ -19,7 +19,7 @@ struct client_cancels {
 /* ---- cancel.c ----------------------------------------------------------- */
 /* Called before a call is cancelled or times out. */
 void client_cancels_add (struct client *client, const struct client_call *call);
-/* Tells the member of the cancelled queries. */
+/* Tells the member of the cancelled calls. */
 void client_cancels_send (struct client *client);
 /* Called when a member has answered a request that has finished. */
 void client_cancels_on_late (struct client *client, unsigned endpoint);

@@ -530,6 +530,7 @@ int real_client_init (struct real_client *caller,
   inner->no_session = options->no_session;
   inner->starts_at_first = options->starts_at_first;
   inner->cancels_queries = true;
+  inner->cancels_commands = true;
   inner->hosts_change = true;
   if (options->cluster != NULL) {
     inner->is_own = true;

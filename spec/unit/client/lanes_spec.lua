@@ -177,3 +177,34 @@ describe("client: cancelled queries that wait", function()
     assert.same({}, runtime:did())
   end)
 end)
+
+describe("client: a command that is given up", function()
+  local function told(runtime)
+    runtime.client:advance(0)
+    local _, notice = runtime:did_one "send"
+    assert.equal("cancel", notice.method)
+    return notice.params
+  end
+
+  it("is told to the member, and its outcome stays unknown", function()
+    local runtime, endpoint = Runtime.ready { cancels = true }
+    runtime.client:propose(encode "late", 1e6)
+    local cancelled = runtime.client:propose(encode "cancelled")
+    local sent = runtime:did()
+    runtime.client:cancel(cancelled)
+    assert.same({ sent[2][3].id }, told(runtime))
+    assert.equal("cancelled", runtime:completed_one().code)
+    runtime:keep_alive(endpoint, 1e6)
+    assert.same({ sent[1][3].id }, told(runtime))
+    assert.equal("timeout", runtime:completed_one().code)
+  end)
+
+  it("is not told if it is urgent", function()
+    local runtime, endpoint = Runtime.ready { cancels = true }
+    runtime.client:propose(encode "release", 1e6, "urgent")
+    runtime:did_one "send"
+    runtime:keep_alive(endpoint, 1e6)
+    assert.equal("timeout", runtime:completed_one().code)
+    assert.same({}, runtime:did())
+  end)
+end)
