@@ -289,6 +289,15 @@ static int cluster_l_hang_up (lua_State *L) {
   return check_panic (L);
 }
 
+static int cluster_l_end_of_file (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
+  struct raft_guard guard;
+  CLUSTER_CALL (member->cluster, guard,
+                replica_on_end_of_file (member->replica, connection));
+  return check_panic (L);
+}
+
 static void push_answer (lua_State *L, const struct cluster_message *note) {
   lua_newtable (L);
   field_set_number (L, "from", note->from);
@@ -544,6 +553,7 @@ static const luaL_Reg cluster_methods[] = {
   { "administer", cluster_l_administer },
   { "propose", cluster_l_propose },
   { "hang_up", cluster_l_hang_up },
+  { "end_of_file", cluster_l_end_of_file },
   { "answers", cluster_l_answers },
   { "delay_reply", cluster_l_delay_reply },
   { "send_reply", cluster_l_send_reply },

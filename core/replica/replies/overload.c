@@ -9,12 +9,22 @@
 #define HALF_LIFE_US (500 * RAFT_MILLISECOND) /* of the sums */
 /* The earlier waits of a single caller never add up to this much. */
 #define VAIN_LEAST_US (3 * HALF_LIFE_US)
-#define HOLD_US (2 * RAFT_SECOND)   /* a state outlasts its latest evidence */
+/* How long each state outlasts its latest evidence. */
+#define OVERLOADED_US (5 * RAFT_SECOND)
+#define REORDERED_US (2 * RAFT_SECOND)
 #define QUIET_US (60 * RAFT_SECOND) /* after which an overload is logged anew */
 
-static void fade (struct overload_share *share, raft_time halvings) {
-  share->all_us = halvings < 64 ? share->all_us >> halvings : 0;
-  share->vain_us = halvings < 64 ? share->vain_us >> halvings : 0;
+#define ONE_CALL 256                /* in 'served' */
+
+static void fade (struct replica_overload *overload, raft_time now) {
+  raft_time halvings = (now - overload->halved_at) / HALF_LIFE_US;
+  overload->halved_at += halvings * HALF_LIFE_US;
+  halvings = halvings < 63 ? halvings : 63;
+  overload->of_calls.all_us >>= halvings;
+  overload->of_calls.vain_us >>= halvings;
+  overload->of_connections.all_us >>= halvings;
+  overload->of_connections.vain_us >>= halvings;
+  overload->served >>= halvings;
 }
 
 /* Adds the time that 'calls' have waited to the sums, and returns it. */
@@ -22,10 +32,7 @@ static raft_time count_wait (struct replica_overload *overload,
                              struct overload_calls *calls, raft_time now) {
   raft_time waited = now - calls->since;
   if (now - overload->halved_at >= HALF_LIFE_US) {
-    raft_time halvings = (now - overload->halved_at) / HALF_LIFE_US;
-    fade (&overload->of_calls, halvings);
-    fade (&overload->of_connections, halvings);
-    overload->halved_at += halvings * HALF_LIFE_US;
+    fade (overload, now);
   }
   calls->since = now;
   overload->of_calls.all_us += waited * calls->count;
@@ -52,7 +59,8 @@ void replica_overload_on_call (struct replica *replica,
 
 void replica_overload_on_answer (struct replica *replica,
                                  struct replica_connection *connection,
-                                 const struct replica_caller *caller) {
+                                 const struct replica_caller *caller,
+                                 int status) {
   enum overload_kind kind = kind_of (caller);
   if (kind == OVERLOAD_KINDS) {
     return;
@@ -61,6 +69,9 @@ void replica_overload_on_answer (struct replica *replica,
       && !connection->has_ended) {
     (void)count_wait (&replica->replies->overload[kind],
                       &connection->waiting[kind], replica->now);
+  }
+  if (status == RAFT_OK || status == RAFT_EAPPLY_FAILED) {
+    replica->replies->overload[kind].served += ONE_CALL;
   }
   raft_assert (connection->waiting[kind].count > 0);
   connection->waiting[kind].count--;
@@ -73,13 +84,33 @@ static bool add_vain (struct overload_share *share, raft_time waited) {
   return is_several && share->vain_us > share->all_us / 10;
 }
 
+/* Returns whether the order of arrival would have let a caller wait for most of
+** its patience. By Little's law, that wait is all waiting per served call. */
+static bool is_too_long (const struct replica_overload *overload,
+                         const struct overload_share *share,
+                         raft_time patience_us) {
+  return share->all_us * ONE_CALL / (overload->served + 1)
+         > patience_us / 4 * 3;
+}
+
+static void note_overload (struct replica *replica, enum overload_kind kind) {
+  raft_time *until = &replica->replies->overload[kind].overloaded_until;
+  if (*until == 0 || replica->now >= *until + QUIET_US) {
+    replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0,
+                        kind == OVERLOAD_COMMANDS
+                          ? "overloaded: callers give up waiting for commands"
+                          : "overloaded: callers give up waiting for queries");
+  }
+  *until = replica->now + OVERLOADED_US;
+}
+
 void replica_overload_on_give_up (struct replica *replica,
                                   const struct replica_caller *caller,
                                   enum overload_kind kind) {
   struct replica_overload *overload = &replica->replies->overload[kind];
   struct replica_connection *connection
     = replica_connection_find (&replica->replies->calls, caller->connection);
-  raft_time now = replica->now, before = overload->of_calls.high_until, waited;
+  raft_time now = replica->now, patience = now - caller->arrived, waited;
   struct overload_calls *calls;
   if (connection == NULL || connection->has_ended
       || connection->waiting[kind].count == 0
@@ -87,27 +118,24 @@ void replica_overload_on_give_up (struct replica *replica,
     return;
   }
   calls = &connection->waiting[kind];
-  calls->gives_up_until = now + HOLD_US;
   waited = count_wait (overload, calls, now);
-  if (add_vain (&overload->of_connections, waited)) {
-    overload->of_connections.high_until = now + HOLD_US;
+  patience = patience > waited ? patience : waited;
+  if (add_vain (&overload->of_calls, waited * calls->count)) {
+    note_overload (replica, kind);
+    if (is_too_long (overload, &overload->of_calls, patience)) {
+      calls->reorders_until = now + REORDERED_US;
+    }
   }
-  if (!add_vain (&overload->of_calls, waited * calls->count)
-      && !replica_overload_is_crowded (replica, kind)) {
-    return;
-  }
-  overload->of_calls.high_until = now + HOLD_US;
-  if (before == 0 || now >= before + QUIET_US) {
-    replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0,
-                        kind == OVERLOAD_COMMANDS
-                          ? "overloaded: callers give up waiting for commands"
-                          : "overloaded: callers give up waiting for queries");
+  if (add_vain (&overload->of_connections, waited)
+      && is_too_long (overload, &overload->of_connections, patience)) {
+    note_overload (replica, kind);
+    overload->crowded_until = now + REORDERED_US;
   }
 }
 
 bool replica_overload_met (const struct replica *replica,
                            enum overload_kind kind, raft_time since) {
-  return since < replica->replies->overload[kind].of_calls.high_until;
+  return since < replica->replies->overload[kind].overloaded_until;
 }
 
 bool replica_is_overloaded (const struct replica *replica) {
@@ -118,8 +146,7 @@ bool replica_is_overloaded (const struct replica *replica) {
 
 bool replica_overload_is_crowded (const struct replica *replica,
                                   enum overload_kind kind) {
-  return replica->now
-         < replica->replies->overload[kind].of_connections.high_until;
+  return replica->now < replica->replies->overload[kind].crowded_until;
 }
 
 bool replica_overload_reorders (const struct replica *replica,
@@ -128,8 +155,7 @@ bool replica_overload_reorders (const struct replica *replica,
   const struct replica_connection *connection
     = replica_connection_find (&replica->replies->calls, caller->connection);
   return connection != NULL
-         && replica->now < connection->waiting[kind].gives_up_until
-         && replica_overload_met (replica, kind, replica->now);
+         && replica->now < connection->waiting[kind].reorders_until;
 }
 
 bool replica_overload_demotes (const struct replica *replica,

@@ -12,9 +12,12 @@
 **       was in vain. Then it drops cancelled commands, serves callers that have
 **       left last, and serves the newest call of a connection that gives up.
 ** Rule: it is also "crowded" if that holds with each connection counted as one
-**       caller. Only then do new connections pass others, so one connection
-**       cannot starve the others by cancelling.
-** Rule: both states end by the clock, so an idle member keeps neither. */
+**       caller. Only then does a new call pass other connections, so one
+**       connection cannot starve the others by cancelling.
+** Rule: a caller that the order of arrival would have served in time is no
+**       reason to reorder. Newest first starves the oldest calls, and would
+**       otherwise keep itself going among a fixed number of workers.
+** Rule: each state ends by the clock, so an idle member keeps none. */
 
 #ifndef RAFT_REPLICA_REPLIES_OVERLOAD_H
 #define RAFT_REPLICA_REPLIES_OVERLOAD_H
@@ -27,33 +30,35 @@ enum overload_kind { OVERLOAD_COMMANDS, OVERLOAD_QUERIES, OVERLOAD_KINDS };
 struct overload_calls {
   uint32_t count;
   raft_time since;          /* their waiting is counted up to this time */
-  raft_time gives_up_until; /* the connection counts as one that gives up */
+  raft_time reorders_until; /* until then, the newest of them goes first */
 };
 
 /* Sums of recent waiting. */
 struct overload_share {
   raft_time all_us;
   raft_time vain_us;
-  raft_time high_until; /* the share counts as too high until then */
 };
 
 struct replica_overload {
   struct overload_share of_calls, of_connections;
+  uint64_t served; /* recent calls, in 1/256 */
   raft_time halved_at;
+  raft_time overloaded_until, crowded_until;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Called when a request has been admitted, and when it is answered or
-** withdrawn. Only commands and queries without a wait count. */
+/* Called when a request has been admitted, and when it ends with 'status'.
+** Only commands and queries without a wait count. */
 void replica_overload_on_call (struct replica *replica,
                                struct replica_connection *connection,
                                const struct replica_caller *caller);
 void replica_overload_on_answer (struct replica *replica,
                                  struct replica_connection *connection,
-                                 const struct replica_caller *caller);
-/* Called when the connection of 'caller' gives up calls of this kind, while
-** such calls are queued for the machine. */
+                                 const struct replica_caller *caller,
+                                 int status);
+/* Called when 'caller' gives up, while calls of this kind are queued for the
+** machine. For the end of a whole connection, 'caller' has just arrived. */
 void replica_overload_on_give_up (struct replica *replica,
                                   const struct replica_caller *caller,
                                   enum overload_kind kind);

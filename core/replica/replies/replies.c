@@ -153,7 +153,8 @@ void replica_connection_admit (struct replica *replica,
 
 void replica_connection_discount (struct replica *replica,
                                   struct replica_connection *connection,
-                                  const struct replica_caller *caller) {
+                                  const struct replica_caller *caller,
+                                  int status) {
   raft_assert (connection->requests > 0 && connection->bytes >= caller->bytes);
   connection->requests--;
   connection->bytes -= caller->bytes;
@@ -161,12 +162,12 @@ void replica_connection_discount (struct replica *replica,
     connection->waits--;
     connection->wait_bytes -= caller->bytes;
   }
-  replica_overload_on_answer (replica, connection, caller);
+  replica_overload_on_answer (replica, connection, caller, status);
 }
 
 void replica_connection_withdraw (struct replica *replica,
                                   struct replica_connection *connection,
                                   struct replica_caller *caller) {
-  replica_connection_discount (replica, connection, caller);
+  replica_connection_discount (replica, connection, caller, RAFT_EOVERLOADED);
   caller->bytes = 0;
 }

@@ -269,18 +269,19 @@ static struct replica_lane *lane_of_caller (
   return lane != NULL ? *lane : NULL;
 }
 
-bool replica_lanes_cancel (struct replica *replica,
-                           const struct cancelled *cancelled) {
+const struct replica_caller *replica_lanes_cancel (
+  struct replica *replica, const struct cancelled *cancelled) {
   struct replica_lane *lane = lane_of_caller (replica, &cancelled->sender);
   struct held *held = lane != NULL ? lane->first : NULL;
-  bool is_found = false;
+  const struct replica_caller *found = NULL;
   for (; held != NULL; held = held->next) {
     if (held->entry.kind == RAFT_ENTRY_COMMAND
         && replica_is_cancelled (cancelled, &held->caller)) {
-      held->is_cancelled = is_found = true;
+      held->is_cancelled = true;
+      found = &held->caller;
     }
   }
-  return is_found;
+  return found;
 }
 
 void replica_lanes_drop (struct replica *replica,
