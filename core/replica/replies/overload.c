@@ -27,16 +27,15 @@ static void fade (struct replica_overload *overload, raft_time now) {
   overload->served >>= halvings;
 }
 
-/* Adds the time that 'calls' have waited to the sums, and returns it. */
-static raft_time count_wait (struct replica_overload *overload,
-                             struct overload_calls *calls, raft_time now) {
+/* Returns the time for which a connection has waited since the last call of
+** this function. */
+static raft_time take_wait (struct replica_overload *overload,
+                            struct overload_calls *calls, raft_time now) {
   raft_time waited = now - calls->since;
   if (now - overload->halved_at >= HALF_LIFE_US) {
     fade (overload, now);
   }
   calls->since = now;
-  overload->of_calls.all_us += waited * calls->count;
-  overload->of_connections.all_us += waited;
   return waited;
 }
 
@@ -65,31 +64,34 @@ void replica_overload_on_answer (struct replica *replica,
   if (kind == OVERLOAD_KINDS) {
     return;
   }
-  if (connection->waiting[kind].since != replica->now
-      && !connection->has_ended) {
-    (void)count_wait (&replica->replies->overload[kind],
-                      &connection->waiting[kind], replica->now);
-  }
-  if (status == RAFT_OK || status == RAFT_EAPPLY_FAILED) {
-    replica->replies->overload[kind].served += ONE_CALL;
-  }
   raft_assert (connection->waiting[kind].count > 0);
   connection->waiting[kind].count--;
+  if (status == RAFT_OK || status == RAFT_EAPPLY_FAILED) {
+    struct replica_overload *overload = &replica->replies->overload[kind];
+    raft_time waited
+      = take_wait (overload, &connection->waiting[kind], replica->now);
+    overload->served += ONE_CALL;
+    if (!connection->has_ended) {
+      overload->of_calls.all_us += replica->now - caller->arrived;
+      overload->of_connections.all_us += waited;
+    }
+  }
 }
 
 /* Returns whether the share is too high. */
 static bool add_vain (struct overload_share *share, raft_time waited) {
   bool is_several = share->vain_us > VAIN_LEAST_US;
+  share->all_us += waited;
   share->vain_us += waited;
   return is_several && share->vain_us > share->all_us / 10;
 }
 
-/* Returns whether the order of arrival would have let a caller wait for most of
-** its patience. By Little's law, that wait is all waiting per served call. */
-static bool is_too_long (const struct replica_overload *overload,
-                         const struct overload_share *share,
-                         raft_time patience_us) {
-  return share->all_us * ONE_CALL / (overload->served + 1)
+/* Returns whether the machine needs most of a caller's patience for 'count'
+** calls. 'served' covers the time since it was halved, and one half-life. */
+static bool is_too_long (const struct replica_overload *overload, raft_time now,
+                         uint64_t count, raft_time patience_us) {
+  raft_time covered_us = now - overload->halved_at + HALF_LIFE_US;
+  return count * (covered_us * ONE_CALL / (overload->served + 1))
          > patience_us / 4 * 3;
 }
 
@@ -106,28 +108,29 @@ static void note_overload (struct replica *replica, enum overload_kind kind) {
 
 void replica_overload_on_give_up (struct replica *replica,
                                   const struct replica_caller *caller,
-                                  enum overload_kind kind) {
+                                  enum overload_kind kind, uint32_t queued) {
   struct replica_overload *overload = &replica->replies->overload[kind];
   struct replica_connection *connection
     = replica_connection_find (&replica->replies->calls, caller->connection);
   raft_time now = replica->now, patience = now - caller->arrived, waited;
   struct overload_calls *calls;
-  if (connection == NULL || connection->has_ended
+  if (queued == 0 || connection == NULL || connection->has_ended
       || connection->waiting[kind].count == 0
       || (replica->options.old_rules & RAFT_OLD_OVERLOAD) != 0) {
     return;
   }
   calls = &connection->waiting[kind];
-  waited = count_wait (overload, calls, now);
+  waited = take_wait (overload, calls, now);
   patience = patience > waited ? patience : waited;
-  if (add_vain (&overload->of_calls, waited * calls->count)) {
+  if (add_vain (&overload->of_calls, patience)) {
     note_overload (replica, kind);
-    if (is_too_long (overload, &overload->of_calls, patience)) {
+    if (is_too_long (overload, now, (uint64_t)queued * calls->count,
+                     patience)) {
       calls->reorders_until = now + REORDERED_US;
     }
   }
   if (add_vain (&overload->of_connections, waited)
-      && is_too_long (overload, &overload->of_connections, patience)) {
+      && is_too_long (overload, now, queued, patience)) {
     note_overload (replica, kind);
     overload->crowded_until = now + REORDERED_US;
   }

@@ -29,7 +29,7 @@ enum overload_kind { OVERLOAD_COMMANDS, OVERLOAD_QUERIES, OVERLOAD_KINDS };
 /* The calls of one kind that a connection waits for. */
 struct overload_calls {
   uint32_t count;
-  raft_time since;          /* their waiting is counted up to this time */
+  raft_time since;          /* of_connections has its wait up to this time */
   raft_time reorders_until; /* until then, the newest of them goes first */
 };
 
@@ -57,11 +57,12 @@ void replica_overload_on_answer (struct replica *replica,
                                  struct replica_connection *connection,
                                  const struct replica_caller *caller,
                                  int status);
-/* Called when 'caller' gives up, while calls of this kind are queued for the
-** machine. For the end of a whole connection, 'caller' has just arrived. */
+/* Called when 'caller' gives up, while 'queued' connections wait for a turn at
+** the machine. If none does, the caller has waited for something else. For the
+** end of a whole connection, 'caller' is one that has just arrived. */
 void replica_overload_on_give_up (struct replica *replica,
                                   const struct replica_caller *caller,
-                                  enum overload_kind kind);
+                                  enum overload_kind kind, uint32_t queued);
 
 /* Returns whether the member has been overloaded at 'since' or later. */
 bool replica_overload_met (const struct replica *replica,

@@ -3,6 +3,7 @@
 ** work.c - learns what commands cost, and sums that over the pending ones. */
 
 #include "base/checksum.h"
+#include "raft/old_rules.h"
 #include "replica/inside.h"
 #include "replica/replies/inside.h"
 #include "wire/value.h"
@@ -13,15 +14,34 @@
 #define SAMPLES_MAX 64 /* older samples fade */
 /* Each class may use this part of the limit, whatever the others use. */
 #define OWN_PART 16
+#define PROBES_MAX 8
 
-uint16_t replica_work_class (const uint8_t *command, size_t size) {
+/* Returns the number of the name with this hash. A renewal of a lock that
+** shared its class with the commands of an overload would starve with them. */
+static uint64_t number_of_name (struct replica *replica, uint64_t hash) {
+  uint64_t *names = replica->replies->work.names;
+  if ((replica->options.old_rules & RAFT_OLD_OVERLOAD) != 0) {
+    return hash % WORK_NAMES;
+  }
+  for (uint64_t i = 0; i < PROBES_MAX; i++) {
+    uint64_t at = (hash + i) % WORK_NAMES;
+    if (names[at] == hash || names[at] == 0) {
+      names[at] = hash;
+      return at;
+    }
+  }
+  return hash % WORK_NAMES;
+}
+
+uint16_t replica_work_class (struct replica *replica, const uint8_t *command,
+                             size_t size) {
   struct wire_cursor cursor = { command, size, 0 };
   struct wire_value value;
   uint64_t name = 0, scale = 0;
   if (wire_cursor_next (&cursor, &value) == RAFT_OK && value.type == WIRE_ARRAY
       && wire_cursor_next (&cursor, &value) == RAFT_OK
       && value.type == WIRE_STRING) {
-    name = raft_checksum (value.data, value.count, 0) % WORK_NAMES;
+    name = number_of_name (replica, raft_checksum (value.data, value.count, 0));
   }
   for (; size >= 64 && scale < WORK_SIZES - 1; size /= 4) {
     scale++;

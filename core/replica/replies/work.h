@@ -12,7 +12,7 @@
 
 #include "replica/replies/replies.h"
 
-#define WORK_NAMES 128 /* names are hashed, so two may share their classes */
+#define WORK_NAMES 128 /* among many names, two may share their classes */
 #define WORK_SIZES 8
 
 struct work_class {
@@ -24,13 +24,15 @@ struct work_class {
 struct replica_work {
   uint64_t pending_ns; /* of all classes */
   uint64_t changes;
+  uint64_t names[WORK_NAMES]; /* their hashes; 0: free */
   struct work_class classes[1 + WORK_NAMES * WORK_SIZES];
 };
 
 RAFT_HIDDEN_BEGIN
 
 /* Returns the class of an encoded command. Class 0 is for other requests. */
-uint16_t replica_work_class (const uint8_t *command, size_t size);
+uint16_t replica_work_class (struct replica *replica, const uint8_t *command,
+                             size_t size);
 /* Called when the machine has applied a command of this class. */
 void replica_work_learn (struct replica *replica, uint16_t number,
                          uint64_t took_ns);

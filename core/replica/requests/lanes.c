@@ -20,7 +20,6 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
-#include "replica/replies/overload.h"
 #include "replica/replies/work.h"
 #include "replica/requests/inside.h"
 #include "session/keys.h"
@@ -55,11 +54,13 @@ static void insert_lane (struct lane_list *list, struct replica_lane *lane,
   lane->previous = next != NULL ? next->previous : list->last;
   *(next != NULL ? &next->previous : &list->last) = lane;
   *(lane->previous != NULL ? &lane->previous->next : &list->first) = lane;
+  list->count++;
 }
 
 static void remove_lane (struct lane_list *list, struct replica_lane *lane) {
   *(lane->next != NULL ? &lane->next->previous : &list->last) = lane->previous;
   *(lane->previous != NULL ? &lane->previous->next : &list->first) = lane->next;
+  list->count--;
 }
 
 static struct lane_list *list_of (struct replica *replica,
@@ -182,7 +183,7 @@ int replica_lanes_propose (struct replica *replica,
           && replica_overload_reorders (replica, caller, OVERLOAD_COMMANDS));
   uint16_t class = 0;
   if (entry->kind == RAFT_ENTRY_COMMAND) {
-    class = replica_work_class (entry->payload, entry->payload_size);
+    class = replica_work_class (replica, entry->payload, entry->payload_size);
   }
   if (is_first && replica_work_has_room (replica, class)) {
     replica_work_add (replica, caller, class);
@@ -269,19 +270,20 @@ static struct replica_lane *lane_of_caller (
   return lane != NULL ? *lane : NULL;
 }
 
-const struct replica_caller *replica_lanes_cancel (
-  struct replica *replica, const struct cancelled *cancelled) {
+size_t replica_lanes_cancel (struct replica *replica,
+                             const struct cancelled *cancelled) {
   struct replica_lane *lane = lane_of_caller (replica, &cancelled->sender);
   struct held *held = lane != NULL ? lane->first : NULL;
-  const struct replica_caller *found = NULL;
+  size_t count = 0;
   for (; held != NULL; held = held->next) {
-    if (held->entry.kind == RAFT_ENTRY_COMMAND
+    if (held->entry.kind == RAFT_ENTRY_COMMAND && !held->is_cancelled
         && replica_is_cancelled (cancelled, &held->caller)) {
       held->is_cancelled = true;
-      found = &held->caller;
+      replica_count_give_up (replica, &held->caller, OVERLOAD_COMMANDS);
+      count++;
     }
   }
-  return found;
+  return count;
 }
 
 void replica_lanes_drop (struct replica *replica,

@@ -12,6 +12,7 @@ struct cancelled;
 
 struct lane_list {
   struct replica_lane *first, *last;
+  uint32_t count;
 };
 
 struct replica_lanes {
@@ -33,10 +34,9 @@ RAFT_HIDDEN_BEGIN
 int replica_lanes_propose (struct replica *replica,
                            struct replica_caller *caller,
                            const struct wire_entry *entry);
-/* Marks the waiting commands that 'cancelled' names. Returns the sender of one
-** of them, or NULL. */
-const struct replica_caller *replica_lanes_cancel (
-  struct replica *replica, const struct cancelled *cancelled);
+/* Marks the waiting commands that 'cancelled' names. Returns their number. */
+size_t replica_lanes_cancel (struct replica *replica,
+                             const struct cancelled *cancelled);
 /* Drops and answers the marked commands of the caller's connection that have
 ** met an overload. */
 void replica_lanes_drop (struct replica *replica,
