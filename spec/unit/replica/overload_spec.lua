@@ -1,0 +1,275 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests a member whose callers give up. Its machine serves 100 calls a second.
+
+local Callers = require "spec.support.callers"
+local harness = require "spec.support.harness"
+local metrics = require "raft.node.metrics"
+
+local function between(least, most, count)
+  assert(count >= least and count <= most, count)
+end
+
+-- The calls of each kind. Queries go to a follower.
+local KINDS = {
+  { name = "commands" },
+  { name = "queries", method = "query", params = { "q", "follower" },
+    members = 3 },
+}
+
+for _, kind in ipairs(KINDS) do
+  describe("replica: too many " .. kind.name, function ()
+    local callers
+
+    local function add(group)
+      group.method, group.params = kind.method, kind.params
+      return callers:add(group)
+    end
+
+    before_each(function () callers = Callers.new(kind.members) end)
+
+    for _, case in ipairs { { 130, "cancel" }, { 130, "hang_up" },
+      { 300, "end_of_file" } } do
+      local rate, leave = case[1], case[2]
+      it(("are served at %d a second, with %s"):format(rate, leave), function ()
+        local load = add { rate = rate, patience = 1, leave = leave,
+          client = leave == "cancel" and callers:connect() or nil }
+        callers:run(4)
+        callers:run(6)
+        between(540, 610, load.good)
+        load.rate = 50
+        callers:run(2)
+        callers:run(3)
+        assert.equal(0, load.lost)
+      end)
+    end
+
+    it("cost a bulk load nothing beside one impatient caller", function ()
+      local bulk = add { workers = 300, patience = 4 }
+      add { workers = 1, patience = 0.05, leave = "end_of_file" }
+      callers:run(8)
+      assert.equal(0, bulk.lost)
+      assert.is_false(callers:status().overloaded)
+    end)
+
+    it("of one client that cancels starve no other", function ()
+      local others = add { workers = 40, patience = 1 }
+      add { rate = 500, patience = 0.2, client = callers:connect() }
+      callers:run(4)
+      assert.equal(0, others.lost)
+      between(350, 410, others.good)
+    end)
+
+    it("starve no workers once the others have gone", function ()
+      local workers = add { workers = 100, patience = 3 }
+      local load = add { rate = 300, patience = 1, leave = "hang_up" }
+      callers:run(6)
+      load.rate = 0
+      callers:run(5)
+      callers:run(4)
+      assert.equal(0, workers.lost)
+    end)
+
+    it("are a warning, which an idle member withdraws", function ()
+      local load = add { rate = 300, patience = 0.5, leave = "hang_up" }
+      callers:run(2)
+      local status = callers:status()
+      assert.same({ "callers_give_up", "warning" }, { status.troubles[1].name,
+        status.troubles[1].severity, status.troubles[1].code })
+      assert.matches("overloaded: callers give up waiting for " .. kind.name,
+        status.last_error)
+      assert.matches("\nraft_overloaded{[^}]*} 1\n", metrics.text { status })
+      load.rate = 0
+      callers:run(6)
+      assert.is_false(callers:status().overloaded)
+    end)
+  end)
+end
+
+describe("replica: an overload of queries", function ()
+  local callers, load
+
+  before_each(function ()
+    callers = Callers.new()
+    load = callers:add { rate = 300, patience = 1, leave = "hang_up",
+      method = "query", params = { "q" } }
+  end)
+
+  it("lets health checks, waiting queries and operators through", function ()
+    callers:run(2)
+    local groups = {}
+    for method, params in pairs { check_read = { "q" },
+      status = { "state_hash" }, query = { "q", "linear", { wait_us = 1 } } } do
+      groups[method] = callers:add { rate = 5, patience = 0.1, method = method,
+        params = params }
+    end
+    callers.groups[1], callers.groups[4] = callers.groups[4], load -- newest
+    callers:run(2)
+    for method, group in pairs(groups) do
+      assert.equal(0, group.lost, method)
+    end
+  end)
+
+  it("keeps no queries of closed connections", function ()
+    callers:add { workers = 1, patience = 60, method = "query",
+      params = { "q" } }
+    callers:run(5)
+    between(150, 300, callers:status().pending_reads)
+  end)
+
+  it("does not reorder commands", function ()
+    local bulk = callers:add { workers = 50, patience = 2 }
+    callers:run(6)
+    assert.equal(0, bulk.lost)
+  end)
+end)
+
+describe("replica: an overload of commands", function ()
+  it("lets renewals through, although their name has the same hash", function ()
+    local callers = Callers.new()
+    callers:add { rate = 300, patience = 1, leave = "hang_up",
+      params = { { "work202" } } }
+    callers:run(2)
+    local holder = callers:add { rate = 3, patience = 0.3,
+      params = { { "renew" } }, client = callers:connect() }
+    callers.groups[1], callers.groups[2] = holder, callers.groups[1] -- newest
+    callers:run(3)
+    assert.equal(0, holder.lost)
+  end)
+end)
+
+describe("replica: a command that is given up", function ()
+  local callers, made, a, b
+
+  -- The log takes one command of each class at a time.
+  before_each(function ()
+    callers = Callers.new()
+    made = callers.made
+    made:set_command_us(1, 1e6)
+    made:hold_machine(1, false)
+    a, b = callers:connect(), callers:connect()
+    a:apply "0"
+    made:hold_machine(1, true)
+    a:propose "1"
+    made:settle()
+  end)
+
+  local function overload()
+    local client, requests = callers:connect(), {}
+    for i = 1, 5 do
+      requests[i] = client:propose "x"
+    end
+    made:run(1e6)
+    for _, request in ipairs(requests) do
+      callers:cancel(client, request)
+    end
+    assert.is_true(callers:status().overloaded)
+  end
+
+  local function cancel(client, request)
+    callers:cancel(client, request)
+    for _, answer in ipairs(harness.answers(made)) do
+      if answer.connection == client.connection and answer.id == request then
+        return answer.code
+      end
+    end
+  end
+
+  local function applied()
+    made:hold_machine(1, false)
+    made:run(1000)
+    return table.concat(harness.applied(made, 1), " ", 3)
+  end
+
+  local function propose_with_key(client, command)
+    return client:send("propose", { command, { key = "k" } })
+  end
+
+  it("is applied without overload", function ()
+    local request = a:propose "a"
+    a:propose "b"
+    made:run(1e6)
+    assert.is_nil(cancel(a, request))
+    a:propose "c"
+    assert.equal("a b c", applied())
+  end)
+
+  it("is dropped under overload, unless it is in the log", function ()
+    local request = b:propose "a"
+    overload()
+    assert.equal("overloaded", cancel(b, request))
+    assert.is_nil(cancel(a, a.request))
+    assert.equal("", applied())
+  end)
+
+  it("goes last after an end of file, and is answered", function ()
+    local closed = callers:connect()
+    b:propose "half"
+    closed:propose "closed"
+    overload()
+    made:end_of_file(1, b.connection)
+    made:hang_up(1, closed.connection)
+    a:propose "a"
+    assert.equal("a half closed", applied())
+    local last = table.remove(harness.answers(made))
+    assert.same({ b.connection }, { last.connection, last.code })
+  end)
+
+  it("is not starved for ever after an end of file", function ()
+    made:set_command_us(1, 10000)
+    b:propose "half"
+    overload()
+    made:end_of_file(1, b.connection)
+    callers:add { workers = 30, patience = 60 }
+    callers:run(1)
+    assert.is_nil(table.concat(harness.applied(made, 1)):find "half")
+    callers:run(8)
+    assert.truthy(table.concat(harness.applied(made, 1)):find "half")
+  end)
+
+  it("reorders only its own connection", function ()
+    local request = a:propose "x"
+    a:propose "a1"
+    a:propose "a2"
+    b:propose "b1"
+    overload()
+    cancel(a, request)
+    a:propose "a3"
+    b:propose "b2"
+    assert.equal("a3 b1 a1 b2 a2", applied())
+  end)
+
+  it("with a key is refused if it is the first attempt", function ()
+    a:propose "a"
+    local request = propose_with_key(a, "k")
+    made:step_machine(1)
+    overload()
+    assert.equal("overloaded", cancel(a, request))
+  end)
+
+  for where, steps in pairs { ["in the log"] = 1, applied = 2 } do
+    it("is not refused if its first attempt is " .. where, function ()
+      propose_with_key(a, "k")
+      a:propose "a"
+      made:step_machine(1)
+      made:settle()
+      b:propose "b"
+      local request = propose_with_key(b, "k")
+      if steps == 2 then
+        made:step_machine(1)
+      end
+      overload()
+      assert.equal("unknown", cancel(b, request))
+    end)
+  end
+
+  it("is not refused if its first attempt waits in another lane", function ()
+    a:propose "a"
+    propose_with_key(a, "k")
+    local request = propose_with_key(b, "k")
+    made:step_machine(1)
+    overload()
+    assert.equal("unknown", cancel(b, request))
+    assert.equal("a k", applied())
+  end)
+end)
