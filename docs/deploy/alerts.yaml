@@ -31,7 +31,7 @@ groups:
       - alert: RaftTrouble
         expr: >-
           raft_trouble{severity="warning",
-          trouble!~"commands_fail|snapshot_failed|disk_almost_full|keys_almost_full|sessions_almost_full|memory_almost_full|service_almost_full|waiters_almost_full|timers_almost_full|certificate_expiring|authority_expiring|peer_silent|peer_behind"}
+          trouble!~"callers_give_up|commands_fail|snapshot_failed|disk_almost_full|keys_almost_full|sessions_almost_full|memory_almost_full|service_almost_full|waiters_almost_full|timers_almost_full|certificate_expiring|authority_expiring|peer_silent|peer_behind"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -94,6 +94,14 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the commands to {{ $labels.cluster }} fail."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#commands_fail"
+      - alert: RaftOverloaded
+        # A slight overload comes and goes, so one sample says little.
+        expr: avg_over_time(raft_overloaded[5m]) > 0.25
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} gets more calls than it can serve, and their callers give up."
+          runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#callers_give_up"
       - alert: RaftKeysAlmostFull
         # Ignores idle members: only new commands free their expired keys.
         expr: >-

@@ -65,6 +65,8 @@ names.PLAIN = {
   { "raft_connections", "gauge", "connections", "Client connections." },
   { "raft_pending_proposals", "gauge", "pending_proposals",
     "Commands that wait for a majority or for the machine." },
+  { "raft_overloaded", "gauge", "overloaded",
+    "1 if callers give up because the machine is behind, else 0." },
   { "raft_pending_reads", "gauge", "pending_reads",
     "Queries that are not answered yet, except raft_waiting_reads." },
   { "raft_waiting_reads", "gauge", "waiting_reads",

@@ -17,6 +17,7 @@ tests:
       - {series: 'raft_idempotency_key_bytes', values: 50x20 70+1x30}
       - {series: 'raft_idempotency_key_limit_bytes', values: 100x50}
       - {series: 'raft_slow{part="disk"}', values: 0x20 1x30}
+      - {series: 'raft_overloaded', values: 0x20 1x30}
       - {series: 'raft_apply_stalled', values: 0x20 1x30}
       - {series: 'raft_sync_stalled', values: 0x50}
       - {series: 'raft_disk_free_bytes', values: 50x20 5x30}
@@ -37,6 +38,7 @@ tests:
           - {labels: '{alertname="RaftFollowerLags"}', value: 1}
           - {labels: '{alertname="RaftFollowerSilent"}', value: 1}
           - {labels: '{alertname="RaftCommandsFail"}', value: 1}
+          - {labels: '{alertname="RaftOverloaded"}', value: 1}
           - {labels: '{alertname="RaftKeysAlmostFull"}', value: 1}
           - {labels: '{alertname="RaftSyncSlow"}', value: 1}
           - {labels: '{alertname="RaftMemberSlow"}', value: 1}
