@@ -64,6 +64,8 @@ local function start_etcd(place)
   return clients
 end
 
+peers.start_etcd = start_etcd
+
 --- Starts three etcd members, and puts load on them with etcd's own client.
 ---@param place bench.Place
 ---@return bench.Load

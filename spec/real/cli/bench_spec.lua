@@ -78,3 +78,17 @@ describe("scripts/bench services #once #full", function ()
     assert.matches("\n  set +[%d.]+ +[%d.]+\n  put ", large)
   end)
 end)
+
+describe("scripts/bench overload #once #full", function ()
+  it("prints a row for each kind of call, system and load", function ()
+    local code, out = Cluster.sh "scripts/bench overload 1"
+    assert.equal(0, code, out)
+    for _, row in ipairs { "queries +luaraft", "queries +etcd",
+                           "commands +luaraft", "commands +etcd" } do
+      for _, factor in ipairs { "1%.3", "3", "10" } do
+        assert.matches("\n" .. row .. " +" .. factor
+          .. " +[1-9]%d* +%d+ +%d+ %% [over %d.]+ s", out)
+      end
+    end
+  end)
+end)
