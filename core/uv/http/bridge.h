@@ -14,6 +14,9 @@
 struct http_bridge;
 struct http_daemon;
 
+/* Smaller answers do not count towards limits.http_bytes (server/unsent.c). */
+#define HTTP_LARGE_BYTES (32 * RAFT_KIB)
+
 /* An HTTP connection as both threads see it. The struct is valid from the
 ** HTTP_OPEN message until the HTTP_RELEASE message (queue.h). */
 struct http_link {
@@ -34,6 +37,13 @@ struct http_link {
   /* Set by the HTTP thread, and read by the member's: the last response is
   ** written, and the next request has not begun. */
   atomic_bool is_idle;
+  /* Likewise: others wait for the memory of this connection's response. */
+  atomic_bool must_read;
+};
+
+/* What both threads change. */
+struct http_shared {
+  atomic_size_t queued_bytes; /* large answers on the way to the HTTP thread */
 };
 
 /* What the HTTP thread needs from the member's thread. These fields do not
@@ -42,6 +52,7 @@ struct http_context {
   const struct real_server_options *options;
   struct http_events *events;
   struct http_queue *to_member;
+  struct http_shared *shared;
   char address[WIRE_ADDRESS_MAX]; /* this member's, at the first connection */
   char cluster[17];               /* the id, as the status shows it */
 };

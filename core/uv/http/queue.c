@@ -44,8 +44,8 @@ void http_queue_end (struct http_queue *queue) {
 struct http_message *http_message_new (const uint8_t *data, size_t size) {
   struct http_message *message = malloc (sizeof *message + size);
   if (message != NULL) {
+    *message = (struct http_message){ .size = size };
     message->data = memcpy (message + 1, data, size);
-    message->size = size;
   }
   return message;
 }

@@ -44,6 +44,9 @@ struct real_handler {
   /* Returns whether every request has had its whole response, and no other has
   ** begun. The connection may then be closed to make room (places.h). */
   bool (*is_idle) (void *state);
+  /* Returns whether others wait for the memory of a response. The connection is
+  ** then closed soon unless its client reads. */
+  bool (*must_read) (void *state);
   /* The last callback for a connection. It is never called from inside a
   ** function declared in this header. */
   void (*closed) (void *state);

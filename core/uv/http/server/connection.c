@@ -101,6 +101,10 @@ void http_connection_become (struct http_connection *connection,
     set_wait (connection, HTTP_SUSPENDED);
   }
   http_connection_set_advanced (connection, !is_waiting_phase (phase));
+  if (phase != HTTP_CALLING || before != phase) {
+    http_unsent_count (connection, phase == HTTP_SENDING
+                                     ? connection->request.bytes.size : 0);
+  }
   connection->phase = phase;
   connection->link->is_idle = phase == HTTP_IDLE;
   connection->is_probed = false;
@@ -180,6 +184,9 @@ void http_connection_on_gone (struct http_daemon *daemon,
                               struct http_link *link) {
   struct http_connection *connection = link->connection;
   link->is_gone = true;
+  if (connection != NULL) {
+    http_unsent_on_gone (connection);
+  }
   if (connection == NULL) {
     finish_link (daemon, link);
   } else if (connection->phase == HTTP_LINGERING) {
@@ -234,6 +241,7 @@ void http_connection_notify (void *owner, struct MHD_Connection *library,
   if (connection == NULL) {
     return;
   }
+  http_unsent_count (connection, 0);
   http_request_reset (connection);
   raft_buffer_free (&connection->request.bytes);
   if (connection->is_read || daemon->is_stopping
@@ -328,6 +336,7 @@ void http_connections_sweep (struct http_daemon *daemon) {
   }
   while ((connection = next) != NULL) {
     next = connection->next;
+    http_unsent_check (connection);
     if (connection->deadline_ms < now) {
       expire_phase (connection);
     } else if (probes_streams && connection->phase == HTTP_CALLING

@@ -76,6 +76,9 @@ static void on_member_messages (struct real_wakeup *wakeup) {
       if (message->link->connection != NULL) {
         http_call_on_answer (message->link->connection, message);
       }
+      if (message->size >= HTTP_LARGE_BYTES) {
+        daemon->context->shared->queued_bytes -= message->size;
+      }
       free (message);
     } else if (message->kind == HTTP_OPEN) {
       http_connection_open (daemon, message->link);
@@ -119,6 +122,7 @@ static void run_library (uv_prepare_t *prepare) {
     daemon->run++;
     daemon->advanced = 0;
     (void)MHD_run (daemon->library);
+    http_unsent_resume (daemon);
     http_queue_publish (daemon->context->to_member);
   } while (++runs < RUNS_IN_A_ROW && time_to_next_run (daemon) == 0);
   if (uv_now (&daemon->loop) - daemon->swept_ms >= DEADLINES_MS) {

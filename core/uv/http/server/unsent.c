@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT
+**
+** unsent.c - limits the memory of large responses that clients have yet to
+** read.
+**
+** While these responses fill limits.http_bytes, a further large answer to a
+** query is discarded, and the query is "deferred": it is repeated once there is
+** room. The answer to a command cannot be had again, so it is always kept.
+** If no room becomes free, the member's thread closes the connections whose
+** clients read nothing (incoming/connection.c).
+**
+** Deferred queries keep their order, because one program may read many
+** connections in turn. But once a client has failed to read, others are likely
+** to do so too. Then the newest query goes first, so that it does not wait for
+** all of them. */
+
+#include "uv/http/server/inside.h"
+
+/* A repeated query with a wait may find no answer. It holds its room for this
+** long. */
+#define RESERVED_MS 1000
+/* While large responses are completed this often, their memory is not stuck. */
+#define MOVING_MS 500
+
+static bool is_full (const struct http_daemon *daemon) {
+  return daemon->unsent.bytes >= daemon->context->options->limits.http_bytes;
+}
+
+static void set_counted (struct http_connection *connection, size_t size) {
+  connection->daemon->unsent.bytes += size - connection->unsent.counted;
+  connection->unsent.counted = size;
+}
+
+static void set_deferred (struct http_connection *connection, size_t size) {
+  struct http_daemon *daemon = connection->daemon;
+  daemon->unsent.deferred += size > 0;
+  daemon->unsent.deferred -= connection->unsent.wanted > 0;
+  daemon->unsent.is_newest_first &= daemon->unsent.deferred > 0;
+  connection->unsent.wanted = size;
+  connection->unsent.since_ms = uv_now (&daemon->loop);
+}
+
+void http_unsent_count (struct http_connection *connection, size_t size) {
+  if (connection->unsent.wanted > 0) {
+    set_deferred (connection, 0);
+  }
+  if (connection->phase == HTTP_SENDING && connection->unsent.counted > 0
+      && !connection->link->is_gone) {
+    connection->daemon->unsent.moved_ms = uv_now (&connection->daemon->loop);
+  }
+  set_counted (connection, size >= HTTP_LARGE_BYTES ? size : 0);
+}
+
+bool http_unsent_has_room (const struct http_connection *connection,
+                           size_t size) {
+  const struct http_daemon *daemon = connection->daemon;
+  return size < HTTP_LARGE_BYTES || connection->unsent.counted > 0
+         || (!is_full (daemon) && daemon->unsent.deferred == 0);
+}
+
+void http_unsent_defer (struct http_connection *connection, size_t size) {
+  struct http_daemon *daemon = connection->daemon;
+  set_counted (connection, 0);
+  set_deferred (connection, size);
+  connection->deadline_ms
+    = uv_now (&daemon->loop)
+      + daemon->context->options->limits.http_idle_us / RAFT_MILLISECOND;
+}
+
+static struct http_connection *next_deferred (struct http_daemon *daemon) {
+  struct http_connection *one, *found = NULL;
+  for (one = daemon->connections; one != NULL; one = one->next) {
+    if (one->unsent.wanted > 0
+        && (found == NULL || (one->unsent.since_ms > found->unsent.since_ms)
+                               == daemon->unsent.is_newest_first)) {
+      found = one;
+    }
+  }
+  return found;
+}
+
+void http_unsent_resume (struct http_daemon *daemon) {
+  while (daemon->unsent.deferred > 0 && !is_full (daemon)) {
+    struct http_connection *connection = next_deferred (daemon);
+    set_counted (connection, connection->unsent.wanted);
+    set_deferred (connection, 0);
+    http_call_send (connection);
+  }
+}
+
+/* Only the answers to commands can take twice the limit. */
+static bool is_stuck (struct http_daemon *daemon) {
+  return is_full (daemon)
+         && (uv_now (&daemon->loop) > daemon->unsent.moved_ms + MOVING_MS
+             || daemon->unsent.bytes / 2
+                  >= daemon->context->options->limits.http_bytes);
+}
+
+void http_unsent_check (struct http_connection *connection) {
+  struct http_daemon *daemon = connection->daemon;
+  if (connection->phase == HTTP_CALLING
+      && connection->request.parameters.query.wait_us > 0
+      && uv_now (&daemon->loop) > connection->unsent.since_ms + RESERVED_MS) {
+    set_counted (connection, 0);
+  }
+  connection->link->must_read = connection->phase == HTTP_SENDING
+                                && connection->unsent.counted > 0
+                                && is_stuck (daemon);
+}
+
+void http_unsent_on_gone (struct http_connection *connection) {
+  connection->daemon->unsent.is_newest_first |= connection->link->must_read;
+}
