@@ -89,7 +89,7 @@ void http_unsent_resume (struct http_daemon *daemon) {
 }
 
 /* Only the answers to commands can take twice the limit. */
-static bool is_stuck (struct http_daemon *daemon) {
+static bool is_memory_stuck (struct http_daemon *daemon) {
   return is_full (daemon)
          && (uv_now (&daemon->loop) > daemon->unsent.moved_ms + MOVING_MS
              || daemon->unsent.bytes / 2
@@ -105,7 +105,7 @@ void http_unsent_check (struct http_connection *connection) {
   }
   connection->link->must_read = connection->phase == HTTP_SENDING
                                 && connection->unsent.counted > 0
-                                && is_stuck (daemon);
+                                && is_memory_stuck (daemon);
 }
 
 void http_unsent_on_gone (struct http_connection *connection) {
