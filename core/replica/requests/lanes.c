@@ -36,8 +36,8 @@ struct held {
   /* Earlier attempts of this command are at or below this index.
   ** RAFT_INDEX_MAX: one was still in a lane. */
   raft_index earlier;
+  raft_time cancelled_at; /* RAFT_TIME_MAX: never */
   uint16_t work_class;
-  bool is_cancelled;
   uint8_t bytes[];
 };
 
@@ -195,6 +195,7 @@ int replica_lanes_propose (struct replica *replica,
   return hold (replica, lane,
                &(struct held){ .caller = *caller, .entry = *entry,
                                .name = name_of (replica, entry),
+                               .cancelled_at = RAFT_TIME_MAX,
                                .work_class = class },
                is_first);
 }
@@ -247,7 +248,7 @@ static void end_turn (struct replica *replica, struct replica_lane *lane) {
 
 /* Answers 'held' if it is to be dropped, and returns whether it is. */
 static bool maybe_drop (struct replica *replica, const struct held *held) {
-  if (!held->is_cancelled
+  if (replica->now < held->cancelled_at
       || !replica_overload_met (replica, OVERLOAD_COMMANDS,
                                 held->caller.arrived)) {
     return false;
@@ -276,14 +277,26 @@ size_t replica_lanes_cancel (struct replica *replica,
   struct held *held = lane != NULL ? lane->first : NULL;
   size_t count = 0;
   for (; held != NULL; held = held->next) {
-    if (held->entry.kind == RAFT_ENTRY_COMMAND && !held->is_cancelled
+    if (held->entry.kind == RAFT_ENTRY_COMMAND && held->cancelled_at > 0
         && replica_is_cancelled (cancelled, &held->caller)) {
-      held->is_cancelled = true;
+      held->cancelled_at = 0;
       replica_count_give_up (replica, &held->caller, OVERLOAD_COMMANDS);
       count++;
     }
   }
   return count;
+}
+
+void replica_lanes_cancel_at (struct replica *replica,
+                              const struct replica_caller *caller,
+                              raft_time at) {
+  struct replica_lane *lane = lane_of_caller (replica, caller);
+  struct held *held = lane != NULL ? lane->first : NULL;
+  for (; held != NULL; held = held->next) {
+    if (held->entry.kind == RAFT_ENTRY_COMMAND && at < held->cancelled_at) {
+      held->cancelled_at = at;
+    }
+  }
 }
 
 void replica_lanes_drop (struct replica *replica,

@@ -37,6 +37,10 @@ int replica_lanes_propose (struct replica *replica,
 /* Marks the waiting commands that 'cancelled' names. Returns their number. */
 size_t replica_lanes_cancel (struct replica *replica,
                              const struct cancelled *cancelled);
+/* Marks all waiting commands of the caller's connection, from the time 'at'. */
+void replica_lanes_cancel_at (struct replica *replica,
+                              const struct replica_caller *caller,
+                              raft_time at);
 /* Drops and answers the marked commands of the caller's connection that have
 ** met an overload. */
 void replica_lanes_drop (struct replica *replica,
