@@ -31,8 +31,9 @@ struct http_link {
   /* Used by the member's thread: */
   struct http_message open, gone;
   /* Used by the HTTP thread: */
-  struct http_message done, release;
+  struct http_message end, done, release;
   struct http_connection *connection; /* NULL: closed */
+  bool has_ended; /* 'end' has been sent */
   bool is_gone;
   /* Set by the HTTP thread, and read by the member's: the last response is
   ** written, and the next request has not begun. */
@@ -41,9 +42,10 @@ struct http_link {
   atomic_bool must_read;
 };
 
-/* What both threads change. */
+/* What changes while the HTTP thread runs. */
 struct http_shared {
   atomic_size_t queued_bytes; /* large answers on the way to the HTTP thread */
+  atomic_bool is_overloaded;  /* set by the member's thread */
 };
 
 /* What the HTTP thread needs from the member's thread. These fields do not

@@ -72,6 +72,14 @@ int real_connection_request (struct real_connection *connection,
                              const struct raft_client *client,
                              const uint8_t *data, size_t size);
 
+/* Says when the latest request times out, in uv_now time. If the connection
+** closes earlier, the member cancels that request then. */
+void real_connection_set_deadline (struct real_connection *connection,
+                                   uint64_t deadline_ms);
+/* Tells the member that the client has left, or is half-closed. Under overload,
+** the connection may then be closed to make room (places.h). */
+void real_connection_on_end_of_file (struct real_connection *connection);
+
 /* Queues a copy of 'data' to be sent at the end of this loop iteration. The
 ** connection is closed if memory runs out or too much data is queued. */
 void real_connection_send (struct real_connection *connection,

@@ -85,6 +85,23 @@ int real_connection_request (struct real_connection *connection,
   return call.status;
 }
 
+void real_connection_set_deadline (struct real_connection *connection,
+                                   uint64_t deadline_ms) {
+  connection->deadline_ms = deadline_ms;
+}
+
+static void call_end_of_file (struct real_server *server, void *argument) {
+  const struct real_connection *connection = argument;
+  replica_on_end_of_file (server->replica, connection->number);
+}
+
+void real_connection_on_end_of_file (struct real_connection *connection) {
+  if (incoming_is_open (connection)) {
+    connection->has_ended = true;
+    real_server_enter (connection->server, call_end_of_file, connection);
+  }
+}
+
 void real_connection_send (struct real_connection *connection,
                            const void *data, size_t size) {
   struct raft_slice bytes;

@@ -50,31 +50,47 @@ static bool is_quiet (const struct real_connection *connection) {
   return unacknowledged == 0 && unread == 0 && stream->in.size == 0;
 }
 
-/* Closes the connection that has been idle longest, other than 'asking'.
-** Returns false if none in a place of this kind is idle. */
+static void give_way (struct real_connection *connection) {
+  connection->server->clients.displaced++;
+  incoming_close (connection);
+  incoming_free_slot (connection);
+}
+
+/* Closes the connection that has been idle longest, other than 'asking'. Under
+** overload it first looks for callers that have left, and closes all of them,
+** so that not every call needs a search. Returns false if no place of this kind
+** has become free. */
 static bool displace (const struct real_connection *asking,
                       enum real_place kind) {
   struct real_server *server = asking->server;
   struct real_places *places = places_of (server, kind);
   struct real_connection *oldest = NULL;
+  uint64_t count = places->count;
+  bool is_overloaded = real_server_is_overloaded (server);
   if (uv_now (&server->loop) < places->search_at_ms) {
     return false;
   }
   for (size_t i = 0; i < server->slot_count; i++) {
     struct real_connection *one = server->slots[i];
-    if (one != NULL && one != asking && one->place == kind && is_unused (one)
-        && (oldest == NULL || one->used_at_ms < oldest->used_at_ms)
-        && is_quiet (one)) {
+    if (one == NULL || one == asking || one->place != kind) {
+      continue;
+    }
+    if (is_overloaded && one->has_ended && one->unanswered > 0) {
+      give_way (one);
+    } else if (is_unused (one)
+               && (oldest == NULL || one->used_at_ms < oldest->used_at_ms)
+               && is_quiet (one)) {
       oldest = one;
     }
+  }
+  if (places->count < count) {
+    return true;
   }
   if (oldest == NULL) {
     places->search_at_ms = uv_now (&server->loop) + SEARCH_PAUSE_MS;
     return false;
   }
-  server->clients.displaced++;
-  incoming_close (oldest);
-  incoming_free_slot (oldest);
+  give_way (oldest);
   return true;
 }
 

@@ -20,9 +20,12 @@
 ** requests are refused. Only health checks, metrics and a client's check of the
 ** cluster need no place.
 **
-** Invariant: a connection gives way only if the client's host has received the
-**            response to each request that the member has seen. A request that
-**            is still on its way is never executed. */
+** Under overload, an HTTP connection whose caller seems to have left gives way
+** too, although it may be half-closed and still wait for its response.
+**
+** Invariant: any other connection gives way only if the client's host has
+**            received the response to each request that the member has seen. A
+**            request that is still on its way is never executed. */
 
 #ifndef RAFT_UV_INCOMING_PLACES_H
 #define RAFT_UV_INCOMING_PLACES_H

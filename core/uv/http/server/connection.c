@@ -16,11 +16,15 @@
 ** libmicrohttpd. But suspending and resuming costs three system calls, while
 ** the request itself costs only two. So for the first POLLED_MS of its wait, a
 ** POST request is not suspended but "polled", which means that each MHD_run
-** checks whether its response is ready. */
+** checks whether its response is ready.
+**
+** libmicrohttpd does not read a suspended connection, so it cannot see a caller
+** leave. A call that is still suspended at a sweep joins daemon->watched. */
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #include "uv/http/server/inside.h"
@@ -30,8 +34,8 @@
 ** wait for the member's response. Further connections are suspended, because
 ** each MHD_run visits all active connections. */
 #define POLLED_MOST 256
-/* How often streams of events are checked for a client that has gone. */
-#define STREAM_PROBE_MS 1000
+/* How long an overloaded member has to say that it has dropped a command. */
+#define VERDICT_MS 200
 
 static bool is_waiting_phase (enum http_phase phase) {
   return phase == HTTP_CALLING || phase == HTTP_RENDERING;
@@ -57,11 +61,23 @@ static raft_time phase_time (const struct http_connection *connection) {
   }
 }
 
+/* If this fails, the next sweep tries again. */
+static void set_watched (struct http_connection *connection, bool yes) {
+  struct epoll_event event = { EPOLLRDHUP | EPOLLONESHOT, { connection } };
+  if (yes != connection->is_watched
+      && epoll_ctl (connection->daemon->watched,
+                    yes ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, connection->descriptor,
+                    &event) == 0) {
+    connection->is_watched = yes;
+  }
+}
+
 static void set_wait (struct http_connection *connection, enum http_wait wait) {
   enum http_wait before = connection->wait;
   if (wait == HTTP_SUSPENDED && before != HTTP_SUSPENDED) {
     MHD_suspend_connection (connection->library);
   } else if (wait != HTTP_SUSPENDED && before == HTTP_SUSPENDED) {
+    set_watched (connection, false);
     MHD_resume_connection (connection->library);
   }
   connection->daemon->polled += wait == HTTP_POLLED;
@@ -283,6 +299,23 @@ void http_connection_open (struct http_daemon *daemon, struct http_link *link) {
 
 /* ---- deadlines ---------------------------------------------------------- */
 
+/* An overloaded member drops a cancelled command that has not entered the log,
+** and says so at once. Without that answer, the outcome is unknown. */
+static void expire_call (struct http_connection *connection) {
+  struct http_request *request = &connection->request;
+  if (!request->is_cancelled) {
+    request->is_cancelled = true;
+    http_call_cancel (connection);
+    if (request->route->is_post && !request->is_query
+        && connection->daemon->context->shared->is_overloaded) {
+      connection->deadline_ms = uv_now (&connection->daemon->loop) + VERDICT_MS;
+      return;
+    }
+  }
+  (void)http_refuse (connection, 0, RAFT_ETIMEOUT, "%s",
+                     raft_error_text (RAFT_ETIMEOUT));
+}
+
 static void expire_phase (struct http_connection *connection) {
   enum http_phase phase = connection->phase;
   struct raft_detail why;
@@ -296,9 +329,7 @@ static void expire_phase (struct http_connection *connection) {
     return;
   }
   if (phase == HTTP_CALLING) {
-    http_call_cancel (connection);
-    (void)http_refuse (connection, 0, RAFT_ETIMEOUT, "%s",
-                       raft_error_text (RAFT_ETIMEOUT));
+    expire_call (connection);
     return;
   }
   if (phase != HTTP_SENDING && !connection->is_read) {
@@ -327,26 +358,37 @@ static void probe_end_of_file (struct http_connection *connection) {
   }
 }
 
+/* The client may only be half-closed, and wait for its response. So an end of
+** file ends nothing but a stream, which would never end otherwise. */
+static void on_end_of_file (struct http_connection *connection) {
+  struct http_link *link = connection->link;
+  if (http_stream_is_open (connection)) {
+    cut_connection (connection);
+  } else if (!link->has_ended) {
+    link->has_ended = true;
+    http_queue_put (connection->daemon->context->to_member, &link->end,
+                    HTTP_END_OF_FILE, link);
+  }
+}
+
 void http_connections_sweep (struct http_daemon *daemon) {
   struct http_connection *connection, *next = daemon->connections;
   uint64_t now = uv_now (&daemon->loop);
-  bool probes_streams = now >= daemon->streams_probed_ms + STREAM_PROBE_MS;
-  if (probes_streams) {
-    daemon->streams_probed_ms = now;
-  }
+  struct epoll_event event;
   while ((connection = next) != NULL) {
     next = connection->next;
     http_unsent_check (connection);
     if (connection->deadline_ms < now) {
       expire_phase (connection);
-    } else if (probes_streams && connection->phase == HTTP_CALLING
-               && http_stream_is_open (connection)
-               && is_at_end_of_file (connection)) {
-      cut_connection (connection); /* the library ignores a suspended one */
+    } else if (connection->wait == HTTP_SUSPENDED) {
+      set_watched (connection, true);
     } else if (connection->phase >= HTTP_IDLE && connection->phase <= HTTP_BODY
                && !connection->is_probed) {
       probe_end_of_file (connection);
     }
+  }
+  while (epoll_wait (daemon->watched, &event, 1, 0) == 1) {
+    on_end_of_file (event.data.ptr);
   }
 }
 

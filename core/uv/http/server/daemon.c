@@ -4,6 +4,7 @@
 ** the thread that renders pages. */
 
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #include "uv/http/server/inside.h"
@@ -221,6 +222,7 @@ static void free_daemon (struct http_daemon *daemon) {
   }
   (void)uv_run (&daemon->loop, UV_RUN_DEFAULT);
   (void)uv_loop_close (&daemon->loop);
+  (void)close (daemon->watched);
   raft_buffer_free (&daemon->value);
   raft_buffer_free (&daemon->params);
   free (daemon);
@@ -238,7 +240,8 @@ struct http_daemon *http_daemon_start (const struct http_context *context) {
   raft_buffer_init (&daemon->params, &raft_memory_plain);
   daemon->queue.wakeup.owner = daemon;
   daemon->queue.wakeup.received = on_member_messages;
-  if (start_library (daemon)
+  daemon->watched = epoll_create1 (EPOLL_CLOEXEC);
+  if (daemon->watched >= 0 && start_library (daemon)
       && http_queue_start (&daemon->queue, &daemon->loop) == RAFT_OK) {
     if (real_thread_start (&daemon->thread, run_daemon, daemon) == RAFT_OK) {
       return daemon;
