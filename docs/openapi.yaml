@@ -315,8 +315,12 @@ components:
       headers:
         Retry-After: {description: "Seconds, if a service's refusal says when to try again.", required: false, schema: {type: integer}}
       content: *error
-    unavailable: {description: Nothing was done; try later or elsewhere., content: *error}
-    failed: {description: After 500 and 504 a command may have been applied., content: *error}
+    unavailable:
+      description: This request did nothing; try later or elsewhere.
+      headers: &overloaded
+        Luaraft-Overloaded: {description: "1 with status 503 or 504, if the member is overloaded.", required: false, schema: {type: integer}}
+      content: *error
+    failed: {description: After 500 and 504 a command may have been applied., headers: *overloaded, content: *error}
   schemas:
     duration: {type: string, pattern: '^[0-9]+(\.[0-9]*)?(us|ms|s|min|h)$'}
     error:

@@ -1,0 +1,181 @@
+# SPDX-License-Identifier: MIT
+"""overload.py STORY ADDRESS DIR - plays a story with callers that leave or do
+not read, and prints what they saw. Uses TLS if DIR has a directory "tls"."""
+
+import json
+import os
+import select
+import socket
+import ssl
+import sys
+import threading
+import time
+from collections.abc import Callable
+from http.client import HTTPResponse, IncompleteRead
+
+story, address, directory = sys.argv[1:]
+host, port = address.split(":")
+context = None
+if os.path.isdir(f"{directory}/tls"):
+    context = ssl.create_default_context(cafile=f"{directory}/tls/ca.crt")
+    context.load_cert_chain(f"{directory}/tls/client-spec.crt",
+                            f"{directory}/tls/client-spec.key")
+
+
+def send(target: str, body: object = None, key: str = "") -> socket.socket:
+    """Its buffers are small, so that the kernel cannot hold a large answer."""
+    stream = socket.socket()
+    stream.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+    stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+    stream.settimeout(60)
+    stream.connect((host, int(port)))
+    if context:
+        stream = context.wrap_socket(stream, server_hostname=host)
+    text = json.dumps(body) if body else ""
+    lines = [f"{'POST' if body else 'GET'} {target} HTTP/1.1", f"Host: {host}",
+             "Content-Type: application/json", f"Content-Length: {len(text)}"]
+    if key:
+        lines.append(f"Idempotency-Key: {key}")
+    stream.sendall("\r\n".join(lines + ["", text]).encode())
+    return stream
+
+
+def receive(stream: socket.socket) -> tuple[str, dict]:
+    """Returns an outcome such as "504 timeout, overloaded", and the body."""
+    with stream, HTTPResponse(stream) as response:
+        try:
+            response.begin()
+            body = json.loads(response.read())
+        except (ConnectionError, ssl.SSLError, IncompleteRead):
+            return "closed", {}
+        text = f"{response.status} {body.get('error', '')}".strip()
+        if response.getheader("Luaraft-Overloaded") == "1":
+            text += ", overloaded"
+        return text, body
+
+
+def outcome(stream: socket.socket) -> str:
+    return receive(stream)[0]
+
+
+def status() -> dict:
+    return receive(send("/status?timeout=1min"))[1]
+
+
+def until(condition: Callable[[], bool]) -> None:
+    end = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < end, "waited in vain"
+        time.sleep(0.01)
+
+
+def command(name: str, timeout: str = "1min", key: str = "") -> socket.socket:
+    return send(f"/propose?timeout={timeout}", ["do", name], key)
+
+
+def leave(name: str, count: int, timeout: str) -> None:
+    streams = [command(name, timeout) for _ in range(count)]
+    status()
+    time.sleep(0.3)
+    for stream in streams:
+        stream.close()
+
+
+def give_up(done: threading.Event) -> None:
+    while not done.is_set():
+        for stream in [command("impatient", "300ms") for _ in range(6)]:
+            outcome(stream)
+
+
+def callers_leave() -> dict:
+    """The machine stands still, and 24 commands fill its share of the log."""
+    seen, done = {}, threading.Event()
+    patient = [command("stop")]
+    gate = open(f"{directory}/gate", "w")  # returns once the machine has it
+    logged = command("logged", "3s", "first")
+    status()
+    patient += [command("patient") for _ in range(24)]
+    seen["before"] = outcome(command("early", "100ms"))
+    half = command("half")
+    if not context:  # with TLS, an end of file closes the connection
+        half.shutdown(socket.SHUT_WR)
+    leave("left", 20, "1min")
+    until(lambda: "overloaded" in outcome(command("early", "50ms")))
+    threading.Thread(target=give_up, args=(done,), daemon=True).start()
+    seen["dropped"] = outcome(command("dropped", "100ms"))
+    seen["retry"] = outcome(command("logged", "100ms", "first"))
+    seen["health"] = outcome(send("/health"))
+    seen["half-closed is open"] = not (
+        not context and select.select([half], [], [], 0)[0])
+
+    def has_made_room() -> bool:
+        leave("expired", 10, "1s")
+        return bool(context) or status()["connections_displaced"] > 0
+
+    until(has_made_room)
+    seen["logged"] = outcome(logged).split(",")[0]
+    outcome(command("dropped", "1s"))  # now all of "expired" have timed out
+    done.set()
+    gate.close()
+    seen["patient"] = sorted({outcome(stream) for stream in patient})
+
+    def is_drained() -> bool:
+        seen["applied"] = receive(send("/query", ["applied"]))[1]["result"]
+        return seen["applied"].get("left") == 20
+
+    until(is_drained)
+    outcome(command("last"))
+    is_drained()
+    seen["applied"].pop("impatient", None)
+    return seen
+
+
+def large(path: str = "/query") -> socket.socket:
+    return send(path + "?timeout=1min", ["large"])
+
+
+def begun(streams: list[socket.socket], wait: float) -> list[socket.socket]:
+    """Over TLS, a session ticket is readable too, but is much smaller."""
+    time.sleep(wait)
+    return [stream for stream in streams
+            if select.select([stream], [], [], 0)[0] and len(
+                socket.socket.recv(stream, 8192, socket.MSG_PEEK)) == 8192]
+
+
+def nobody_reads() -> dict:
+    """The limit has room for two answers."""
+    seen, sockets = {"readers": []}, status()["sockets"]
+    slow, size = send("/query?timeout=1min", ["huge"]), 0
+    stalled = large("/propose")
+    until(lambda: len(begun([slow, stalled], 0.05)) == 2)
+    while status()["sockets"] > sockets + 1 and (part := slow.recv(16384)):
+        size += len(part)
+        time.sleep(0.1)
+    seen["command not read"] = outcome(stalled)
+    while size < 5400000 and (part := slow.recv(65536)):
+        size += len(part)
+    seen["slow is complete"] = size >= 5400000
+    slow.close()
+
+    streams = [large() for _ in range(8)]
+    until(lambda: len(begun(streams, 0.05)) >= 2)
+    seen["small"] = outcome(send("/query", ["applied"]))
+    seen["held"] = len(begun(streams, 0.1))
+    while streams:
+        until(lambda: bool(begun(streams, 0.01)))
+        for stream in begun(streams, 0):
+            streams.remove(stream)
+            seen["readers"].append(outcome(stream))
+
+    streams = [large() for _ in range(6)]
+    until(lambda: len(begun(streams, 0.05)) >= 2)
+    first = begun(streams, 0)
+    seen["newest"] = outcome(large())
+    seen["passed over"] = len(begun(streams, 0)) < len(streams)
+    seen["not read"] = "closed" in [outcome(stream) for stream in first]
+    for stream in streams:
+        stream.close()
+    return seen
+
+
+print(json.dumps({"leave": callers_leave, "unread": nobody_reads}[story]()))

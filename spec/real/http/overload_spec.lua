@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests HTTP with callers that give up, and with clients that do not read.
+
+local Cluster = require "spec.real.cluster"
+local web = require "spec.real.http.web"
+
+-- The command "stop" waits until the writer of a named pipe has closed it.
+local MACHINE = [[
+local Machine = {}
+Machine.__index = Machine
+function Machine.new()
+  return setmetatable({ applied = { stop = 0 } }, Machine)
+end
+function Machine:apply(command)
+  local name = command[2]
+  if name == "stop" then
+    local gate = assert(io.open(%q))
+    gate:read "*a"
+    gate:close()
+  elseif name == nil then
+    return self:query(command)
+  end
+  self.applied[name] = (self.applied[name] or 0) + 1
+end
+function Machine:query(query)
+  if query[1] == "huge" then
+    return ("\1"):rep(900000) -- six times as much in JSON
+  end
+  return query[1] == "large" and ("x"):rep(900000) or self.applied
+end
+function Machine:snapshot() return self.applied end
+function Machine:restore(applied) self.applied = applied end
+return Machine
+]]
+
+local function play(story, has_tls, limits)
+  local cluster = Cluster.new { count = 1, tls = has_tls,
+    member = { sandbox = false, format = 2, limits = limits } }
+  finally(function ()
+    cluster:close()
+  end)
+  local gate = cluster.dir .. "/gate"
+  assert(web.run { "mkfifo", gate })
+  cluster.member.machine = cluster.dir .. "/machine.lua"
+  web.write(cluster.member.machine, MACHINE:format(gate))
+  cluster:start_all()
+  cluster:ready()
+  return web.python("overload", story, cluster.addresses[1], cluster.dir)
+end
+
+for _, protocol in ipairs { "HTTP", "HTTPS" } do
+  local has_tls = protocol == "HTTPS"
+
+  describe(protocol .. " #slow", function ()
+    it("drops a command only under overload, at its timeout", function ()
+      assert.same({
+        before = "504 timeout", dropped = "503 overloaded, overloaded",
+        logged = "504 timeout", retry = "504 unknown, overloaded",
+        health = "200", patient = { "200" }, ["half-closed is open"] = true,
+        applied = { stop = 1, logged = 1, patient = 24, half = 1, left = 20,
+          last = 1 },
+      }, play("leave", has_tls, { connections = 64 }))
+    end)
+
+    it("limits unread answers, and fails no client that reads", function ()
+      assert.same({
+        held = 2, small = "200", newest = "200", ["passed over"] = true,
+        ["not read"] = true, ["command not read"] = "closed",
+        readers = { "200", "200", "200", "200", "200", "200", "200", "200" },
+        ["slow is complete"] = true,
+      }, play("unread", has_tls, { http_bytes = 1700000 }))
+    end)
+  end)
+end
