@@ -1,18 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** unsent.c - limits the memory of large responses that clients have yet to
-** read.
-**
-** While these responses fill limits.http_bytes, a further large answer to a
-** query is discarded, and the query is "deferred": it is repeated once there is
-** room. The answer to a command cannot be had again, so it is always kept.
-** If no room becomes free, the member's thread closes the connections whose
-** clients read nothing (incoming/connection.c).
-**
-** Deferred queries keep their order, because one program may read many
-** connections in turn. But once a client has failed to read, others are likely
-** to do so too. Then the newest query goes first, so that it does not wait for
-** all of them. */
+** read. */
 
 #include "uv/http/server/inside.h"
 
