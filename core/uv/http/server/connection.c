@@ -193,6 +193,7 @@ static bool start_lingering (struct http_connection *connection) {
 ** the connection. */
 static void cut_connection (struct http_connection *connection) {
   (void)shutdown (connection->descriptor, SHUT_RDWR);
+  http_unsent_on_abort (connection);
   http_connection_become (connection, HTTP_CUT);
 }
 
@@ -200,9 +201,6 @@ void http_connection_on_gone (struct http_daemon *daemon,
                               struct http_link *link) {
   struct http_connection *connection = link->connection;
   link->is_gone = true;
-  if (connection != NULL) {
-    http_unsent_on_gone (connection);
-  }
   if (connection == NULL) {
     finish_link (daemon, link);
   } else if (connection->phase == HTTP_LINGERING) {

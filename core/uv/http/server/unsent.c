@@ -33,8 +33,7 @@ void http_unsent_count (struct http_connection *connection, size_t size) {
   if (connection->unsent.wanted > 0) {
     set_deferred (connection, 0);
   }
-  if (connection->phase == HTTP_SENDING && connection->unsent.counted > 0
-      && !connection->link->is_gone) {
+  if (connection->phase == HTTP_SENDING && connection->unsent.counted > 0) {
     connection->daemon->unsent.moved_ms = uv_now (&connection->daemon->loop);
   }
   set_counted (connection, size >= HTTP_LARGE_BYTES ? size : 0);
@@ -97,6 +96,10 @@ void http_unsent_check (struct http_connection *connection) {
                                 && is_memory_stuck (daemon);
 }
 
-void http_unsent_on_gone (struct http_connection *connection) {
-  connection->daemon->unsent.is_newest_first |= connection->link->must_read;
+void http_unsent_on_abort (struct http_connection *connection) {
+  struct http_unsent_total *total = &connection->daemon->unsent;
+  if (connection->link->must_read && total->deferred > 0) {
+    total->is_newest_first = true;
+  }
+  set_counted (connection, 0);
 }

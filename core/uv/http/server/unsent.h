@@ -49,8 +49,8 @@ void http_unsent_defer (struct http_connection *connection, size_t size);
 void http_unsent_resume (struct http_daemon *daemon);
 /* Updates link->must_read. Call it regularly for each connection. */
 void http_unsent_check (struct http_connection *connection);
-/* Called when the member's thread has closed the connection. */
-void http_unsent_on_gone (struct http_connection *connection);
+/* Called when the connection fails or is cut, whatever it has sent. */
+void http_unsent_on_abort (struct http_connection *connection);
 
 RAFT_HIDDEN_END
 
