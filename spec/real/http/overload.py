@@ -158,9 +158,6 @@ def nobody_reads() -> dict:
     slow.close()
 
     streams = [large() for _ in range(8)]
-    until(lambda: len(begun(streams, 0.05)) >= 2)
-    seen["small"] = outcome(send("/query", ["applied"]))
-    seen["held"] = len(begun(streams, 0.1))
     while streams:
         until(lambda: bool(begun(streams, 0.01)))
         for stream in begun(streams, 0):
@@ -169,8 +166,11 @@ def nobody_reads() -> dict:
 
     streams = [large() for _ in range(6)]
     until(lambda: len(begun(streams, 0.05)) >= 2)
-    first = begun(streams, 0)
-    seen["newest"] = outcome(large())
+    first = begun(streams, 0.1)
+    seen["held"] = len(first)
+    newest = large()
+    seen["small"] = outcome(send("/query", ["applied"]))
+    seen["newest"] = outcome(newest)
     seen["passed over"] = len(begun(streams, 0)) < len(streams)
     seen["not read"] = "closed" in [outcome(stream) for stream in first]
     for stream in streams:
