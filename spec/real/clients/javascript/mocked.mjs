@@ -21,7 +21,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
   const server = http.createServer(async (incoming, response) => {
     let text = "";
     await once(incoming.on("data", (part) => (text += part)), "end");
-    const body = JSON.parse(text);
+    const body = text ? JSON.parse(text) : [incoming.url.split("?")[0]];
     const send = (status, value) =>
       response.writeHead(status).end(JSON.stringify(value));
     const request = { body, verb: body?.[0] ?? "forget",
@@ -29,7 +29,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
       cursor: /follow=(\w*)/.exec(incoming.url)?.[1],
       waits: incoming.url.includes("wait="),
       wait: /wait=(\w*)/.exec(incoming.url)?.[1],
-      answer: (result) => send(200, { result }),
+      answer: (result) => send(200, text ? { result } : result),
       fail: (status, error) => send(status, { error, message: error }),
       saySlow: () => response.setHeader("Luaraft-Slow", "1"),
       drop: () => incoming.socket.destroy() };
@@ -63,24 +63,36 @@ function skip(ms) {
 
 const cases = {
   async slow() {
-    const states = ["slow", "slow"];
+    const states = ["disk", "disk"];
+    let cost = 0, reads = 0;
     const ports = await times(2, (_, i) => serve((request) => {
-      if (states[i] === "slow") request.saySlow();
-      if (states[i] === "cut off") request.fail(503, "not_leader");
-      else request.answer(i);
+      if (request.verb === "/status") {
+        request.answer(["disk", "machine"].includes(states[i])
+          ? { slow: states[i] } : {});
+      } else if (states[i] === "cut off") {
+        request.fail(503, "not_leader");
+      } else if (request.verb === "/health") {
+        request.answer({ healthy: true });
+      } else {
+        skip(cost);
+        request.saySlow();
+        request.answer(i);
+      }
     }));
     const client = new Client(ports.map((port) => `127.0.0.1:${port}`));
-    const read = () => client.query(["get"], { read: "stale" });
+    const read = () => ++reads && client.query(["get"], { read: "stale" });
     const first = await read();
-    for (states[1 - first] of ["slow", "cut off"]) {
+    for ([states[first], cost, states[1 - first]] of [["disk", 0, "disk"],
+      ["disk", 0, "cut off"], ["machine", 300, "healthy"]]) {
       skip(1000);
       for (let i = 0; i < 10; i++) {
         assert.equal(await read(), first);
         await sleep(10);
       }
     }
-    states[1 - first] = "healthy";
+    states[first] = "disk";
     while (await read() === first) await sleep(50);
+    assert.equal(all("get").length, reads); // no trial has run the query
   },
 
   async series() {

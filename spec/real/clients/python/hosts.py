@@ -142,17 +142,29 @@ def crowded():
 
 
 def slow():
-    def ask(_members, address, *_):
-        asked.append(address)
-        status, is_slow = (200, True) if address == asked[0] else other
-        return status, {"result": address, "is_slow": is_slow}
+    def ask(_members, address, call, *_):
+        asked.append((address, call.path))
+        state = own if address == asked[0][0] else other
+        if call.path == "/query":
+            time.sleep(cost)
+            return 200, {"result": address, "is_slow": True}
+        if call.path == "/status":
+            return 200, {"result": {"id": 1, **state}}
+        if "error" in state:
+            return 503, state
+        return 200, {"result": {"healthy": True}}
 
     luaraft_client._Members.ask = ask
     luaraft_client._spawn = lambda work: work()
-    for other in (200, True), (503, False), (200, False):
+    disk, machine = {"slow": "disk"}, {"slow": "machine"}
+    for own, cost, other, moves in [
+            (disk, 0, disk, False), (disk, 0, {"error": "not_leader"}, False),
+            (disk, 0, {}, True), (disk, 0.21, {}, True),
+            (machine, 0, {}, True), (machine, 0.21, {}, False)]:
         asked, reader = [], Client("127.0.0.1:1,127.0.0.1:2")
         answers = {reader.query(["get"], read="stale") for _ in range(2)}
-        assert (len(answers) == 2) == (other == (200, False)), other
+        assert (len(answers) == 2) == moves, (own, cost, other)
+        assert sum(path == "/query" for _, path in asked) == 2, asked
 
 
 def cloned_series():
