@@ -47,6 +47,7 @@ struct client_endpoint {
   /* An endpoint that stopped responding is avoided until this time
   ** (target.c). */
   raft_time silent_until;
+  raft_time overloaded_at; /* when it last said that it is overloaded */
   bool is_probing; /* client_probe began the latest connection attempt */
   /* Cancelled queries that the member has not answered on this connection. */
   unsigned abandoned;

@@ -82,6 +82,12 @@ static void time_out (struct client *client, struct client_call *request) {
     client_cancels_add (client, request);
   }
   client_expire (client, request);
+  if (request->status == RAFT_ETIMEOUT
+      && client->endpoints[endpoint].overloaded_at > request->sent_at) {
+    struct raft_detail why = request->detail;
+    (void)raft_fail (&request->detail, RAFT_ETIMEOUT,
+                     "the cluster is overloaded: %s", why.text);
+  }
   if (request->kind == CLIENT_INVOKE || !is_silent (client, endpoint)) {
     return;
   }

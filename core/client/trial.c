@@ -2,10 +2,7 @@
 **
 ** trial.c - moves follower reads and stale reads away from a slow member. */
 
-#include <string.h>
-
 #include "client/inside.h"
-#include "wire/retry.h"
 
 #define PAUSE_US RAFT_SECOND /* between two trials */
 /* A trial may take a third of the read's timeout, and at most this long. */
@@ -33,12 +30,7 @@ static void prepare (struct client *client) {
   }
 }
 
-void client_trial_on_notification (struct client *client, unsigned endpoint,
-                                   const struct wire_rpc *rpc) {
-  if (rpc->params.size != sizeof WIRE_SLOW_HINT - 1
-      || memcmp (rpc->params.data, WIRE_SLOW_HINT, rpc->params.size) != 0) {
-    return;
-  }
+void client_trial_on_hint (struct client *client, unsigned endpoint) {
   if (endpoint == client->reader && client->now >= client->trial.next_at) {
     prepare (client);
   } else if (endpoint == client->trial.endpoint) {

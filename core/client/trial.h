@@ -26,8 +26,8 @@ struct client_trial {
 
 RAFT_HIDDEN_BEGIN
 
-void client_trial_on_notification (struct client *client, unsigned endpoint,
-                                   const struct wire_rpc *rpc);
+/* Called when a member says that it is slow. */
+void client_trial_on_hint (struct client *client, unsigned endpoint);
 /* Called when a read that any member can answer has been sent. */
 void client_trial_on_read (struct client *client,
                            const struct client_call *read);

@@ -14,6 +14,8 @@
 
 /* The encoded params of a keep-alive that says that its sender is slow. */
 #define WIRE_SLOW_HINT "\x91\xa4slow"
+/* The same for a member at which callers give up (replica_is_overloaded). */
+#define WIRE_OVERLOADED_HINT "\x91\xaaoverloaded"
 
 RAFT_HIDDEN_BEGIN
 

@@ -43,6 +43,8 @@ function failure.results(call, message, code, response)
   if errors.is_refusal[code] and is_in_doubt(call) then
     message, code = "an earlier attempt may be applied; the last one was"
       .. " refused: " .. message, "unknown"
+  elseif code == "timeout" and call.is_overloaded then
+    message = "the cluster is overloaded: " .. message
   end
   local text, own, detail = refusal.for_caller(message, code,
     response and response.detail.retry_ms)

@@ -19,6 +19,7 @@ local request = {}
 ---@field task raft.plain.Task
 ---@field client raft.plain.Client the task's sender
 ---@field is_command boolean?
+---@field is_urgent boolean? it helps even if late, as a lock's release does
 ---@field may_resend boolean whether a second attempt is always safe
 ---@field role string? see raft.plain.Members
 ---@field only raft.plain.Endpoint? the one member that is asked, once
@@ -29,6 +30,7 @@ local request = {}
 ---@field sent_at number? when the attempt was sent that is still under way
 ---@field is_heard boolean? a member has sent a keep-alive
 ---@field is_slow boolean? the member of the last attempt says that it is slow
+---@field is_overloaded boolean? or that it is overloaded
 ---@field refusal raft.plain.Response? the latest
 ---@field due number the next attempt does not begin earlier
 
@@ -85,8 +87,10 @@ end
 -- A member may send keep-alives and yet never answer, so the next call goes to
 -- another. But a leader that got only the rest of a call's time is kept: the
 -- detour to find it again could use up the time of every later call as well.
+-- An overloaded leader is kept too, since it answers other calls.
 local function on_deadline(call, at)
-  if call.role == "reader" or call.role == "leader" and call.tries == 1 then
+  if call.role == "reader" or call.role == "leader" and call.tries == 1
+     and not call.is_overloaded then
     call.client.members:leave(call.role, at)
   end
 end
@@ -104,7 +108,7 @@ local function advance(call, method, params_of)
   if due > now then
     return sockets:sleep(math.min(due, call.deadline) - now)
   end
-  call.tries, call.is_slow = call.tries + 1, false
+  call.tries, call.is_slow, call.is_overloaded = call.tries + 1, false, false
   local response
   if call.tries > 1 or at.failures > 0 then -- it may have to connect again
     response = sockets.isolate(exchange.run, call, at, method, params_of)
@@ -275,15 +279,16 @@ end
 ---@param command any
 ---@param timeout number? microseconds
 ---@param key string?
+---@param lane string? as for the C client
 ---@return true? ok, any result, string? code, table? detail
-function request.propose(task, command, timeout, key)
+function request.propose(task, command, timeout, key, lane)
   local body, message, code = body_of(command)
   if not body then
     return nil, message, code
   end
   local has_session = task.client.has_session and not key
   local call = new(task, timeout, { role = "leader", is_command = true,
-    may_resend = has_session or key ~= nil })
+    may_resend = has_session or key ~= nil, is_urgent = lane == "urgent" })
   if has_session then
     return propose_in_session(call, body)
   end
@@ -344,7 +349,8 @@ function request.leave_lines(task)
   local ends = now() + LEAVE_US
   for _, ticket in ipairs(tickets) do
     if now() < ends then
-      request.propose(task, { "line.leave", ticket }, ends - now())
+      request.propose(task, { "line.leave", ticket }, ends - now(), nil,
+        "urgent")
     end
   end
 end

@@ -35,6 +35,10 @@ local function rig(answer, given)
     return { to = at.host, close = function() end }, seen.is_new
   end
   function sockets.send(_, connection, bytes)
+    if bytes:find "^\147\2\166cancel" then
+      seen.cancelled = select(2, assert(core.decode(bytes)))[3]
+      return true
+    end
     bytes = bytes:sub((bytes:find("\148\0", 1, true))) -- skips a greeting
     local message = select(2, assert(core.decode(bytes)))
     connection.id, connection.method = message[2], message[3]
@@ -133,6 +137,25 @@ describe("raft.plain", function()
       client.sockets:sleep(6e6)
       assert.same({ 7, 8 }, { read(), read() })
     end
+  end)
+
+  it("cancels a command at its deadline, and keeps an overloaded leader",
+    function()
+    local hint = { bytes = select(2,
+      core.encode { 2, "alive", { "overloaded" } }) }
+    local client, seen = rig(script(hint, SILENT, 7))
+    local _, message, code = client:propose("x", { timeout = "200ms" })
+    assert.same({ "timeout", { seen[#seen].id } }, { code, seen.cancelled })
+    assert.matches("^the cluster is overloaded: .*is unknown", message)
+    assert.same({ true, 7 }, { client:propose "y" })
+    assert.same({ "a x 101 1 1", "a y 101 2 2" }, commands(seen))
+  end)
+
+  it("cancels no command that it repeats, and no release of a lock", function()
+    local client, seen = rig(script(SILENT, 7, { result = 1 }, SILENT))
+    assert.same({ true, 7 }, { client:propose "x" })
+    assert.equal("timeout", code_of(assert(client:lock "door"):release()))
+    assert.is_nil(seen.cancelled)
   end)
 
   it("ignores the response to another request", function()

@@ -199,6 +199,22 @@ describe("client: a command that is given up", function()
     assert.equal("timeout", runtime:completed_one().code)
   end)
 
+  it("names an overload that the member has reported meanwhile", function()
+    local runtime, endpoint = Runtime.ready()
+    local function detail_after(params)
+      runtime.client:propose(encode "late", 1e6)
+      runtime:keep_alive(endpoint, 5e5)
+      runtime.client:message(endpoint, encode { 2, "alive", params })
+      runtime:keep_alive(endpoint, 5e5)
+      local call = runtime:completed_one()
+      assert.equal("timeout", call.code)
+      return call.detail
+    end
+    assert.matches("^the cluster is overloaded: .*the outcome is unknown",
+      detail_after { "overloaded" })
+    assert.matches("^the deadline passed", detail_after {})
+  end)
+
   it("is not told if it is urgent", function()
     local runtime, endpoint = Runtime.ready { cancels = true }
     runtime.client:propose(encode "release", 1e6, "urgent")

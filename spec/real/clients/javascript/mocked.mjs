@@ -32,6 +32,13 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
       answer: (result) => send(200, text ? { result } : result),
       fail: (status, error) => send(status, { error, message: error }),
       saySlow: () => response.setHeader("Luaraft-Slow", "1"),
+      timeout: Number(/timeout=(\d+)/.exec(incoming.url)[1]),
+      // Answers as a member does once the request's timeout has passed.
+      expire(status, error, isOverloaded) {
+        skip(request.timeout);
+        if (isOverloaded) response.setHeader("Luaraft-Overloaded", "1");
+        request.fail(status, error);
+      },
       drop: () => incoming.socket.destroy() };
     seen.push(request);
     handle(request);
@@ -346,6 +353,60 @@ const cases = {
       waits ? fail(503, "overloaded") : answer(1));
     assert.equal(await client.query(["get"], { wait: 900 }), 1);
     assert.ok(seen.length <= 5, `${seen.length} requests`);
+  },
+
+  async busy_leader() {
+    let ends;
+    const ports = [await serve(({ expire }) => expire(...ends.shift())),
+      await serve(({ fail }) => fail(503, "not_leader"))];
+    const dropped = [503, "overloaded", true], logged = [504, "timeout", true];
+    for (const [name, code, ...list] of [
+      ["Failed", "overloaded", dropped, dropped],
+      ["OutcomeUnknown", "timeout", logged, dropped]]) {
+      [ends, seen.length] = [list, 0];
+      const client = new Client(ports.map((port) => `127.0.0.1:${port}`),
+        { timeout: 300000 });
+      const error = await errorOf(client.propose(["add"]));
+      assert.deepEqual([error.name, error.code, seen.length], [name, code, 2]);
+      assert.match(error.message, /^the cluster is overloaded/);
+      assert.equal(seen[0].timeout, 100000);
+    }
+    const client = await connect(({ expire }) => expire(504, "timeout"));
+    assert.equal((await errorOf(client.propose(["add"]))).code, "unknown");
+  },
+
+  async shed() {
+    const client = await connect(() => {}), outcomes = [];
+    const start = (options) => client.propose(["add"], options)
+      .catch((error) => error).then((outcome) => outcomes.push(outcome));
+    async function cancelOne() {
+      const stop = new AbortController(), call = start(stop);
+      stop.abort();
+      await call;
+      outcomes.pop();
+    }
+    async function answerAll(count) {
+      skip(1000);
+      while (outcomes.length < count) {
+        seen.splice(0).forEach(({ answer }) => answer(1));
+        await sleep(1);
+      }
+      return outcomes.splice(0).filter((outcome) => outcome !== 1);
+    }
+    times(300, () => start());
+    await cancelOne();
+    times(50, () => start());
+    assert.deepEqual(await answerAll(350), []); // a burst and a few more
+    times(100, () => start());
+    await cancelOne();
+    times(300, () => start());
+    const errors = await answerAll(400);
+    assert.ok(errors.length > 300);
+    assert.deepEqual(new Set(errors.map(({ name, code }) => name + code)),
+      new Set(["Failedoverloaded"]));
+    skip(2000);
+    times(300, () => start());
+    assert.deepEqual(await answerAll(300), []);
   },
 
   async signal() {

@@ -141,6 +141,71 @@ def crowded():
     assert len(waits) <= 2, waits
 
 
+def skip(seconds):
+    """Moves the client's clock."""
+    now = luaraft_client.monotonic
+    luaraft_client.monotonic = lambda: now() + seconds
+
+
+def busy_leader():
+    def expire(_link, _call, query, _cluster):
+        timeouts.append(int(query.split("=")[1][:-2]))
+        skip(timeouts[-1] / 1000)
+        status, error, is_overloaded = ends.pop(0)
+        return status, {"error": error, "is_overloaded": is_overloaded}
+
+    luaraft_client._Link.post = expire
+    dropped, logged = (503, "overloaded", True), (504, "timeout", True)
+    for kind, code, *ends in [("Failed", "overloaded", dropped, dropped),
+                              ("OutcomeUnknown", "timeout", logged, dropped)]:
+        timeouts = []
+        two = Client(os.environ["LUARAFT_TO"] + ",127.0.0.1:1", timeout=300)
+        error = error_of(two.propose, ["add"])
+        assert (type(error).__name__, error.code) == (kind, code), error
+        assert error.message.startswith("the cluster is overloaded")
+        assert "127.0.0.1:1:" not in error.message
+        assert len(timeouts) == 2 and timeouts[0] // 1000 == 100, timeouts
+    timeouts, ends = [], [(504, "timeout", False)] * 99
+    assert error_of(client.propose, ["add"]).code == "unknown"
+
+
+def shed():
+    async def errors_of(before, after):
+        """Starts calls, cancels one, and starts more. Then all may run."""
+        def calls(count):
+            return [asyncio.ensure_future(shared.propose(["add"]))
+                    for _ in range(count)]
+
+        skip(2)
+        gate.clear()
+        tasks = calls(before + 1)
+        await asyncio.sleep(0)
+        await until_async(lambda: len(began) >= 32)
+        await cancelled(tasks.pop())
+        tasks += calls(after)
+        await asyncio.sleep(0)
+        skip(1)
+        gate.set()
+        outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+        began.clear()
+        return [(type(one).__name__, one.code) for one in outcomes if one]
+
+    async def until_async(is_true):
+        while not is_true():
+            await asyncio.sleep(0.01)
+
+    async def main():
+        assert await errors_of(200, 20) == []  # a burst and a few more
+        errors = await errors_of(50, 200)
+        assert len(errors) > 200, len(errors)
+        assert set(errors) == {("Failed", "overloaded")}
+        assert await errors_of(200, 0) == []
+
+    gate, began, shared = threading.Event(), [], AsyncClient(timeout=300)
+    Client.propose = lambda *_, **__: began.append(1) or gate.wait() and None
+    asyncio.run(main())
+
+
 def slow():
     def ask(_members, address, call, *_):
         asked.append((address, call.path))
