@@ -151,10 +151,10 @@ describe("raft.plain", function()
     assert.same({ "a x 101 1 1", "a y 101 2 2" }, commands(seen))
   end)
 
-  it("cancels no command that it repeats, and no release of a lock", function()
-    local client, seen = rig(script(SILENT, 7, { result = 1 }, SILENT))
+  it("cancels no command that it repeats, and no end of a lease", function()
+    local client, seen = rig(script(SILENT, 7, "id", SILENT))
     assert.same({ true, 7 }, { client:propose "x" })
-    assert.equal("timeout", code_of(assert(client:lock "door"):release()))
+    assert.equal("timeout", code_of(assert(client:lease()):revoke()))
     assert.is_nil(seen.cancelled)
   end)
 
