@@ -47,6 +47,8 @@ struct client_call {
   /* A proposal's bytes are the command and then the map {"key": key}, so it
   ** needs no session. */
   bool has_key;
+  /* The member may apply this proposal before earlier ones of the client. */
+  bool may_pass;
   enum client_lane lane; /* the application chooses it only for a proposal */
   /* If a proposal's outcome is unknown at its deadline, the client goes on for
   ** this much longer. */

@@ -9,6 +9,7 @@
 ** before the attempt fails. Each such failure doubles the timeout. */
 
 #include "client/inside.h"
+#include "wire/value.h"
 
 /* A call of this many bytes fits into one packet with a status request. */
 #define SMALL_CALL_BYTES 1024
@@ -57,6 +58,22 @@ static void take_sequence (struct client *client,
   list->previous = &request->ordered;
 }
 
+/* Keeps the renewal of a lock from waiting behind the application's commands.
+** If memory runs out, it waits as it does at an older member. */
+static void ask_to_pass (struct client *client, uint32_t id,
+                         unsigned endpoint) {
+  struct raft_buffer *out = &client->envelope;
+  struct raft_slice bytes;
+  out->size = 0;
+  if (wire_rpc_notification (out, WIRE_PASS_METHOD, (struct wire_view){
+        (const uint8_t *)"\x91", 1 }) == RAFT_OK /* an array of one value */
+      && wire_value_unsigned (out, id) == RAFT_OK
+      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
+           == RAFT_OK) {
+    client->options.dial->send (client->options.dial, endpoint, bytes);
+  }
+}
+
 /* If memory runs out, the request is retried as if its message had been
 ** lost. */
 static void send_one (struct client *client, struct client_call *request,
@@ -80,6 +97,9 @@ static void send_one (struct client *client, struct client_call *request,
   due = client_sent_due (client, request);
   client->sent_due = due < client->sent_due ? due : client->sent_due;
   client_request_move (client, request, CLIENT_SENT);
+  if (request->may_pass && client->in_lane[CLIENT_LANE_PLAIN] > 0) {
+    ask_to_pass (client, request->id, endpoint);
+  }
   client->options.dial->send (client->options.dial, endpoint, bytes);
 }
 

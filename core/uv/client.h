@@ -44,6 +44,7 @@ struct real_call {
 struct real_proposal {
   struct wire_view command;
   bool has_key;
+  bool may_pass;
   enum client_lane lane;
   raft_time patience_us;
 };

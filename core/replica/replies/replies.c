@@ -6,6 +6,7 @@
 #include "replica/common/status_map.h"
 #include "replica/inside.h"
 #include "replica/replies/inside.h"
+#include "wire/value.h"
 
 struct replica_replies *replica_replies_new (const struct replica *replica) {
   struct raft_memory *memory = replica->memory;
@@ -66,6 +67,24 @@ int replica_connection_open (struct replica *replica, uint64_t number,
 struct replica_connection *replica_connection_of (const struct replica *replica,
                                                   uint64_t number) {
   return replica_connection_find (&replica->replies->calls, number);
+}
+
+void replica_connection_let_pass (struct replica_connection *connection,
+                                  struct wire_view params) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  uint32_t count;
+  uint64_t id;
+  if (wire_cursor_array (&cursor, &count) == RAFT_OK
+      && wire_cursor_whole (&cursor, UINT32_MAX, &id) == RAFT_OK) {
+    connection->passing_id = (uint32_t)id;
+  }
+}
+
+bool replica_may_pass (const struct replica *replica,
+                       const struct replica_caller *caller) {
+  return caller->id != 0
+         && replica_connection_of (replica, caller->connection)->passing_id
+              == caller->id;
 }
 
 void replica_connection_end (struct replica_connection *connection) {

@@ -70,6 +70,12 @@ int replica_connection_open (struct replica *replica, uint64_t number,
 /* Returns the connection with this 'number', or NULL. */
 struct replica_connection *replica_connection_of (const struct replica *replica,
                                                   uint64_t number);
+/* Handles the notification "pass". Malformed 'params' are ignored. */
+void replica_connection_let_pass (struct replica_connection *connection,
+                                  struct wire_view params);
+/* Returns whether a new command was named in that notification. */
+bool replica_may_pass (const struct replica *replica,
+                       const struct replica_caller *caller);
 /* Records that the client has stopped sending. */
 void replica_connection_end (struct replica_connection *connection);
 void replica_connection_close (struct replica *replica, uint64_t number);

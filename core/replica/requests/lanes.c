@@ -5,7 +5,8 @@
 ** connection, and the lanes take turns. replies/work.h says when there is room.
 **
 ** Rule: the proposals of one connection enter the log in their order, unless it
-**       gives up commands under overload (replies/overload.h).
+**       gives up commands under overload (replies/overload.h), or asks that one
+**       may pass (WIRE_PASS_METHOD).
 ** Rule: a command is dropped only if it was cancelled, and has met an overload.
 ** Rule: a lane outlives its connection, since a client may send and leave.
 ** Invariant: no lane is empty. */
@@ -178,7 +179,7 @@ int replica_lanes_propose (struct replica *replica,
   struct replica_requests *requests = replica->requests;
   struct replica_lane **lane = replica_connection_lane (replica, caller);
   bool is_first
-    = *lane == NULL
+    = *lane == NULL || replica_may_pass (replica, caller)
       || (entry->kind != RAFT_ENTRY_SESSION_CLOSE
           && replica_overload_reorders (replica, caller, OVERLOAD_COMMANDS));
   uint16_t class = 0;

@@ -74,7 +74,7 @@ end
 function renewal.ask(held, task, timeout)
   local sent = task:now()
   local ok, answer, code, detail = task:send("propose", held.terms.renew(held),
-    timeout, nil, "urgent")
+    timeout, nil, "urgent", nil, true) -- it may pass earlier commands
   if ok then
     return true, answer and renewal.end_of(held, sent)
   end

@@ -178,6 +178,20 @@ describe("client: cancelled queries that wait", function()
   end)
 end)
 
+describe("client: a renewal", function()
+  it("asks to pass, if the application has calls in flight", function()
+    local runtime = Runtime.ready()
+    runtime.client:propose(encode "renew", 1e6, "urgent", 0, true)
+    runtime:did_one "send"
+    runtime.client:propose(encode "work")
+    runtime.client:propose(encode "release", 1e6, "urgent")
+    runtime.client:propose(encode "renew", 1e6, "urgent", 0, true)
+    local sent = runtime:did()
+    assert.same({ 4, "pass", { sent[4][3].id } },
+      { #sent, sent[3][3].method, sent[3][3].params })
+  end)
+end)
+
 describe("client: a command that is given up", function()
   local function told(runtime)
     runtime.client:advance(0)

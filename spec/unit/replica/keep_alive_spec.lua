@@ -3,6 +3,7 @@
 -- Tests the keep-alives that a member sends to a client whose request is
 -- pending.
 
+local core = require "raft.core"
 local harness = require "spec.support.harness"
 
 local function counted(made)
@@ -34,6 +35,30 @@ describe("replica: keep-alives", function ()
       made:run(2e6)
       assert.same({ ["1 result"] = 1, ["2 result"] = 1 }, counted(made))
     end)
+
+  it("come at once under overload, to clients that want them", function ()
+    local made = harness.new({}, 2)
+    local impatient = harness.client(made, harness.leader(made), 1)
+    local plain = harness.client(made, 1, 2)
+    local patient = harness.client(made, 1, 3)
+    patient:greet { keep_alive_ms = 200 }
+    made:set_command_us(1, 1e6)
+    impatient:apply "0"
+    made:hold_machine(1, true)
+    local requests = {}
+    for i = 1, 9 do
+      requests[i] = impatient:propose "x"
+    end
+    made:run(1e6)
+    for _, request in ipairs(requests) do
+      local _, bytes = core.encode { 2, "cancel", { request } }
+      assert(made:send(1, impatient.connection, bytes))
+    end
+    counted(made)
+    plain:propose "y"
+    patient:propose "z"
+    assert.same({ ["3 alive"] = 1 }, counted(made))
+  end)
 
   it("are sent every 50 ms at most", function ()
     local made = harness.new {}
