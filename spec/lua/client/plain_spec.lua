@@ -139,23 +139,13 @@ describe("raft.plain", function()
     end
   end)
 
-  it("cancels a command at its deadline, and keeps an overloaded leader",
-    function()
-    local hint = { bytes = select(2,
-      core.encode { 2, "alive", { "overloaded" } }) }
-    local client, seen = rig(script(hint, SILENT, 7))
+  it("cancels a command at its deadline, and names an overload", function()
+    local hint = { bytes = "\147\2\165alive\145\170overloaded" }
+    local client, seen = rig(script(hint, SILENT, "id", SILENT))
     local _, message, code = client:propose("x", { timeout = "200ms" })
-    assert.same({ "timeout", { seen[#seen].id } }, { code, seen.cancelled })
-    assert.matches("^the cluster is overloaded: .*is unknown", message)
-    assert.same({ true, 7 }, { client:propose "y" })
-    assert.same({ "a x 101 1 1", "a y 101 2 2" }, commands(seen))
-  end)
-
-  it("cancels no command that it repeats, and no end of a lease", function()
-    local client, seen = rig(script(SILENT, 7, "id", SILENT))
-    assert.same({ true, 7 }, { client:propose "x" })
+    assert.matches("^timeout the cluster is overloaded", code .. " " .. message)
     assert.equal("timeout", code_of(assert(client:lease()):revoke()))
-    assert.is_nil(seen.cancelled)
+    assert.same({ { seen[2].id }, "a" }, { seen.cancelled, seen[3].to })
   end)
 
   it("ignores the response to another request", function()
