@@ -6,6 +6,7 @@
 
 #include "bindings/value/field.h"
 #include "bindings/sim/sim.h"
+#include "raft/membership.h"
 #include "sim/client/client.h"
 #include "sim/member/member.h"
 #include "sim/trace/coverage.h"
@@ -179,6 +180,8 @@ static void push_peers (lua_State *L, const struct raft_status *status) {
     field_set_number (L, "match", peer->match);
     field_set_number (L, "inflight_messages", peer->inflight_messages);
     field_set_number (L, "inflight_bytes", peer->inflight_bytes);
+    field_set_boolean (L, "votes", raft_configuration_votes (
+                                     status->configuration, peer->id));
     lua_rawseti (L, -2, (int)peer->id);
   }
   lua_setfield (L, -2, "peers");

@@ -1,0 +1,93 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Automation never does worse than none. Each story runs twice: with hand-overs
+-- for slowness and with seats for spares, and without. property.lua compares
+-- the runs, from a minute after the last fault.
+
+local helper = require "spec.support.helper"
+local property = require "spec.sim.automation.property"
+local settings = require "raft.sim.settings"
+local stories = require "spec.sim.automation.stories"
+local tables = require "raft.support.tables"
+
+-- Between them, these stories have witnesses, spares, leases, priorities,
+-- costly queries, a task and both requests of the operator.
+local QUICK_SEEDS = { 2, 7, 16, 17, 19, 23, 24 }
+
+-- Fails if one of the stories is lost. Returns in how many of them a slow
+-- leader handed over, a seat moved, and a request of the operator succeeded.
+local function check(seeds)
+  local counts = { hand_overs = 0, seats = 0, requests = 0 }
+  for _, seed in ipairs(seeds) do
+    local story = stories.generate(seed)
+    local verdict = property.judge(story, settings.NEWEST)
+    if verdict.broken then
+      error(property.report(story, settings.NEWEST, verdict), 0)
+    end
+    for name, count in pairs(counts) do
+      counts[name] = count + math.min(verdict.on[name], 1)
+    end
+  end
+  return counts
+end
+
+local function assert_at_least(least, counts)
+  for name, count in pairs(counts) do
+    assert(count >= least, ("only %d stories have %s"):format(count, name))
+  end
+end
+
+describe("sim: automation does no worse than none", function ()
+  it("in a few stories #long", function ()
+    assert_at_least(2, check(QUICK_SEEDS))
+  end)
+
+  it("in many stories #search", function ()
+    local seeds = {}
+    for seed in helper.seeds(200) do
+      table.insert(seeds, seed)
+    end
+    assert_at_least(10, check(seeds))
+  end)
+end)
+
+-- Returns a story of three voters, of which member 1 leads beside the clients.
+local function story_with(changes)
+  return tables.update({ seed = 1, voters = 3, sites = { 0, 0, 0 }, clients = 0,
+    witnesses = {}, leader = 1, write_every = 200, replace_after = 3600 },
+    changes)
+end
+
+local GLITCH = story_with { sites = { 0, 0, 15 }, witnesses = { 2 }, steps = {
+  { kind = "disk", member = 1, ms = 300, at = 0, lasts = 5 } } }
+
+-- Each row has the promise that the rules of 1.6.0 break, and a story.
+local CONTROLS = {
+  { "writes", GLITCH },
+  { "site", story_with { sites = { 0, 1, 2, 0 }, swap_after = 10, steps = {
+    { kind = "disk", member = 3, ms = 300, at = 0, lasts = 1, for_good = true },
+    { kind = "down", member = 3, at = 2, lasts = 5 } } } },
+  { "undone", story_with { write_every = 100, steps = {
+    { kind = "transfer", member = 2, at = 0, lasts = 1 },
+    { kind = "queries", read = "linear", ms = 60, at = 8, lasts = 20 } } } },
+}
+
+describe("sim: the comparison with no automation #long", function ()
+  for _, row in ipairs(CONTROLS) do
+    it(("finds '%s' broken by the rules of 1.6.0"):format(row[1]), function ()
+      assert.equal(row[1], property.judge(row[2], settings.V1_6).broken)
+      assert.is_nil(property.judge(row[2], settings.NEWEST).text)
+    end)
+  end
+
+  it("reports a lost story in words, without needless steps", function ()
+    local story = tables.copy(GLITCH, { steps = { GLITCH.steps[1],
+      { kind = "task", ms = 20, at = 0, lasts = 2 } } })
+    local report = property.report(story, settings.V1_6, { broken = "writes" })
+    assert.matches("seed 1, shrunk: with the automation, writes take", report)
+    assert.matches("voter 1 at 0, witness voter 2 at 0, voter 3 at 15", report)
+    assert.matches("syncs of member 1 take 300 ms longer, until 5 s", report)
+    assert.matches("On: [%d.]+ s: member 3 leads by a transfer", report)
+    assert.not_matches("task", report)
+  end)
+end)
