@@ -19,6 +19,7 @@ local TRIES = 30   -- the operator repeats a request once a second
 ---@field failed integer measured calls that have failed
 ---@field late_elections integer terms that began during the measurement
 ---@field votes table<integer, integer> by site: the voters that run at the end
+---@field elections integer those without a transfer that had a new winner
 ---@field transfers integer all but the operator's
 ---@field hand_overs integer how often a leader left while it counted as slow
 ---@field seats integer how often a spare got a seat without the operator
@@ -175,7 +176,9 @@ function Run:on_new_leader(leader)
   local is_transfer = transfers > self.transfers
   self:note("member %d leads by %s", leader,
     is_transfer and "a transfer" or "an election")
-  if is_transfer and leader ~= self.wanted and former ~= self.removed then
+  if not is_transfer then
+    outcome.elections = outcome.elections + 1
+  elseif leader ~= self.wanted and former ~= self.removed then
     outcome.transfers = outcome.transfers + 1
     if self.cluster:status(former).slow then
       outcome.hand_overs = outcome.hand_overs + 1
@@ -353,8 +356,8 @@ return function (story, is_automatic, options)
     writer = cluster:client(), random = helper.random(story.seed),
     ms = -8000, -- the first leader has been in office for a while
     leader = story.leader, link_delays = {}, requests = {}, states = {},
-    votes = {}, outcome = { failed = 0, votes = {}, transfers = 0,
-      hand_overs = 0, seats = 0, requests = 0, log = {} } }, Run)
+    votes = {}, outcome = { failed = 0, votes = {}, elections = 0,
+      transfers = 0, hand_overs = 0, seats = 0, requests = 0, log = {} } }, Run)
   local ok, problem = pcall(play_all, run)
   cluster:close()
   if not ok then

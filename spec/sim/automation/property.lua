@@ -7,9 +7,19 @@ local stories = require "spec.sim.automation.stories"
 
 local property = {}
 
--- Chance decides who wins an election, and so how long writes take afterwards.
--- The automation loses only if it does worse than this many runs without it.
-local ATTEMPTS = 6
+-- Without the automation too, chance decides who succeeds a lost leader, and
+-- which member gets the follower reads. Writes depend on both. They then count
+-- as slower only in comparison with each of this many runs.
+local ATTEMPTS = 20
+
+local function depends_on_chance(story, off)
+  for _, step in ipairs(story.steps) do
+    if step.read == "follower" then
+      return true
+    end
+  end
+  return off.elections + off.transfers > 0
+end
 
 local function count_voters(outcome)
   local count = 0
@@ -74,7 +84,8 @@ function property.judge(story, settings)
       "the automation has acted although it is off")
     verdict.broken, verdict.text = property.compare(story, verdict.on,
       verdict.off)
-    if not verdict.broken or #verdict.off.log == 0 then
+    if verdict.broken ~= "writes"
+       or not depends_on_chance(story, verdict.off) then
       break
     end
   end
