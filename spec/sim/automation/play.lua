@@ -10,6 +10,7 @@ local stories = require "spec.sim.automation.stories"
 local MS, SECOND = 1000, 1000000
 local TICK_MS = 20
 local RECOVERY_MS = 60000
+local STALL_MS = 1000 -- the default of sync_stall
 local MEASURED_WRITES = 100
 local BYTE_US = 10 -- what a byte of a command costs, in stories with a task
 local TRIES = 30   -- the operator repeats a request once a second
@@ -22,6 +23,8 @@ local TRIES = 30   -- the operator repeats a request once a second
 ---@field elections integer those without a transfer that had a new winner
 ---@field transfers integer all but the operator's
 ---@field hand_overs integer how often a leader left while it counted as slow
+---@field is_passed_on boolean? a slow leader's successor has had a fault too,
+--- and has transferred to a third member
 ---@field seats integer how often a spare got a seat without the operator
 ---@field requests integer those of the operator that have succeeded
 ---@field undone integer? the operator's choice, if a needless transfer undid it
@@ -180,8 +183,13 @@ function Run:on_new_leader(leader)
     outcome.elections = outcome.elections + 1
   elseif leader ~= self.wanted and former ~= self.removed then
     outcome.transfers = outcome.transfers + 1
+    if former == self.borrower and leader ~= self.lender
+       and self:has_recent_fault(former) then
+      outcome.is_passed_on = true
+    end
     if self.cluster:status(former).slow then
       outcome.hand_overs = outcome.hand_overs + 1
+      self.lender, self.borrower = former, leader
     end
     if former == self.chosen and not self:has_recent_fault(former) then
       outcome.undone = former
@@ -212,6 +220,16 @@ function Run:observe()
   end
 end
 
+-- A member whose syncs stall for good does not count as running.
+function Run:is_running(id)
+  for _, step in ipairs(self.story.steps) do
+    if step.member == id and step.for_good and (step.ms or 0) >= STALL_MS then
+      return false
+    end
+  end
+  return self.cluster:status(id).state == "up"
+end
+
 function Run:measure(from_us)
   local outcome, sum, count = self.outcome, 0, 0
   for _, call in ipairs(self.cluster:operations()) do
@@ -226,7 +244,7 @@ function Run:measure(from_us)
   outcome.write_ms = sum / count / MS
   for id, peer in pairs(members_of(self.cluster, self.leader)) do
     local site = self.story.sites[id]
-    if peer.votes and self.cluster:status(id).state == "up" then
+    if peer.votes and self:is_running(id) then
       outcome.votes[site] = (outcome.votes[site] or 0) + 1
     end
   end

@@ -37,6 +37,15 @@ local function site_with_fewer_votes(story, on, off)
   end
 end
 
+-- Two lost stories of docs/reference/timing.md, in which writes stay slower.
+-- Only the runs tell whether a story is one of them.
+local function may_slow_writes(on, off)
+  -- The lender cannot tell its successor's transfer from an operator's.
+  return on.is_passed_on
+    -- The leader goes in any case, and a lent seat changes who can follow it.
+    or on.seats > 0 and off.elections + off.transfers > 0
+end
+
 --- Returns the name of the first promise that the run 'on' breaks, and a text.
 ---@param story spec.automation.Story
 ---@param on spec.automation.Outcome
@@ -58,7 +67,7 @@ function property.compare(story, on, off)
   elseif on.transfers > off.transfers + 2 * #story.steps then
     return "flapping", ("%d steps cause %d transfers"):format(#story.steps,
       on.transfers)
-  elseif on.write_ms > 1.2 * off.write_ms then
+  elseif on.write_ms > 1.2 * off.write_ms and not may_slow_writes(on, off) then
     return "writes", ("writes take %.1f ms, and not %.1f ms"):format(
       on.write_ms, off.write_ms)
   end
