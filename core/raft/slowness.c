@@ -230,6 +230,7 @@ void raft_slowness_on_applied (struct raft *raft, raft_time queries_us) {
 void raft_slowness_on_measured (struct raft *raft,
                                 const struct raft_event *event) {
   raft->slowness.queries_us = event->as.measured.queries_us;
+  raft->slowness.is_chosen = event->as.measured.is_chosen;
   raft->slowness.is_needed = event->as.measured.is_needed
                              && !has_old_rules (raft);
 }

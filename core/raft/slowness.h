@@ -27,6 +27,7 @@ struct raft_slowness {
   raft_time queries_us;   /* as in the latest MEASURED event */
   raft_time excused_us;   /* 'queries_us' of the latest APPLIED event */
   uint64_t is_needed;     /* an operator's request needs this leader */
+  uint64_t is_chosen;     /* an operator wants it to lead: it returns no loan */
   raft_index applied;     /* when the current window began */
   raft_time distance_us;  /* the shortest round trip to a majority so far */
   raft_index distance_of; /* the configuration in which that was measured */

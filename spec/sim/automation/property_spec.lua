@@ -72,6 +72,27 @@ local CONTROLS = {
     { kind = "queries", read = "linear", ms = 60, at = 8, lasts = 20 } } } },
 }
 
+-- The search has found these stories.
+local FOUND = {
+  { "the operator chooses the member that has borrowed the leadership",
+    tables.copy(GLITCH, { steps = { GLITCH.steps[1],
+      { kind = "transfer", member = 3, at = 6, lasts = 1 } } }) },
+  { "a seat is lent, and then a witness fails for good", story_with {
+    sites = { 0, 1, 2, 0 }, witnesses = { 3 }, swap_after = 2, steps = {
+      { kind = "down", member = 2, at = 0, lasts = 5 },
+      { kind = "down", member = 3, at = 8, lasts = 1, for_good = true } } } },
+}
+
+describe("sim: automation does no worse than none #long", function ()
+  for _, row in ipairs(FOUND) do
+    it("if " .. row[1], function ()
+      local verdict = property.judge(row[2], settings.NEWEST)
+      assert.is_nil(verdict.text)
+      assert.is_true(verdict.on.hand_overs + verdict.on.seats > 0)
+    end)
+  end
+end)
+
 describe("sim: the comparison with no automation #long", function ()
   for _, row in ipairs(CONTROLS) do
     it(("finds '%s' broken by the rules of 1.6.0"):format(row[1]), function ()
