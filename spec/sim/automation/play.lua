@@ -20,7 +20,7 @@ local TRIES = 30   -- the operator repeats a request once a second
 ---@field failed integer measured calls that have failed
 ---@field late_elections integer terms that began during the measurement
 ---@field votes table<integer, integer> by site: the voters that run at the end
----@field elections integer those without a transfer that had a new winner
+---@field elections integer those that no transfer has caused
 ---@field transfers integer all but the operator's
 ---@field hand_overs integer how often a leader left while it counted as slow
 ---@field is_passed_on boolean? a slow leader's successor has had a fault too,
@@ -214,7 +214,10 @@ function Run:observe()
   local leader = self.cluster:leader()
   if leader and leader ~= self.leader then
     self:on_new_leader(leader)
+  elseif leader and self.is_leaderless then
+    self.outcome.elections = self.outcome.elections + 1
   end
+  self.is_leaderless = not leader
   if leader and self.ms % 1000 == 0 then
     self:observe_voters()
   end
