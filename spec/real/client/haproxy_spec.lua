@@ -79,3 +79,20 @@ describe("a mirror in HAProxy #once #all", function ()
     assert.equal(200, select(2, out:gsub("mirrored ", "")), web.read(log))
   end)
 end)
+
+describe("HAProxy #once #all", function ()
+  it("survives a first require in a program's coroutine", function ()
+    local dir = Cluster.folder()
+    finally(function () Cluster.sh("rm -rf " .. dir) end)
+    local site = web.write(dir .. "/site.lua", [[
+      core.register_task(function()
+        coroutine.wrap(require) "raft.client.shield"
+        os.exit(7)
+      end)]])
+    local file = web.write(dir .. "/site.cfg",
+      CONFIGURATION:format(site, dir .. "/socket"):match "^.-bind %S+\n")
+    local code, out = Cluster.sh("LUA_PATH='lua/?.lua' PATH=$PATH:/usr/sbin"
+      .. " timeout 60 haproxy -db -f " .. file .. " 2>&1")
+    assert.equal(7, code, out)
+  end)
+end)
