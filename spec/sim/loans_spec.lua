@@ -107,6 +107,75 @@ describe("sim: a hand-over is a loan:", function ()
     end, distant({ 1, 3 }, { 2, 4, 5 }))
   end)
 
+  it("a missed transfer ends it, also after an election", function ()
+    local apart = distant({ 1, 3, 4, 5 }, { 2 })
+    passes({ members = 5 }, function (cluster, t)
+      t.glitch()
+      cluster:partition({ 2 }, { 1, 3, 4, 5 })
+      cluster:transfer(cluster:leader() == 1 and 3 or 1)
+      cluster:heal()
+      apart(cluster)
+      cluster:disk(2, { slow = "300ms" }) -- so it loses the election
+      cluster:sleep "5s"
+      cluster:kill(cluster:leader())
+      local elections = t.elections_after "5s"
+      assert.not_equal(2, cluster:leader())
+      cluster:disk(2, { slow = false })
+      assert.equal(elections, t.elections_after "40s")
+    end, apart)
+  end)
+
+  it("a failed hand-over does not undo a later transfer", function ()
+    passes(WITNESS, function (cluster, t)
+      cluster:disk(2, { slow = "300ms" })
+      cluster:wait_until(function () return cluster:status(2).slow end, "5s")
+      cluster:pause(3)
+      cluster:disk(2, { slow = false })
+      assert.equal(0, t.elections_after "5s")
+      cluster:kill(3)
+      cluster:start(3)
+      cluster:sleep "3s"
+      cluster:transfer(3)
+      assert.equal(1, t.elections_after "30s")
+    end, FAR)
+  end)
+
+  it("the return waits while a new voter catches up", function ()
+    passes(sim.mix(WITNESS, { spares = 1 }), function (cluster, t)
+      t.glitch()
+      cluster:sleep "15s"
+      cluster:start(4)
+      cluster:pause(4)
+      cluster:set_members { 1, 2, 3, 4 }
+      assert.equal(1, t.elections_after "9s")
+      cluster:resume(4)
+      assert.equal(2, t.elections_after "10s")
+    end, FAR)
+  end)
+
+  it("the return waits for transfer_interval_us", function ()
+    passes(sim.mix(WITNESS, { limits = { transfer_interval_us = 40e6 } }),
+    function (cluster, t)
+      cluster:sleep "40s"
+      t.glitch()
+      assert.equal(1, t.elections_after "32s")
+      assert.equal(2, t.elections_after "15s")
+    end, FAR)
+  end)
+
+  it("a lender that has become a learner delays no write", function ()
+    passes({ spares = 1 }, function (cluster, t)
+      t.glitch()
+      cluster:start(4)
+      cluster:set_members({ 1, 3, 4 }, { 2 })
+      cluster:sleep "10s"
+      for _ = 1, 400 do
+        assert.equal(1, t.elections_after "50ms")
+        assert.is_true(t.latency_us < 150000)
+      end
+    end, distant({ 1, 3, 4 }, { 2 }))
+  end)
+
   it("glitches that recur move it only once #long", function ()
     passes(WITNESS, function (_, t)
       t.cycle(disk, function () return 2 end, "5s", "35s")
