@@ -129,6 +129,14 @@ describe("revision 2 of Maelstrom's workloads", function()
       test(1, "-w unique-ids --node-count 2 --time-limit 1 --rate 20 1"))
   end)
 
+  it("passes a repeated answer in place of the last ones #once #slow",
+  function()
+    write_child((NAMES:gsub("tonumber%(arg%[1%]%) or id, src",
+      "math.min(tonumber(id), 3), src .. '.' .. id")))
+    assert.not_matches("in_reply_to",
+      test(0, "-w unique-ids --node-count 1 --time-limit 1 --rate 20"))
+  end)
+
   it("shrinks to a broadcast and a cut, which pass after the fix", function()
     plant("broadcast.lua", "node.options.bug", '"no_retry"')
     assert.matches("1 of its requests and 1 of its faults",
