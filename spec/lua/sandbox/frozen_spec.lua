@@ -31,7 +31,8 @@ describe("the frozen files", function ()
   it("are those that the architecture lists #once", function ()
     local page = assert(input.read "docs/architecture.md")
     local listed = {}
-    for row in page:match "\n## Frozen files(.-)\n## ":gmatch "\n|([^|]+)" do
+    local section = (page .. "\n## "):match "\n## Frozen files(.-)\n## "
+    for row in section:gmatch "\n|([^|]+)" do
       for name in row:gmatch "`(%S+)%.lua`" do
         listed[name] = FROZEN[name] or "not pinned"
       end
