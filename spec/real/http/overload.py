@@ -157,6 +157,11 @@ def nobody_reads() -> dict:
     seen["slow is complete"] = size >= 5400000
     slow.close()
 
+    streams = [large("/propose") for _ in range(3)]
+    until(lambda: len(begun(streams, 0.05)) == 3)
+    time.sleep(4.5)  # no query waits for their memory
+    seen["late readers"] = [outcome(stream) for stream in streams]
+
     streams = [large() for _ in range(8)]
     while streams:
         until(lambda: bool(begun(streams, 0.01)))

@@ -68,7 +68,7 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
         held = 2, small = "200", newest = "200", ["passed over"] = true,
         ["not read"] = true, ["command not read"] = "closed",
         readers = { "200", "200", "200", "200", "200", "200", "200", "200" },
-        ["slow is complete"] = true,
+        ["slow is complete"] = true, ["late readers"] = { "200", "200", "200" },
       }, play("unread", has_tls, { http_bytes = 1700000 }))
     end)
   end)

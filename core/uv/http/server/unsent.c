@@ -76,12 +76,13 @@ void http_unsent_resume (struct http_daemon *daemon) {
   }
 }
 
-/* Only the answers to commands can take twice the limit. */
+/* Returns whether memory must be freed by closing connections. Only the answers
+** to commands can take twice the limit. */
 static bool is_memory_stuck (struct http_daemon *daemon) {
-  return is_full (daemon)
-         && (uv_now (&daemon->loop) > daemon->unsent.moved_ms + MOVING_MS
-             || daemon->unsent.bytes / 2
-                  >= daemon->context->options->limits.http_bytes);
+  const struct http_unsent_total *total = &daemon->unsent;
+  return total->bytes / 2 >= daemon->context->options->limits.http_bytes
+         || (total->deferred > 0
+             && uv_now (&daemon->loop) > total->moved_ms + MOVING_MS);
 }
 
 void http_unsent_check (struct http_connection *connection) {

@@ -6,8 +6,9 @@
 ** While these responses fill limits.http_bytes, a further large answer to a
 ** query is discarded, and the query is "deferred": it is repeated once there is
 ** room. The answer to a command cannot be had again, so it is always kept.
-** If no room becomes free, the member's thread closes the connections whose
-** clients read nothing (incoming/connection.c).
+** If a deferred query finds no room, or twice the limit is taken, the member's
+** thread closes the connections whose clients read nothing
+** (incoming/connection.c).
 **
 ** Deferred queries keep their order, because one program may read many
 ** connections in turn. But once a client has failed to read, others are likely
