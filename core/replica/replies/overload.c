@@ -141,10 +141,16 @@ bool replica_overload_met (const struct replica *replica,
   return since < replica->replies->overload[kind].overloaded_until;
 }
 
+static bool has_met_any (const struct replica *replica, raft_time since) {
+  return replica_overload_met (replica, OVERLOAD_COMMANDS, since)
+         || replica_overload_met (replica, OVERLOAD_QUERIES, since);
+}
+
+/* An idle member's 'now' is old, but reading the clock costs time. */
 bool replica_is_overloaded (const struct replica *replica) {
-  raft_time now = replica->options.clock->now (replica->options.clock);
-  return replica_overload_met (replica, OVERLOAD_COMMANDS, now)
-         || replica_overload_met (replica, OVERLOAD_QUERIES, now);
+  return has_met_any (replica, replica->now)
+         && has_met_any (replica,
+                         replica->options.clock->now (replica->options.clock));
 }
 
 bool replica_overload_is_crowded (const struct replica *replica,
