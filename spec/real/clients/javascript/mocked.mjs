@@ -375,38 +375,28 @@ const cases = {
     assert.equal((await errorOf(client.propose(["add"]))).code, "unknown");
   },
 
-  async shed() {
-    const client = await connect(() => {}), outcomes = [];
-    const start = (options) => client.propose(["add"], options)
-      .catch((error) => error).then((outcome) => outcomes.push(outcome));
-    async function cancelOne() {
-      const stop = new AbortController(), call = start(stop);
+  async newest_first() {
+    const client = await connect(() => {});
+    // Starts calls, aborts one, and starts more. Returns the place in which the
+    // last call is answered. No call may fail.
+    async function placeOfLast(before, after) {
+      const answered = [], stop = new AbortController();
+      const start = (_, i) => client.propose(["add"])
+        .then(() => answered.push(i === after - 1));
+      times(before, () => start());
+      const aborted = errorOf(client.propose(["add"], stop));
       stop.abort();
-      await call;
-      outcomes.pop();
-    }
-    async function answerAll(count) {
+      await aborted;
+      times(after, start);
       skip(1000);
-      while (outcomes.length < count) {
+      while (answered.length < before + after) {
         seen.splice(0).forEach(({ answer }) => answer(1));
         await sleep(1);
       }
-      return outcomes.splice(0).filter((outcome) => outcome !== 1);
+      return answered.indexOf(true);
     }
-    times(300, () => start());
-    await cancelOne();
-    times(50, () => start());
-    assert.deepEqual(await answerAll(350), []); // a burst and a few more
-    times(100, () => start());
-    await cancelOne();
-    times(300, () => start());
-    const errors = await answerAll(400);
-    assert.ok(errors.length > 300);
-    assert.deepEqual(new Set(errors.map(({ name, code }) => name + code)),
-      new Set(["Failedoverloaded"]));
-    skip(2000);
-    times(300, () => start());
-    assert.deepEqual(await answerAll(300), []);
+    assert.ok(await placeOfLast(100, 400) < 250);
+    assert.ok(await placeOfLast(400, 50) > 250); // a burst and a few more
   },
 
   async signal() {

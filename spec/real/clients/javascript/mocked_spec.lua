@@ -30,7 +30,7 @@ local CASES = {
   { "copy", "keeps the signal in a copy of a job" },
   { "overloaded", "pauses if a member has no room for a wait" },
   { "busy_leader", "stays with an overloaded leader, and names the overload" },
-  { "shed", "sheds old calls only if calls give up and outrun the answers" },
+  { "newest_first", "serves new calls first under overload, and fails none" },
   { "signal", "cancels many calls with one listener, and frees their places" },
   { "addresses", "goes on to the next address of a host, and stays there" },
   { "slow", "leaves a slow member, but only for a healthy one" },

@@ -169,40 +169,40 @@ def busy_leader():
     assert error_of(client.propose, ["add"]).code == "unknown"
 
 
-def shed():
-    async def errors_of(before, after):
-        """Starts calls, cancels one, and starts more. Then all may run."""
+def newest_first():
+    async def place_of_last(before, after):
+        """Starts calls, cancels one, and starts more. Returns the place in
+        which the last call begins. No call may fail."""
         def calls(count):
-            return [asyncio.ensure_future(shared.propose(["add"]))
+            return [asyncio.ensure_future(shared.propose(next(numbers)))
                     for _ in range(count)]
 
-        skip(2)
         gate.clear()
+        began.clear()
+        numbers = iter(range(999))
         tasks = calls(before + 1)
-        await asyncio.sleep(0)
-        await until_async(lambda: len(began) >= 32)
+        while len(began) < 32:
+            await asyncio.sleep(0.01)
         await cancelled(tasks.pop())
         tasks += calls(after)
         await asyncio.sleep(0)
         skip(1)
         gate.set()
-        outcomes = await asyncio.gather(*tasks, return_exceptions=True)
-        began.clear()
-        return [(type(one).__name__, one.code) for one in outcomes if one]
-
-    async def until_async(is_true):
-        while not is_true():
-            await asyncio.sleep(0.01)
+        await asyncio.gather(*tasks)
+        assert before not in began
+        return began.index(before + after)
 
     async def main():
-        assert await errors_of(200, 20) == []  # a burst and a few more
-        errors = await errors_of(50, 200)
-        assert len(errors) > 200, len(errors)
-        assert set(errors) == {("Failed", "overloaded")}
-        assert await errors_of(200, 0) == []
+        assert await place_of_last(50, 200) < 125
+        assert await place_of_last(200, 20) > 125  # a burst and a few more
+
+    def propose(_client, number, **_):
+        began.append(number)
+        gate.wait()
+        time.sleep(0.001)
 
     gate, began, shared = threading.Event(), [], AsyncClient(timeout=300)
-    Client.propose = lambda *_, **__: began.append(1) or gate.wait() and None
+    Client.propose = propose
     asyncio.run(main())
 
 
