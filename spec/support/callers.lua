@@ -16,7 +16,7 @@ Callers.__index = Callers
 ---@return table callers
 function Callers.new(members)
   local made = harness.new({ members = members,
-    limits = { connections = 50000 } }, 2)
+    limits = { connections = 50000, key_expire_us = 10e6 } }, 2)
   local id = harness.leader(made, members) % (members or 1) + 1
   made:set_command_us(id, STEP_US)
   made:set_query_us(id, STEP_US)

@@ -139,7 +139,7 @@ describe("replica: an overload of commands", function ()
 end)
 
 describe("replica: a command that is given up", function ()
-  local callers, made, a, b
+  local callers, made, a, b, session
 
   -- The log takes one command of each class at a time.
   before_each(function ()
@@ -148,6 +148,7 @@ describe("replica: a command that is given up", function ()
     made:set_command_us(1, 1e6)
     made:hold_machine(1, false)
     a, b = callers:connect(), callers:connect()
+    session = b:open_session()
     a:apply "0"
     made:hold_machine(1, true)
     a:propose "1"
@@ -262,6 +263,34 @@ describe("replica: a command that is given up", function ()
       assert.equal("unknown", cancel(b, request))
     end)
   end
+
+  it("is not refused if its first attempt entered the log at once", function ()
+    local long = ("k"):rep(100) -- of another class, which has room
+    propose_with_key(a, long)
+    made:settle()
+    b:propose "b"
+    local request = propose_with_key(b, long)
+    overload()
+    assert.equal("unknown", cancel(b, request))
+    assert.equal(long .. " b", applied())
+  end)
+
+  it("is not applied once the key of a retry may have expired", function ()
+    propose_with_key(b, "k")
+    overload()
+    made:run(5e6)
+    assert.equal("", applied())
+  end)
+
+  it("does not let the end of its session pass other commands", function ()
+    local request = b:propose "x"
+    b:propose("b1", session, 1, 1)
+    b:propose("b2", session, 2, 1)
+    overload()
+    cancel(b, request)
+    b:send("close_session", { session })
+    assert.equal("b1 b2", applied())
+  end)
 
   it("is not refused if its first attempt waits in another lane", function ()
     a:propose "a"
