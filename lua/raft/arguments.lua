@@ -4,7 +4,7 @@
 -- See docs/records.md#declare-the-arguments.
 --
 -- A version stores this text, so it has only what members need. A type is plain
--- data, from which calls/samples.lua makes calls, and luaraft dev its help.
+-- data, from which generate/samples.lua makes calls, and luaraft dev its help.
 
 require "raft.semantics_5"
 

@@ -2,14 +2,14 @@
 --
 -- Failures are shrunk, and saved as calls that survive edits of the machine.
 
-local Runner = require "raft.testing.runner"
+local Runner = require "raft.fuzz.run.runner"
 local constants = require "spec.support.constants"
 local core = require "raft.core"
 local drive = require "raft.drive"
-local failure = require "raft.drive.failure"
+local failure = require "raft.fuzz.save.failure"
 local files = require "spec.lua.unit.files"
-local finding = require "raft.lint.finding"
-local logged = require "raft.drive.logged"
+local finding = require "raft.fuzz.save.finding"
+local logged = require "raft.fuzz.save.logged"
 local output = require "raft.support.output"
 local saved = require "raft.saved"
 local scenario_subject = require "raft.scenario.result.subject"
@@ -155,12 +155,12 @@ describe("the shrinker #slow", function()
   end)
 
   it("stops when its work is spent", function()
-    finally(constants.lower("raft.testing.shrink", "CALLS_MAX", 100000, 0))
+    finally(constants.lower("raft.fuzz.shrink", "CALLS_MAX", 100000, 0))
     assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
   end)
 
   it("stops when its time is spent", function()
-    finally(constants.lower("raft.testing.shrink", "BACKSTOP_SECONDS", 40, 0))
+    finally(constants.lower("raft.fuzz.shrink", "BACKSTOP_SECONDS", 40, 0))
     assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
   end)
 
@@ -369,7 +369,7 @@ describe("a saved failure #slow #once", function()
 
   it("writes any string as a string", function()
     assert.equal('{ "reference1", saved.answer { "a" } }',
-      require("raft.testing.saved.text").value { "reference1",
+      require("raft.fuzz.save.text").value { "reference1",
         saved.answer { "a" } })
   end)
 

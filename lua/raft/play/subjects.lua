@@ -14,7 +14,7 @@ local sim = require "raft.sim"
 local source = require "raft.support.user_code.source"
 local stories = require "raft.play.stories"
 local tables = require "raft.support.tables"
-local test_subject = require "raft.testing.subject"
+local test_subject = require "raft.machine.subject"
 local words = require "raft.report.film.words"
 
 ---@class PlayChoice what the user has asked for; all fields are optional

@@ -5,7 +5,7 @@
 local files = require "raft.machine.files"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
-local subject = require "raft.testing.subject"
+local subject = require "raft.machine.subject"
 
 local kind = {}
 

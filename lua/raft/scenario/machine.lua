@@ -3,7 +3,7 @@
 -- machine.lua - finds the machine that a scenario names.
 
 local bare = require "raft.machine.bare"
-local subject = require "raft.testing.subject"
+local subject = require "raft.machine.subject"
 
 local scenario_machine = {}
 

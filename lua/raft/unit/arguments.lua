@@ -9,7 +9,7 @@ local date = require "raft.unit.date"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local scenario_options = require "raft.scenario.options"
-local subject = require "raft.testing.subject"
+local subject = require "raft.machine.subject"
 local user_line = require "raft.support.user_code.user_line"
 
 local arguments = {}

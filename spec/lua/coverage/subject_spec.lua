@@ -2,7 +2,7 @@
 --
 -- subject_spec.lua - the tools load and measure services of unusual shapes.
 
-local Commands = require "raft.testing.calls.commands"
+local Commands = require "raft.fuzz.generate.commands"
 local bare = require "raft.machine.bare"
 local cli_coverage = require "raft.cli.test.coverage"
 local coverage = require "raft.coverage"

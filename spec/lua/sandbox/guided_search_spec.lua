@@ -5,7 +5,7 @@
 
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
-local search = require "raft.testing.search"
+local search = require "raft.fuzz.search"
 
 local function run(text, steps)
   return search.machine { seed = 1, sandbox = true, search_steps = steps,
@@ -145,7 +145,7 @@ describe("the guided search #slow", function()
     generator = 'function S.commands() spin(); return { "idle" } end',
   } do
     it("counts the work of a slow " .. name, function()
-      finally(constants.lower("raft.testing.search", "WORK", 8500000, 200000))
+      finally(constants.lower("raft.fuzz.search", "WORK", 8500000, 200000))
       local report = run([[
         local function spin() for _ = 1, 5e5 do end end
         function S.command:idle() end ]] .. text)

@@ -3,16 +3,16 @@
 -- The search of luaraft lint must save a short spec that fails in raft.unit,
 -- and that passes once the mistake is mended.
 
-local Commands = require "raft.testing.calls.commands"
-local Runner = require "raft.testing.runner"
+local Commands = require "raft.fuzz.generate.commands"
+local Runner = require "raft.fuzz.run.runner"
 local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
-local finding = require "raft.lint.finding"
+local finding = require "raft.fuzz.save.finding"
 local input = require "raft.support.input"
 local lint = require "spec.support.brief_lint"
 local raft = require "raft"
-local search = require "raft.testing.search"
+local search = require "raft.fuzz.search"
 local whole_file = require "spec.support.whole_file"
 
 local function runner_of(path, calls, options)
@@ -193,7 +193,7 @@ describe("the search of lint #slow", function()
   end)
 
   it("finds a timer that never lets time pass #slow #once", function()
-    finally(constants.lower("raft.testing.runner", "TICKS_MAX", 10000, 20))
+    finally(constants.lower("raft.fuzz.run.runner", "TICKS_MAX", 10000, 20))
     local found = searched(files.service [[
       function S.command:go() self:after(0, "again") end
       function S.timer:again() self:after(0, "again") end]], 5)

@@ -8,7 +8,7 @@ local constants = require("spec.support.constants")
 local helper = require("spec.support.helper")
 local json = require("raft.support.json")
 local lint = require("raft.lint")
-local lint_source = require("raft.testing.static.source")
+local lint_source = require("raft.fuzz.static.source")
 local workshop = require("spec.support.workshop")
 
 local FOLDER = "spec/lua/lint_machines/"
@@ -29,7 +29,7 @@ end
 if not helper.full then
   local restore
   before_each(function()
-    restore = constants.lower("raft.testing.shrink", "CALLS_MAX", 100000, 0)
+    restore = constants.lower("raft.fuzz.shrink", "CALLS_MAX", 100000, 0)
   end)
   after_each(function() restore() end)
 end

@@ -23,7 +23,7 @@ describe("a lending library", function()
 
   -- These specs read no shrunk steps, and shrinking would take half their time.
   setup(function()
-    restore = constants.lower("raft.testing.shrink", "CALLS_MAX", 100000,
+    restore = constants.lower("raft.fuzz.shrink", "CALLS_MAX", 100000,
       helper.full and 100000 or 1)
   end)
   teardown(function() restore() end)

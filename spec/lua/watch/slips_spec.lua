@@ -4,7 +4,7 @@
 -- leaves alone.
 
 local parser = require "raft.machine.syntax.parser"
-local slips = require "raft.testing.static.slips"
+local slips = require "raft.fuzz.static.slips"
 local workshop = require "spec.support.workshop"
 
 local function globals_of(text)

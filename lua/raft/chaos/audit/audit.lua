@@ -13,7 +13,7 @@ local input = require "raft.support.input"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
-local subject = require "raft.testing.subject"
+local subject = require "raft.machine.subject"
 local version = require "raft.upgrade.version"
 
 ---@class Audit

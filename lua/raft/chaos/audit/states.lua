@@ -6,7 +6,7 @@
 -- queries show that they leave out more than a cache.
 
 local core = require "raft.core"
-local explain = require "raft.testing.compare.explain"
+local explain = require "raft.fuzz.compare.explain"
 local player = require "raft.upgrade.player"
 local version = require "raft.upgrade.version"
 

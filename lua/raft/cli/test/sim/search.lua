@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- search.lua - runs the search (testing/search.lua) for luaraft sim MACHINE.
+-- search.lua - runs the search (fuzz/search.lua) for luaraft sim MACHINE.
 --
 -- A broken invariant always fails the command. Anything else fails it only if
 -- the search is "strict": the command line has given it a budget or --defaults.
@@ -75,13 +75,13 @@ end
 ---@param given table the parsed command line
 ---@param seed integer
 ---@param progress fun(text: string)?
----@return table report a raft.search.Report, reduced to plain values
+---@return table report a raft.fuzz.SearchReport, reduced to plain values
 function sim_search.here(subject, given, seed, progress)
   local options = { machine = subject.label, sandbox = not given.no_sandbox,
     machine_options = given.machine_options and given.machine_options.value,
     seed = seed, search = given.search, search_steps = given.search_steps,
     strict = is_strict(given), progress = progress }
-  local report = require("raft.testing.search").machine(options) ---@type table
+  local report = require("raft.fuzz.search").machine(options) ---@type table
   local runner = report.runner
   report.seed, report.handlers, options.progress = seed, nil, nil
   report.runner = runner.failure and { path = runner.path, options = options,
@@ -136,8 +136,8 @@ local function add_report(total, report)
 end
 
 local function failure_of(subject, total, report, given, progress)
-  local saved = require("raft.drive.failure").of_search(subject, report.runner,
-    given, progress)
+  local saved = require("raft.fuzz.save.failure").of_search(subject,
+    report.runner, given, progress)
   local found = saved.finding
   if found.is_confirmed == false and not is_strict(given) then
     table.insert(total.found, { key = "unconfirmed", calls = report.calls,
@@ -160,8 +160,8 @@ end
 ---@param total table gets 'search', 'search_us', and the remarks as 'found'
 ---@param given table the parsed command line
 ---@param show fun(text: string?) shows the progress
----@return table? failure a RunFailure with 'saved' (drive/failure.lua), and the
---- options that repeat it as 'search'
+---@return table? failure a RunFailure with 'saved' (fuzz/save/failure.lua), and
+--- the options that repeat it as 'search'
 function sim_search.run(subject, total, given, show)
   local function progress(text)
     show(subject.label .. ": " .. text)

@@ -1,0 +1,159 @@
+-- SPDX-License-Identifier: MIT
+--
+-- handlers.lua - guesses the commands and questions of a service from the names
+-- of its handlers' parameters, and from the commands that have succeeded.
+-- Declared arguments need no guess; see samples.lua.
+
+local Samples = require "raft.fuzz.generate.samples"
+
+---@class raft.fuzz.Handlers
+---@field command raft.machine.Handler[]
+---@field question raft.machine.Handler[]
+---@field numbers number[] from the latest results: tokens and ids
+---@field used table<string, any[]> the latest arguments, by parameter name
+---@field samples raft.fuzz.Samples? if any handler has declared its arguments
+---@field is_declared boolean so has each command that takes arguments
+local Handlers = {}
+Handlers.__index = Handlers
+
+local KEPT = 6 -- values in each list
+
+-- Parameters whose names match a pattern get one of its values.
+local GUESSES = {
+  { { "ttl", "period", "duration", "delay", "timeout", "lease" },
+    { 20000, 100000, 1000000 } },
+  { { "count", "amount", "attempt", "limit", "^by$", "^n$" }, { 1, 2, 3 } },
+  { { "options", "given" }, { {} } },
+  { { "token", "^id$", "_id$", "receipt", "known",
+      "revision" } }, -- a number from a result
+  { { "" }, { "a", "b", "c" } },
+}
+
+---@param description raft.machine.Description|raft.fuzz.Handlers|nil nil: the
+--- machine does not load
+---@return raft.fuzz.Handlers
+function Handlers.new(description)
+  local known = description or { command = {}, question = {} }
+  local self = setmetatable({ command = known.command,
+    question = known.question, numbers = { 0 }, used = {} }, Handlers)
+  local has_guesses = false
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(known[noun]) do
+      if handler.types then
+        self.samples = self.samples or Samples.new()
+      elseif noun == "command" and handler.parameters[1] then
+        has_guesses = true
+      end
+    end
+  end
+  self.is_declared = self.samples ~= nil and not has_guesses
+  return self
+end
+
+--- Returns the handler of a command, if the machine is a service that has it.
+---@param command any
+---@param noun "command"|"question"|nil
+---@return raft.machine.Handler?
+function Handlers:find(command, noun)
+  for _, handler in ipairs(self[noun or "command"]) do
+    if type(command) == "table" and command[1] == handler.name then
+      return handler
+    end
+  end
+end
+
+local function is_misordered(handler)
+  for i, declared in ipairs(handler.parameters) do
+    for j, written in ipairs(handler.written or {}) do
+      if declared == written and i ~= j then
+        return true
+      end
+    end
+  end
+  return false
+end
+
+--- Describes the handlers that take a declared name at another position.
+---@return string[] remarks
+function Handlers:misordered()
+  local texts = {}
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(self[noun]) do
+      if is_misordered(handler) then
+        texts[#texts + 1] = ("%s declares (%s), but its handler takes (%s);"
+          .. " arguments are passed by position"):format(handler.name,
+          table.concat(handler.parameters, ", "),
+          table.concat(handler.written, ", "))
+      end
+    end
+  end
+  return texts
+end
+
+local function keep(list, value)
+  table.insert(list, 1, value)
+  list[KEPT + 1] = nil
+end
+
+--- Remembers the arguments of a command that has succeeded, and the number in
+--- its result.
+---@param command any
+---@param result any
+---@param caller string?
+function Handlers:note(command, result, caller)
+  local handler = self:find(command)
+  if handler and self.samples then
+    self.samples:note(handler, command, result, caller)
+  end
+  if type(result) == "table" then
+    result = result.token or result.id
+  end
+  if type(result) == "number" then
+    keep(self.numbers, result)
+  end
+  for i, name in ipairs(handler and handler.parameters or {}) do
+    if command[i + 1] ~= nil then
+      self.used[name] = self.used[name] or {}
+      keep(self.used[name], command[i + 1])
+    end
+  end
+end
+
+-- A question asks about what commands have used.
+local function candidates_of(self, noun, parameter)
+  if noun == "question" and self.used[parameter] then
+    return self.used[parameter]
+  end
+  for _, row in ipairs(GUESSES) do
+    for _, pattern in ipairs(row[1]) do
+      if parameter:find(pattern) then
+        return row[2] or self.numbers
+      end
+    end
+  end
+end
+
+--- Returns a call of a random handler.
+---@param noun "command"|"question"
+---@param generator raft.support.Random
+---@param mix raft.machine.Handler[]? those to choose from; default: all
+---@return table? list nil: the machine has no such handlers
+---@return string? caller see Samples:call
+function Handlers:guess(noun, generator, mix)
+  local handlers = mix or self[noun]
+  if not handlers[1] then
+    return nil
+  end
+  local handler = handlers[generator:number(#handlers)]
+  if handler.types then
+    return self.samples:call(handler, generator)
+  end
+  local list = { handler.name } ---@type any[]
+  for i, parameter in ipairs(handler.parameters) do
+    local values = candidates_of(self, noun, parameter)
+    list[i + 1] = values[generator:number(#values)]
+  end
+  return list
+end
+
+return Handlers

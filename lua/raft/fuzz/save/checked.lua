@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- checked.lua - a unit that raises an error if a saved spec is out of date.
+
+local Handlers = require "raft.fuzz.generate.handlers"
+local Script = require "raft.fuzz.save.script"
+local outdated = require "raft.fuzz.save.outdated"
+local quantity = require "raft.support.quantity"
+local stderr = require "raft.support.warnings"
+local subject = require "raft.machine.subject"
+local tables = require "raft.support.tables"
+local user_line = require "raft.support.user_code.user_line"
+
+local checked = {}
+
+local OVERTIME = 10 -- a last pause is repeated, as its timer may have grown
+
+---@param unit table from raft.unit
+---@return table unit see raft.saved.unit
+function checked.wrap(unit)
+  local script, is_message, is_lacking, pause = Script.new(), {}, false, nil
+  local handlers = Handlers.new((subject.describe(unit.machine)))
+  local function call(verb, value, given)
+    given = tables.copy(given)
+    local step = { verb = verb, may_fail = given.may_fail,
+      caller = given.caller, name = verb } -- a spec may use any answer
+    given.may_fail, pause = nil, nil
+    local ok, answer, code, detail = nil, "an argument is missing", nil, nil
+    if is_lacking then
+      script:skip(step, answer)
+    else
+      ok, answer, code, detail = unit[verb](unit, value, given)
+      script:note(handlers, step, value, ok, answer)
+    end
+    is_lacking = false
+    if not ok or answer == false then
+      is_message[answer] = true
+    end
+    if script.outdated then
+      user_line.raise((assert(outdated.verdict(script, unit.machine))))
+    end
+    return ok, answer, code, detail
+  end
+  local wrapper = {}
+  function wrapper.propose(_, ...) return call("propose", ...) end
+  function wrapper.query(_, ...) return call("query", ...) end
+  function wrapper.state() return Script.with_records(unit:state()) end
+  function wrapper.advance(_, duration)
+    unit:advance(duration)
+    pause = quantity.duration(duration)
+  end
+  function wrapper.need(_, value, ...)
+    for at = 1, select("#", ...) do
+      value = type(value) == "table" and value[(select(at, ...))] or nil
+    end
+    is_lacking = is_lacking or value == nil or is_message[value]
+    return value
+  end
+  function wrapper.finish()
+    if pause then
+      unit:advance(quantity.duration_text(OVERTIME * pause))
+    end
+    local problem, remark = outdated.verdict(script, unit.machine)
+    if problem then
+      user_line.raise(problem)
+    elseif remark then
+      stderr.once((user_line.place() or "") .. remark, nil, "remark")
+    end
+  end
+  return setmetatable(wrapper, { __index = function(_, name)
+    return function(_, ...) return unit[name](unit, ...) end
+  end })
+end
+
+return checked

@@ -1,0 +1,220 @@
+-- SPDX-License-Identifier: MIT
+--
+-- rows.lua - reads a machine's state as if it were a database.
+--
+-- Each item of a list, a map or a collection is a row, and so is the state
+-- itself. The values at one path, such as shards.*.owner, form a column. A key
+-- of letters is a field, unless a client has sent it. Other keys name items.
+--
+-- A row's shape is a hash of its flags, its words and the signs of its numbers.
+-- Hashes are combined by addition, so that the order of 'next' cannot matter.
+
+local core = require "raft.core"
+local private = require "raft.machine.private"
+
+---@class raft.fuzz.Column
+---@field name string of the field; for keys and items, that of their table
+---@field hash integer of the path
+---@field inner table<string, raft.fuzz.Column> the longer paths
+---@field kind raft.fuzz.Column? the path of its rows, once it has had a value
+---@field type "string"|"number"|nil of its first value
+---@field is_key boolean
+
+---@class raft.fuzz.Row
+---@field parent raft.fuzz.Row?
+---@field kind raft.fuzz.Column
+---@field cells table<raft.fuzz.Column, string|number>
+---@field shape integer
+---@field id integer a hash of the keys that lead to it
+
+---@class raft.fuzz.View
+---@field rows table<raft.fuzz.Column, raft.fuzz.Row[]> by their kind
+---@field by_id table<integer, raft.fuzz.Row>
+---@field has table<raft.fuzz.Column, true> those with a value
+---@field counts table<integer, integer> of shapes
+---@field may_widen boolean unknown keys may be fields
+---@field peaks table<raft.fuzz.Column, number> its greatest number
+---@field shapes table<any, integer> of the rows with each key
+
+---@class raft.fuzz.Rows
+---@field root raft.fuzz.Column
+---@field columns raft.fuzz.Column[] all that have had a value, by their hash
+---@field is_field table<any, boolean> by key
+---@field is_word table<string, boolean> a constant such as "open", and no name
+---@field hashes table<any, integer>
+---@field view raft.fuzz.View the latest state
+local Rows = {}
+Rows.__index = Rows
+
+local DEPTH_MAX = 8
+local COLUMNS_MAX = 300 -- so many suggest that random names pass for fields
+local WORD_BYTES, CACHED_BYTES = 32, 128
+local PRIME = 67108859 -- products stay below 2^53
+local MANY = 3 -- items; more make no other shape
+local TRUE, OTHER, NAME, ZERO, POSITIVE, NEGATIVE = 11, 12, 13, 14, 15, 16
+
+--- Combines two hashes, or other small integers.
+---@param a integer
+---@param b integer
+---@return integer
+function Rows.mix(a, b)
+  local sum = (a * 1000003 + b) % PRIME
+  return sum * sum % PRIME
+end
+local mix = Rows.mix
+
+local function hash_of(key)
+  local text = type(key) == "number" and ("%.17g"):format(key) or tostring(key)
+  local hash = #text
+  for at = math.max(1, #text - WORD_BYTES), #text do
+    hash = hash * 257 % PRIME + text:byte(at)
+  end
+  return hash
+end
+
+local function is_field(key)
+  return type(key) == "string" and #key <= WORD_BYTES
+    and key:find "^[%a_]+$" ~= nil
+end
+
+local function is_word(text)
+  return #text > 1 and is_field(text)
+end
+
+local function memoized(compute)
+  return setmetatable({}, { __index = function(known, key)
+    local value = compute(key)
+    if type(key) ~= "string" or #key <= CACHED_BYTES then
+      known[key] = value
+    end
+    return value
+  end })
+end
+
+---@return raft.fuzz.Rows
+function Rows.new()
+  return setmetatable({ root = { name = "", hash = 1, inner = {} },
+    columns = {}, is_field = memoized(is_field), is_word = memoized(is_word),
+    hashes = memoized(hash_of) }, Rows)
+end
+
+-- The key "*" stands for the items of a table, and "#" for their keys.
+local function add_path(self, path, key)
+  path.inner[key] = { name = is_field(key) and key or path.name, inner = {},
+    hash = mix(path.hash, self.hashes[key]), is_key = key == "#" }
+  return path.inner[key]
+end
+
+local function add_cell(self, row, path, value, kind)
+  local view, class = self.view, NAME
+  if not path.kind then
+    path.kind, path.type = row.kind, kind
+    table.insert(self.columns, path)
+  end
+  if kind == "number" then
+    class = value > 0 and POSITIVE or value == 0 and ZERO or NEGATIVE
+    if value > (view.peaks[path] or 0) then
+      view.peaks[path] = value
+    end
+  elseif self.is_word[value] then
+    class = self.hashes[value]
+  end
+  row.cells[path], view.has[path] = value, true
+  row.shape = row.shape + path.hash * class % PRIME
+end
+
+local function is_before(a, b)
+  if type(a) ~= type(b) then
+    return type(a) < type(b)
+  end
+  return a < b
+end
+
+local function add_row(view, parent, kind, id)
+  local row = { parent = parent, kind = kind, cells = {}, shape = 0, id = id }
+  local list = view.rows[kind] or {}
+  view.rows[kind], list[#list + 1], view.by_id[id] = list, row, row
+  return row
+end
+
+local function walk(self, row, path, value, depth)
+  local kind, view = type(value), self.view
+  if kind == "number" or kind == "string" then
+    return add_cell(self, row, path, value, kind)
+  elseif kind ~= "table" or depth > DEPTH_MAX then
+    row.shape = row.shape + mix(path.hash, value == true and TRUE or OTHER)
+    return
+  end
+  local is_records, keys = value.last_tag and type(value.rows) == "table", nil
+  if is_records then
+    value = value.rows
+  end
+  for key, item in next, value do
+    if self.is_field[key] and (view.may_widen or path.inner[key]) then
+      walk(self, row, path.inner[key] or add_path(self, path, key), item,
+        depth + 1)
+    elseif type(key) == "string" or type(key) == "number" then
+      keys = keys or {}
+      keys[#keys + 1] = key
+    end
+  end
+  if not keys then
+    return
+  end
+  table.sort(keys, is_before)
+  local items = path.inner["*"] or add_path(self, path, "*")
+  for _, key in ipairs(keys) do
+    local item, inner = value[key], add_row(view, row, items,
+      mix(row.id + items.hash, self.hashes[key]))
+    walk(self, inner, items, item, depth + 1)
+    if not is_records then
+      add_cell(self, inner, path.inner["#"] or add_path(self, path, "#"), key,
+        type(key))
+    end
+    view.counts[inner.shape] = (view.counts[inner.shape] or 0) + 1
+    local id = is_records and type(item) == "table" and item.id or key
+    if id == id then -- not NaN
+      view.shapes[id] = (view.shapes[id] or 0) + inner.shape
+    end
+    if row.parent and type(item) == "string" and self.is_word[item] then
+      row.shape = row.shape + inner.shape -- such as the stages of a workflow
+    end
+  end
+  view.peaks[path] = math.max(view.peaks[path] or 0, #keys)
+  row.shape = row.shape + mix(path.hash, math.min(#keys, MANY))
+end
+
+-- Keeps those parts of the library's state that decide what happens next.
+local function summary_of(own)
+  local first
+  for place in next, own.timers.due do
+    if not first or place < first then
+      first = place
+    end
+  end
+  local timer = own.timers.due[first]
+  return { _serial = own.timers.serial,
+    _waiters = own.lines.count, _next = timer and { [timer[1]] = timer[2] } }
+end
+
+--- Reads a state into self.view.
+---@param bytes string? the encoded state; nil: the view becomes empty
+function Rows:read(bytes)
+  local view = { rows = {}, by_id = {}, has = {}, peaks = {},
+    shapes = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX }
+  local state, known = bytes and select(2, core.decode(bytes)), #self.columns
+  local own = private.of(state)
+  if own then
+    state[private.FIELD] = summary_of(own)
+    for name, map in next, own.maps or {} do
+      state[private.FIELD][name] = is_field(name) and map or nil
+    end
+  end
+  self.view = view
+  walk(self, add_row(view, nil, self.root, 0), self.root, state, 0)
+  if #self.columns > known then
+    table.sort(self.columns, function(a, b) return a.hash < b.hash end)
+  end
+end
+
+return Rows
