@@ -172,8 +172,8 @@ local function count(self, step, refusal)
   end
 end
 
---- Notes a call that is not sent, because it lacks an argument. After a
---- refusal that is expected, and is no further refusal.
+--- Notes a call that is not sent, because it lacks an argument. If an earlier
+--- call was refused, that is expected, so it counts as no second refusal.
 ---@param step { may_fail: boolean? }
 ---@param why string
 function Script:skip(step, why)

@@ -17,7 +17,7 @@ local FRAME = [[
 -- Found by luaraft lint. The last call raises an error until this is fixed:
 -- %s
 local raft = require "raft"
-local saved = require "raft.saved"
+local saved = require %q
 
 describe(%s, function()
   it(%s, function()
@@ -158,7 +158,7 @@ function spec.of(runner, steps, handlers, failure)
       end
     end
   end
-  return FRAME:format(failure.text:gsub("%c", " "),
+  return FRAME:format(failure.text:gsub("%c", " "), "raft.saved",
     source.value(runner.options.machine),
     source.value(TITLES[failure.kind] or "passes the checks of lint"), test)
 end

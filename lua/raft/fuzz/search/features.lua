@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- features.lua - describes what a step has brought about, as hashes. A state is
--- rare if one of its signs is. There are these families of signs:
+-- features.lua - describes what a step has done, as hashes. A state is rare if
+-- one of its features is. There are these families of features:
 --
 --   effects  the command, with a column that it has changed, or a kind of row
 --            that it has added or removed
@@ -11,16 +11,16 @@
 
 local Rows = require "raft.fuzz.search.rows"
 
-local signs = {}
+local features = {}
 
-signs.FAMILIES = { "effects", "changes", "shapes", "peaks" }
---- How the rounds are shared, however many signs each family has.
-signs.SHARES = { "effects", "effects", "effects", "effects", "changes",
+features.FAMILIES = { "effects", "changes", "shapes", "peaks" }
+--- How the rounds are shared, however many features each family has.
+features.SHARES = { "effects", "effects", "effects", "effects", "changes",
   "changes", "changes", "shapes", "peaks" }
 
 local mix = Rows.mix
 local ADDED, REMOVED, RESHAPED, TWIN = 2, 3, 4, 5
-local EXACT, STRIDE, PEAK_MAX = 12, 4, 128 -- a counter's values that are signs
+local EXACT, STRIDE, PEAK_MAX = 12, 4, 128 -- which peaks are features
 
 -- Returns the parts of the effect, as a set.
 local function compare_rows(before, view, found)
@@ -53,12 +53,12 @@ local function compare_rows(before, view, found)
   return parts
 end
 
---- Returns the signs of a step, in no particular order.
+--- Returns the features of a step, in no particular order.
 ---@param before raft.fuzz.View
 ---@param view raft.fuzz.View
 ---@param cause integer a hash of the command's name
 ---@return table<string, integer[]> by family; no effect: nothing has changed
-function signs.of(before, view, cause)
+function features.of(before, view, cause)
   local found = { effects = {}, changes = {}, shapes = {}, peaks = {} }
   for part in next, compare_rows(before, view, found) do
     table.insert(found.effects, mix(cause, part))
@@ -72,4 +72,4 @@ function signs.of(before, view, cause)
   return found
 end
 
-return signs
+return features

@@ -14,14 +14,14 @@ local random = require "raft.support.random"
 ---@field param raft.fuzz.Parameter? what the search has learned about it
 ---@field row raft.fuzz.Row? the row of the state that its value comes from
 ---@field column raft.fuzz.Column? the value's column in that row
----@field way number? how the value was chosen; see raft.fuzz.Parameter
+---@field choice number? how the value was chosen; see raft.fuzz.Parameter
 
 ---@class raft.fuzz.Parameter
----@field successes number weighted by UNAIDED
+---@field successes number weighted by RANDOM_SUCCESS
 ---@field hits table<raft.fuzz.Column, number> those in which it had the value
 ---@field best number the share of the column with the most hits
 ---@field weights table<raft.fuzz.Column, number> a cache for weight_of
----@field tries table<number, integer> by way: a row's shape, or one of BOUNDS
+---@field tries table<number, integer> by choice: a row's shape, or a bound
 ---@field wins table<number, integer> the successes among those
 
 ---@class raft.fuzz.Parameters
@@ -32,17 +32,17 @@ local random = require "raft.support.random"
 local Parameters = {}
 Parameters.__index = Parameters
 
-local LESSONS, LESSON_ODDS = 200, 12 -- later successes are only sampled
-local NAMESAKE = 12 -- the weight of a column that is named like the parameter
+local COUNTED, SAMPLE_ODDS = 200, 12 -- later successes are only sampled
+local SAME_NAME = 12 -- the weight of a column that is named like the parameter
 local NEIGHBOUR = 6 -- and of a column beside that of the previous argument
 local BOUND = 0.85
 -- The weight of a success with a random value. A borrowed one proves less,
 -- since it is always found in its column.
-local UNAIDED = 8
+local RANDOM_SUCCESS = 8
 local BOUNDS = { 4, 8, 5000, 1000000, 0 } -- 0: the sample stays as it is
 -- Several numbers of a call have to meet others, as prices and quantities do.
 -- A single one is mostly an amount, which has to cover a price or pass a limit.
-local APPEAL = { several = { [4] = 2.5, [8] = 2.5 },
+local BOUND_WEIGHTS = { several = { [4] = 2.5, [8] = 2.5 },
   single = { [5000] = 1.7, [1000000] = 1.7 } }
 local OTHER_BOUND_ODDS = 12
 
@@ -58,17 +58,17 @@ local function chance(self)
   return self.random:draw() / random.MAX
 end
 
-local function hope_of(param, way)
-  return ((param.wins[way] or 0) + 1) / ((param.tries[way] or 0) + 1)
+local function success_rate(param, choice)
+  return ((param.wins[choice] or 0) + 1) / ((param.tries[choice] or 0) + 1)
 end
 
-local function is_namesake(arg, column)
+local function has_same_name(arg, column)
   return column.name == arg.name or column.name == arg.name .. "s"
 end
 
 -- Without a declaration, only a name justifies another type than the guess has.
 local function weight_of(arg, column)
-  local param, is_named = arg.param, is_namesake(arg, column)
+  local param, is_named = arg.param, has_same_name(arg, column)
   local share = ((param.hits[column] or 0) + 1) / (param.successes + 1)
   local is_id = is_named or column.is_key and arg.name:find "%f[%a]id$"
   if column.type ~= type(arg.holder[arg.key])
@@ -76,7 +76,7 @@ local function weight_of(arg, column)
     share = 0
   end
   local cube = share * share * share -- pow() differs between C libraries
-  param.weights[column] = cube * cube * (is_named and NAMESAKE or 1)
+  param.weights[column] = cube * cube * (is_named and SAME_NAME or 1)
   return param.weights[column]
 end
 
@@ -132,10 +132,10 @@ local function borrow(self, arg, taken)
   for _, row in ipairs(column and self.rows.view.rows[column.kind] or {}) do
     local value = row.cells[column]
     if value and fits(arg, value) and (type(value) == "number"
-       or not self.rows.is_word[value] or is_namesake(arg, column)) then
-      local luck = chance(self)
+       or not self.rows.is_word[value] or has_same_name(arg, column)) then
+      local noise = chance(self)
       local score = closeness(row, column, taken)
-        + luck * luck * hope_of(arg.param, row.shape)
+        + noise * noise * success_rate(arg.param, row.shape)
         / math.sqrt((arg.param.tries[row.shape] or 0) + 1)
       if score > most then
         arg.row, most = row, score
@@ -144,32 +144,33 @@ local function borrow(self, arg, taken)
   end
   if arg.row then
     arg.holder[arg.key] = arg.row.cells[column]
-    arg.column, arg.way, taken[#taken + 1] = column, arg.row.shape, arg
+    arg.column, arg.choice, taken[#taken + 1] = column, arg.row.shape, arg
   end
 end
 
-local function appeal_of(list)
+local function bound_weights_of(list)
   local numbers = 0
   for _, arg in ipairs(list) do
     numbers = numbers + (type(arg.holder[arg.key]) == "number" and 1 or 0)
   end
-  return numbers == 1 and APPEAL.single or APPEAL.several
+  return numbers == 1 and BOUND_WEIGHTS.single or BOUND_WEIGHTS.several
 end
 
 -- Values from a narrow range meet each other, as the prices of two orders must.
-local function narrow(self, arg, appeal)
+local function narrow(self, arg, weights)
   local param, wanted = arg.param, arg.wanted
   local bound, most = self.bounds[param], -1
   if not bound or self.random:number(OTHER_BOUND_ODDS) == 1 then
     for _, one in ipairs(BOUNDS) do
-      local score = chance(self) * hope_of(param, one) * (appeal[one] or 1)
+      local score = chance(self) * success_rate(param, one)
+        * (weights[one] or 1)
       if score > most then
         bound, most = one, score
       end
     end
     self.bounds[param] = self.bounds[param] or bound
   end
-  arg.way = bound
+  arg.choice = bound
   local least, value = math.max(math.ceil(wanted.min), 1), nil
   if bound > 0 and wanted.kind == "text" then
     value = string.char(96 + self.random:number(3)):rep(least)
@@ -211,7 +212,7 @@ function Parameters:fill(handler, sample)
         case = case + arg.row.shape
       elseif wanted.kind and not (arg.row or wanted.from or wanted.examples)
       then
-        narrow(self, arg, appeal_of(list))
+        narrow(self, arg, bound_weights_of(list))
       end
     elseif wanted.choices and arg.holder == call then
       case = case + self.rows.hashes[call[arg.key]]
@@ -222,7 +223,7 @@ end
 
 local function count_hits(self, arg, view)
   local param, value = arg.param, arg.holder[arg.key]
-  local weight, most = arg.row and 1 or UNAIDED, 0
+  local weight, most = arg.row and 1 or RANDOM_SUCCESS, 0
   for _, column in ipairs(self.rows.columns) do
     for _, row in ipairs(view.rows[column.kind] or {}) do
       if row.cells[column] == value then
@@ -242,13 +243,13 @@ end
 ---@param has_worked boolean
 function Parameters:learn(list, view, has_worked)
   for _, arg in ipairs(list) do
-    local param, way = arg.param, arg.way
-    if way then
-      param.tries[way] = (param.tries[way] or 0) + 1
-      param.wins[way] = (param.wins[way] or 0) + (has_worked and 1 or 0)
+    local param, choice = arg.param, arg.choice
+    if choice then
+      param.tries[choice] = (param.tries[choice] or 0) + 1
+      param.wins[choice] = (param.wins[choice] or 0) + (has_worked and 1 or 0)
     end
     if param and has_worked
-       and (param.successes < LESSONS or self.random:number(LESSON_ODDS) == 1)
+       and (param.successes < COUNTED or self.random:number(SAMPLE_ODDS) == 1)
     then
       count_hits(self, arg, view)
     end
