@@ -48,12 +48,30 @@ local BACKSTOP_US = 40 * SECOND
 ---@field features integer how many it has found
 ---@field is_too_large boolean? see raft.fuzz.Guide
 
+---@class raft.fuzz.SearchOptions
+---@field machine string a module name or the path of a Lua file
+---@field machine_options any?
+---@field sandbox boolean
+---@field seed integer
+---@field search integer? microseconds of CPU time, replacing the default budget
+---@field search_steps integer? a count of steps, replacing the default budget
+---@field search_calls integer? the same, for the search of 1.5.0
+---@field checks "all"|"cheap" "all" adds the comparisons and warnings of lint
+---@field stops_at "error"|"invariant" "error" includes any other failure
+---@field progress fun(text: string)?
+
 ---@class raft.fuzz.SearchResult
 ---@field calls integer how many steps were played
 ---@field seconds number of CPU time
 ---@field ended "failure"|"interrupt"|"steps"|"time"|"work"|"stale"
 ---@field interrupted true?
 ---@field is_too_large true? the state could not guide the search
+
+---@class raft.fuzz.Searched
+---@field runner raft.fuzz.Runner closed; it has the last round and its failure
+---@field remarks raft.fuzz.Failure[] the other failures, with their 'calls'
+---@field succeeded table<string, table<string, true>> by noun and name
+---@field line_hits raft.coverage.File[] after a pass with the cheap checks
 
 -- Returns a function that tells why the search must end, if it must.
 local function new_limit(runner, start)
@@ -83,70 +101,46 @@ local function new_limit(runner, start)
   end
 end
 
----@param after_round fun(player: raft.fuzz.Player, features: integer)
----@return raft.fuzz.SearchResult
----@return raft.fuzz.Player
-local function run(runner, kind, after_round)
-  local start = os.clock()
-  local commands = Commands.new(runner.path, runner.options)
-  local made = kind.new(runner, commands, new_limit(runner, start))
-  local player = made.player
-  runner.is_searched, runner.last_seed = true, commands.generator:draw()
-  repeat
-    made:play_round()
-    after_round(player, made.features)
-  until runner.failure or player.ended or not runner.steps[1]
-  commands:close()
-  return { calls = player.calls, seconds = os.clock() - start,
-    ended = runner.failure and "failure" or player.ended or "stale",
-    is_too_large = made.is_too_large or nil,
-    interrupted = core.sim_interrupted() or nil }, player
+-- With all checks, a round that has reached something new is replayed. At first
+-- most rounds are new, so the replays are spread out.
+local function replay_new(self)
+  local player, runner = self.player, self.runner
+  if not runner.failure then
+    runner:reach_code()
+    if runner:take_is_new() then
+      table.insert(self.firsts, runner.steps)
+    end
+  end
+  while self.firsts[1] and not runner.failure and player.ended ~= "interrupt"
+    and (player.ended or player.calls >= self.replayed_at + self.replay_every)
+  do
+    runner:replay(table.remove(self.firsts, 1))
+    self.replayed_at = player.calls
+  end
 end
 
---- Searches with the checks of lint, up to the runner's first failure.
----@param runner raft.fuzz.Runner
----@return raft.fuzz.SearchResult
-function search.run(runner)
-  local kind = runner.options.search_calls and random or Guided
-  local known, waiting = coverage.summary(runner.lines), {}
-  local due = kind.REPLAY_EVERY
-  -- Counting takes a quarter of the time.
-  runner.counts_lines = not known or known.ran < known.lines
-  runner.stops_at_errors = true
-  return (run(runner, kind, function(player)
-    if not runner.failure and runner:take_news() then
-      table.insert(waiting, runner.steps)
+-- With the cheap checks, counting lines would slow every call. So this keeps
+-- the rounds in which a handler first succeeded, and those with a new feature.
+local function keep_new(self, features)
+  local runner = self.runner
+  for _, note in ipairs(runner.handle and runner.handle:notes() or {}) do
+    if note.noun == "timer" then
+      self.player.succeeded.timer[note.name] = true
+      runner:reach(note.key)
     end
-    -- At first most rounds are new, and their replays would stall the search.
-    while waiting[1] and not runner.failure and player.ended ~= "interrupt"
-      and (player.ended or player.calls >= due) do
-      runner:replay(table.remove(waiting, 1))
-      due = player.calls + kind.REPLAY_EVERY
-    end
-  end))
+  end
+  if runner:take_is_new() then
+    table.insert(self.firsts, runner.steps)
+  elseif features > self.features then
+    table.insert(self.novel, runner.steps)
+  end
+  self.features = math.max(self.features, features)
 end
 
----@class raft.fuzz.SearchOptions
----@field machine string a module name or the path of a Lua file
----@field machine_options any?
----@field sandbox boolean
----@field seed integer
----@field search integer? microseconds of CPU time, replacing the default budget
----@field search_steps integer? a count of steps, replacing the default budget
----@field strict boolean? any failure ends it, and not only a broken invariant
----@field progress fun(text: string)?
-
----@class raft.fuzz.SearchReport: raft.fuzz.SearchResult
----@field runner raft.fuzz.Runner closed; it has the failure and its steps
----@field handlers raft.fuzz.Handlers
----@field remarks raft.fuzz.Failure[] the other failures, with their 'calls'
----@field succeeded table<string, table<string, true>> by noun and name
----@field line_hits raft.coverage.File[] of the sequences that showed most
-
--- Counting lines would slow every call. So only the rounds in which a handler
--- first succeeded are counted, and then the latest that showed a new feature.
-local function lines_of(searched, firsts, novel)
-  local runner = Runner.new(searched.path, searched.options)
+local function count_lines(self)
+  local firsts, novel, searched = self.firsts, self.novel, self.runner
+  local runner = Runner.new(searched.path, searched.options,
+    { counts_lines = true })
   while (firsts[1] or novel[1]) and runner.work < LINES_WORK do
     runner:reset()
     for _, step in ipairs(table.remove(firsts) or table.remove(novel)) do
@@ -159,43 +153,65 @@ local function lines_of(searched, firsts, novel)
   return runner.lines
 end
 
---- Searches without the costly checks of lint, for luaraft sim.
+-- Returns whether the latest round ends the search. If not, its failures and
+-- Lua errors become remarks.
+local function has_failed(self)
+  local runner, failure = self.runner, self.runner.failure
+  if runner.mode.stops_at_errors or failure and failure.kind == "invariant" then
+    return failure ~= nil
+  end
+  local found = runner.handle and failures.of(runner.handle, true)
+  for _, one in ipairs(found and found[1] and found or { failure }) do
+    if not self.is_known[one.key] then
+      table.insert(self.remarks, one)
+      self.is_known[one.key], one.calls = true, self.player.calls
+    end
+  end
+  return false
+end
+
+local function new_runner(given, earlier)
+  local stops = given.stops_at == "error"
+  local known = earlier and coverage.summary(earlier.lines)
+  -- Counting takes a quarter of the time.
+  local counts_lines = given.checks == "all"
+    and (not known or known.ran < known.lines)
+  return Runner.new(assert(subject.find(given.machine)), given,
+    { stops_at_errors = stops, drains_ticks = stops,
+      counts_lines = counts_lines }, earlier)
+end
+
+--- Searches until a failure stops it, or the budget is spent.
 ---@param given raft.fuzz.SearchOptions
----@return raft.fuzz.SearchReport
-function search.machine(given)
-  local runner = Runner.new(assert(subject.find(given.machine)), given)
-  local remarks, is_known, firsts, novel, most = {}, {}, {}, {}, 0
-  runner.counts_lines, runner.stops_at_errors = false, given.strict
-  local report, player = run(runner, Guided, function(player, features)
-    for _, note in ipairs(runner.handle and runner.handle:notes() or {}) do
-      if note.noun == "timer" then
-        player.succeeded.timer[note.name] = true
-        runner:reach(note.key)
-      end
-    end
-    if runner.is_new or features > most then
-      table.insert(runner.is_new and firsts or novel, runner.steps)
-      runner.is_new, most = false, math.max(most, features)
-    end
-    local failure = runner.failure
-    if given.strict or failure and failure.kind == "invariant" then
-      return
-    end
-    local found = runner.handle and failures.of(runner.handle, true)
-    for _, one in ipairs(found and found[1] and found or { failure }) do
-      if not is_known[one.key] then
-        remarks[#remarks + 1], is_known[one.key] = one, true
-        one.calls = player.calls
-      end
-    end
-    runner.failure = nil
-  end)
-  ---@cast report raft.fuzz.SearchReport
+---@param earlier raft.fuzz.Runner? of lint's tests; it gets lines and warnings
+---@return raft.fuzz.SearchResult
+---@return raft.fuzz.Searched
+function search.run(given, earlier)
+  local start, runner = os.clock(), new_runner(given, earlier)
+  local commands = Commands.new(runner.path, given)
+  local kind = given.search_calls and random or Guided
+  local made = kind.new(runner, commands, new_limit(runner, start))
+  local player = made.player
+  local self = { runner = runner, player = player, firsts = {}, novel = {},
+    features = 0, replayed_at = 0, replay_every = kind.REPLAY_EVERY,
+    remarks = {}, is_known = {} }
+  local after_round = given.checks == "all" and replay_new or keep_new
+  runner.last_seed = commands.generator:draw()
+  local is_failed
+  repeat
+    made:play_round()
+    after_round(self, made.features)
+    is_failed = has_failed(self)
+  until is_failed or player.ended or not runner.steps[1]
+  commands:close()
   runner:close()
-  report.line_hits = runner.failure and {} or lines_of(runner, firsts, novel)
-  report.runner, report.handlers = runner, player.commands.handlers
-  report.remarks, report.succeeded = remarks, player.succeeded
-  return report
+  return { calls = player.calls, seconds = os.clock() - start,
+    ended = is_failed and "failure" or player.ended or "stale",
+    is_too_large = made.is_too_large or nil,
+    interrupted = core.sim_interrupted() or nil },
+    { runner = runner, remarks = self.remarks, succeeded = player.succeeded,
+      line_hits = given.checks == "cheap" and not is_failed
+        and count_lines(self) or {} }
 end
 
 return search

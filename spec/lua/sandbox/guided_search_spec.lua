@@ -6,10 +6,12 @@
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
 local search = require "raft.fuzz.search"
+local tables = require "raft.support.tables"
 
 local function run(text, steps)
-  return search.machine { seed = 1, sandbox = true, search_steps = steps,
-    machine = files.service('local args = require "raft.arguments"\n' .. text) }
+  return tables.copy(search.run { seed = 1, sandbox = true, checks = "cheap",
+    stops_at = "invariant", search_steps = steps, machine = files.service(
+      'local args = require "raft.arguments"\n' .. text) })
 end
 
 local HOLDS = [[
@@ -42,8 +44,9 @@ describe("the guided search #slow", function()
   end)
 
   it("returns to the rare states of a plain machine", function()
-    local report = search.machine { seed = 1, sandbox = true, strict = true,
-      search_steps = 6000, machine = files.machine [[
+    local report, searched = search.run { seed = 1, sandbox = true,
+      checks = "cheap", stops_at = "error", search_steps = 6000,
+      machine = files.machine [[
         local M = {}
         M.__index = M
         function M.new() return setmetatable({ right = 1 }, M) end
@@ -55,7 +58,7 @@ describe("the guided search #slow", function()
         function M:restore(state) self.right = state.right end
         function M.commands(random) return random(4) end
         return M]] }
-    local runner = report.runner
+    local runner = searched.runner
     assert.equal("failure", report.ended)
     runner:replay(runner.steps)
     runner:close()

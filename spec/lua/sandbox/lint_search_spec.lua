@@ -3,7 +3,6 @@
 -- The search of luaraft lint must save a short spec that fails in raft.unit,
 -- and that passes once the mistake is mended.
 
-local Commands = require "raft.fuzz.generate.commands"
 local Runner = require "raft.fuzz.run.runner"
 local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
@@ -15,18 +14,16 @@ local raft = require "raft"
 local search = require "raft.fuzz.search"
 local whole_file = require "spec.support.whole_file"
 
-local function runner_of(path, calls, options)
-  return Runner.new(path, { machine = path, seed = 1, sandbox = true,
-    search_calls = calls, machine_options = options })
+local function runner_of(path)
+  return Runner.new(path, { machine = path, seed = 1, sandbox = true })
 end
 
 local function searched(path, calls, options)
-  local runner = runner_of(path, calls, options)
-  local commands = Commands.new(path, runner.options)
-  search.run(runner)
-  runner:close()
-  commands:close()
-  return finding.shrunk(runner, commands.handlers), runner.failure
+  local runner = select(2, search.run { machine = path, sandbox = true,
+    seed = 1, checks = "all", stops_at = "error", search_calls = calls,
+    machine_options = options }).runner
+  return finding.shrunk(runner, finding.describe(runner),
+    { is_searched = true }), runner.failure
 end
 
 local write = whole_file.write
@@ -283,9 +280,9 @@ describe("the search of lint #slow", function()
   it("reports what it has at Ctrl-C", function()
     local run = search.run
     finally(function() search.run = run end)
-    function search.run(runner)
-      function runner.options.progress() io.popen "kill -INT $PPID":close() end
-      return run(runner)
+    function search.run(given, earlier)
+      function given.progress() io.popen "kill -INT $PPID":close() end
+      return run(given, earlier)
     end
     local code, out = command_line.run { "lint", "--commands", "5",
       "--search-calls", "99", files.service "function S.command:go() end" }

@@ -18,6 +18,7 @@ local slips = require "raft.fuzz.static.slips"
 local story = require "raft.fuzz.save.story"
 local strategies = require "raft.fuzz.lint.strategies"
 local subject = require "raft.machine.subject"
+local tables = require "raft.support.tables"
 local warnings = require "raft.watcher.warnings"
 
 local tests = {}
@@ -183,7 +184,6 @@ end
 function tests.run(runner, commands, seen)
   local given = runner.options
   if given.steps then
-    runner.stops_at_errors = not given.allow_errors
     return findings.of_saved(runner, commands.handlers)
   end
   local finding = run_tests(runner, commands, seen)
@@ -192,13 +192,18 @@ function tests.run(runner, commands, seen)
     seen.slips = slips.find(runner.handle, given.machine)
   end
   runner:close()
+  local has_succeeded = runner.has_succeeded
   if tests.has_search(given) and (not finding or IS_SEARCHED[finding.kind]) then
     core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
-    seen.search = search.run(runner)
-    finding = findings.shrunk(runner, commands.handlers) or finding
+    local searched
+    seen.search, searched = search.run(tables.copy(given,
+      { checks = "all", stops_at = "error" }), runner)
+    has_succeeded = has_succeeded or searched.runner.has_succeeded
+    finding = findings.shrunk(searched.runner, commands.handlers,
+      { is_searched = true }) or finding
   end
   seen.is_complete = not finding
-  if not finding and not runner.has_succeeded then
+  if not finding and not has_succeeded then
     return story.add({ kind = "unexercised", text = ("no command succeeds; the"
       .. " first: %s; give the machine a function commands(random), or name its"
       .. " callers with callers.test_as"):format(seen.even.refusal) }, runner,

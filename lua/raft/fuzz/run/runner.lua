@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- runner.lua - plays all steps of lint on a bare machine, and runs every check.
--- A strategy (strategies.lua, search.lua) only chooses the steps.
+-- A strategy (lint/strategies.lua, search.lua) only chooses the steps.
 --
 -- Each entry gets the index, time and random number that raft.unit would give
 -- it, and ticks come as they do there (core/replica/requests/ticks.c). So the
@@ -35,15 +35,20 @@ local work = require "raft.fuzz.run.work"
 ---@field is_ok boolean? in a search: the command has succeeded
 ---@field answer any of that command
 
+---@class raft.fuzz.Mode
+---@field counts_lines boolean? for coverage
+---@field stops_at_errors boolean? a Lua error is a failure, and no warning
+---@field drains_ticks boolean? all ticks that are due run before the next step,
+--- as in raft.unit. Otherwise steps come between the ticks of a long job.
+
 ---@class raft.fuzz.Runner
+---@field mode raft.fuzz.Mode
 ---@field path string from subject.find
 ---@field options raft.lint.Options|raft.fuzz.SearchOptions
 ---@field lines raft.coverage.File[] the hits of the closed instances
 ---@field notes table[] of the closed instances
 ---@field reached table<any, true> lines, and what strategies add
 ---@field is_new boolean? this sequence has added to 'reached'
----@field counts_lines boolean
----@field stops_at_errors boolean? a Lua error is a failure, and no warning
 ---@field has_succeeded boolean? any command of any sequence
 ---@field has_ticks boolean?
 ---@field has_signals boolean? its queries may wait; nil: not looked up yet
@@ -68,7 +73,6 @@ local work = require "raft.fuzz.run.work"
 ---@field wanted integer? the count at which the machine wants that tick
 ---@field seed integer of the current step
 ---@field seeded integer the last index before that step
----@field is_searched boolean? a search has played many sequences on it
 ---@field work number see run/work.lua
 local Runner = {}
 Runner.__index = Runner
@@ -77,16 +81,21 @@ local START = 1767225600000000 -- raft.unit's default time
 local OWN_ENTRIES = 4 -- with which the log of raft.unit begins
 local JUMPS_MAX = 20 -- in one step, so that a periodic timer cannot hog a run
 local TICKS_MAX = 10000 -- at one instant, as in raft.unit
-local TICKS_BRIEF = 100 -- the same, outside a search
+local TICKS_BRIEF = 100 -- the same, without drains_ticks
 local INSTRUCTIONS_MAX = 10000000 -- more count as an infinite loop
 local SEED_MAX = 2147483647
 
 ---@param path string from subject.find
 ---@param options raft.lint.Options|raft.fuzz.SearchOptions
+---@param mode raft.fuzz.Mode?
+---@param earlier raft.fuzz.Runner? a closed one, to whose records this one adds
 ---@return raft.fuzz.Runner
-function Runner.new(path, options)
-  return setmetatable({ path = path, options = options, lines = {}, notes = {},
-    logs = {}, reached = {}, is_new = true, counts_lines = true, work = 0,
+function Runner.new(path, options, mode, earlier)
+  local past = earlier
+    or { lines = {}, notes = {}, logs = {}, reached = {}, is_new = true }
+  return setmetatable({ path = path, options = options, mode = mode or {},
+    lines = past.lines, notes = past.notes, logs = past.logs,
+    reached = past.reached, is_new = past.is_new, work = 0,
     last_seed = random.new(options.seed):draw() }, Runner)
 end
 
@@ -102,7 +111,7 @@ function Runner:open(number, is_counted, version)
     sandbox = self.options.sandbox, options = self.options.machine_options,
     instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
     unsteady = self.options.seed * 1000 + number,
-    lines = is_counted and self.counts_lines }, version)
+    lines = is_counted and self.mode.counts_lines }, version)
   return handle, message
 end
 
@@ -126,7 +135,7 @@ end
 ---@param handle raft.core.Machine
 ---@return raft.fuzz.Failure?
 function Runner:failure_of(handle)
-  return failures.of(handle, self.stops_at_errors)[1]
+  return failures.of(handle, self.mode.stops_at_errors)[1]
 end
 
 --- Looks for a failure after a query.
@@ -179,18 +188,17 @@ local function tick(self)
   self.counted = 0
 end
 
--- Outside a search, the next steps come between the ticks of a long job.
 local function settle(self)
   local most = self.is_busy and 1 or TICKS_BRIEF
   self.is_busy = false
-  for _ = 1, self.stops_at_errors and TICKS_MAX or most do
+  for _ = 1, self.mode.drains_ticks and TICKS_MAX or most do
     if self.failure or not self.wanted or self.counted < self.wanted then
       return
     end
     tick(self)
   end
   self.is_busy, self.was_busy = true, true
-  if self.stops_at_errors then
+  if self.mode.drains_ticks then
     self:fail("runaway", ("the machine has asked for %d ticks without a pause:"
       .. " does a timer always set itself to 0?"):format(TICKS_MAX))
   end
@@ -261,7 +269,7 @@ function Runner:play(step)
     return ok, answer
   end
   local status, answer = self.reads:ask(step)
-  if status ~= "ok" or self.stops_at_errors then
+  if status ~= "ok" or self.mode.stops_at_errors then
     self:check_query(step, status, answer)
   end
   return status == "ok", answer
@@ -283,9 +291,8 @@ local function compare(self, replicas)
   end
 end
 
---- Returns whether anything new was reached since the last call.
----@return boolean?
-function Runner:take_news()
+--- Records the lines and the writes of this sequence as reached.
+function Runner:reach_code()
   for _, file in ipairs(self.handle:lines()) do
     for place in pairs(file.hits) do
       self:reach(file.name .. place)
@@ -297,6 +304,11 @@ function Runner:take_news()
       self:reach(note.key)
     end
   end
+end
+
+--- Returns whether anything new was reached since the last call.
+---@return boolean
+function Runner:take_is_new()
   local is_new = self.is_new
   self.is_new = false
   return is_new
@@ -309,7 +321,8 @@ function Runner:finish(is_forced)
   if self.failure then
     return false
   end
-  local is_compared = self:take_news() or is_forced
+  self:reach_code()
+  local is_compared = self:take_is_new() or is_forced
   if is_compared and not self.is_thorough then
     return self:replay(self.steps)
   end

@@ -129,8 +129,6 @@ end
 local function shrink_bare(case, first, runner, has_generator)
   local all, entries = case.subject.scenario.latest.played, {}
   case.subject.run(first.seed, function(handle) entries = handle:entries() end)
-  runner.counts_lines = false
-  runner.stops_at_errors = first.violation.name == "warning"
   for _, clock in ipairs { "ticks", "time" } do
     local played, runs = finding.shrink(runner,
       references.link(logged.steps(entries, all, clock), case.handlers),
@@ -172,10 +170,12 @@ function failure.of_seed(subject, first, watch)
   local options = case.options
   options.members, options.settings = first.nodes,
     first.schedule.options.settings
+  local is_warning = first.violation.name == "warning"
   local runner = Runner.new(
     assert(test_subject.find(options.machine, subject.scenario.folder)),
     { machine = options.machine, machine_options = options.machine_options,
-      sandbox = options.sandbox ~= false, seed = 1 })
+      sandbox = options.sandbox ~= false, seed = 1 },
+    { stops_at_errors = is_warning, drains_ticks = is_warning })
   local handlers, has_generator = finding.describe(runner)
   local is_numbered = has_generator or options.upgrade_from ~= nil
   case.handlers, case.wording = handlers, wording_of(first)
@@ -217,9 +217,8 @@ function failure.of_search(subject, runner, given, progress)
   case.handlers, case.counts_lines = finding.describe(runner), true
   case.wording = shrink_command.wording_of_key(name,
     printable.line(runner.failure.key))
-  runner.log, runner.is_searched = runner.log or {}, true
   local found, played, runs = finding.shrunk(runner, case.handlers,
-    { progress = progress, is_whole = given.no_shrink })
+    { progress = progress, is_whole = given.no_shrink, is_searched = true })
   ---@cast found table
   if found.story then
     found.story.blames_service = true

@@ -109,8 +109,9 @@ end
 --- Describes a runner's failure, with a spec of the steps that it needs.
 ---@param runner raft.fuzz.Runner
 ---@param handlers raft.fuzz.Handlers
----@param given { progress: function?, is_whole: boolean? }? is_whole keeps all
---- steps
+---@param given { progress: function?, is_whole: boolean?,
+--- is_searched: boolean? }? is_whole keeps all steps. A search has no one log,
+--- so is_searched describes the failure by the shrunk steps
 ---@return table? finding nil: the runner has not failed
 ---@return raft.fuzz.Played[]? steps
 ---@return integer? runs of the shrinker
@@ -123,8 +124,8 @@ function finding.shrunk(runner, handlers, given)
     return { kind = failure.kind, text = failure.text }
   end
   -- The lines and warnings of these attempts are no part of the report.
-  local other = Runner.new(runner.path, tables.copy(runner.options))
-  other.counts_lines, other.stops_at_errors = false, runner.stops_at_errors
+  local other = Runner.new(runner.path, tables.copy(runner.options),
+    tables.copy(runner.mode, { counts_lines = false }))
   other.options.progress = given.progress or runner.options.progress
   local steps, small, runs = marked_steps(runner), nil, 0
   for _, is_thorough in ipairs { false, true } do
@@ -136,8 +137,7 @@ function finding.shrunk(runner, handlers, given)
   other:reset(true)
   steps = replay.run(other, small or steps, handlers, true)
   local found = finding.at(runner, failure)
-  -- A search has no one log.
-  if (runner.is_searched or runner.stops_at_errors) and other.failure then
+  if given.is_searched and other.failure then
     found = finding.at(other, other.failure)
   end
   found.calls, found.is_confirmed = #steps, other.failure ~= nil

@@ -85,7 +85,7 @@ end
 
 -- Other warnings would fail the spec early, and still after the fix.
 local function options_of(runner)
-  local given, seen = runner.options, { error = runner.stops_at_errors }
+  local given, seen = runner.options, { error = runner.mode.stops_at_errors }
   local options = { machine_options = given.machine_options }
   if not given.sandbox then
     options.sandbox = false
@@ -135,8 +135,8 @@ local function replay(runner, steps)
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,
-    seed = given.seed, allow_errors = not runner.stops_at_errors or nil },
-    table.concat(lines, "\n      "), "raft.lint")
+    allow_errors = not runner.mode.stops_at_errors or nil,
+    seed = given.seed }, table.concat(lines, "\n      "), "raft.lint")
 end
 
 --- Returns the text of a spec with the steps that the runner has just played.

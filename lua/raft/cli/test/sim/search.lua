@@ -16,6 +16,7 @@ local processes = require "raft.scenario.processes"
 local seed_ranges = require "raft.cli.test.sim.seeds"
 local shell = require "raft.support.shell"
 local stderr = require "raft.support.warnings"
+local tables = require "raft.support.tables"
 local totals = require "raft.cli.test.sim.totals"
 
 local sim_search = {}
@@ -75,18 +76,20 @@ end
 ---@param given table the parsed command line
 ---@param seed integer
 ---@param progress fun(text: string)?
----@return table report a raft.fuzz.SearchReport, reduced to plain values
+---@return table report a raft.fuzz.SearchResult, with plain values of its
+--- raft.fuzz.Searched
 function sim_search.here(subject, given, seed, progress)
   local options = { machine = subject.label, sandbox = not given.no_sandbox,
     machine_options = given.machine_options and given.machine_options.value,
     seed = seed, search = given.search, search_steps = given.search_steps,
-    strict = is_strict(given), progress = progress }
-  local report = require("raft.fuzz.search").machine(options) ---@type table
-  local runner = report.runner
-  report.seed, report.handlers, options.progress = seed, nil, nil
-  report.runner = runner.failure and { path = runner.path, options = options,
-    steps = runner.steps, failure = runner.failure,
-    stops_at_errors = runner.stops_at_errors }
+    checks = "cheap", stops_at = is_strict(given) and "error" or "invariant",
+    progress = progress }
+  local result, searched = require("raft.fuzz.search").run(options)
+  local report, runner = tables.copy(result, searched), searched.runner
+  report.seed, options.progress = seed, nil
+  report.runner = result.ended == "failure" and { path = runner.path,
+    options = options, mode = runner.mode, steps = runner.steps, log = {},
+    failure = runner.failure } or nil
   return report
 end
 
