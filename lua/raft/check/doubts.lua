@@ -3,40 +3,52 @@
 -- doubts.lua - collects the reasons why a pass may mean nothing, and judges
 -- them over all seeds. support/defaults.lua lists their names.
 
-local check_evidence = require "raft.check.evidence"
 local defaults = require "raft.support.defaults"
 local tables = require "raft.support.tables"
 
 local doubts = {}
 
----@class NamedDoubt
+---@class Doubt
 ---@field name string
 ---@field text string
 ---@field key string? tells apart the doubts of one name
 ---@field is_certain boolean? a seed without this doubt does not dispel it
 ---@field is_remark boolean? chance explains it, so it decides no verdict
+---@field proved integer? for the one doubt about the history: how many of the
+--- three parts of the rule in evidence.lua hold
+---@field is_inconclusive boolean? even without the option 'defaults'
 
 --- A result, or the sum of several. It has only plain values, for JSON.
 ---@class Doubted
----@field doubts NamedDoubt[]?
----@field doubt Doubt? what the history has not proved
+---@field doubts Doubt[]?
 
+-- The doubts about two histories match, whatever their names are.
 local function find(list, doubt)
   for _, other in ipairs(list or {}) do
-    if other.name == doubt.name and other.key == doubt.key then
+    if other.proved and doubt.proved or not (other.proved or doubt.proved)
+       and other.name == doubt.name and other.key == doubt.key then
       return other
     end
   end
 end
 
---- Notes a doubt, unless the run has one with that name and key.
+--- Adds a doubt, unless the run has it. The one about the history comes first.
 ---@param run Cluster|SimResult the cluster, until there is a result
----@param doubt NamedDoubt
-function doubts.raise(run, doubt)
+---@param doubt Doubt? nil adds nothing
+function doubts.add(run, doubt)
   run.doubts = run.doubts or {}
-  if not find(run.doubts, doubt) then
-    table.insert(run.doubts, doubt)
+  if doubt and not find(run.doubts, doubt) then
+    table.insert(run.doubts, doubt.proved and 1 or #run.doubts + 1, doubt)
   end
+end
+
+-- Chooses between two seeds' forms of a doubt. Of two histories, the one that
+-- has proved most decides.
+local function replaces(again, doubt)
+  if doubt.proved and again.proved == doubt.proved then
+    return again.is_inconclusive and not doubt.is_inconclusive
+  end
+  return doubt.is_remark or doubt.proved and again.proved > doubt.proved
 end
 
 --- Returns what remains in doubt after one more seed, or group of seeds.
@@ -47,7 +59,7 @@ function doubts.merge(so_far, more)
   local before, list = so_far or {}, {}
   for _, doubt in ipairs(before.doubts or {}) do
     local again = find(more.doubts, doubt)
-    if again and doubt.is_remark then
+    if again and replaces(again, doubt) then
       table.insert(list, again)
     elseif again or doubt.is_certain then
       table.insert(list, doubt)
@@ -58,19 +70,14 @@ function doubts.merge(so_far, more)
       table.insert(list, doubt)
     end
   end
-  return { doubts = list,
-    doubt = check_evidence.merge(before.doubt, more.doubt) }
+  return { doubts = list }
 end
 
 --- Lists all doubts.
 ---@param doubted Doubted|SimResult|nil
----@return table[]
+---@return Doubt[]
 function doubts.list(doubted)
-  local list = {}
-  if doubted and doubted.doubt and doubted.doubt.text then
-    list[1] = doubted.doubt
-  end
-  return tables.append(list, doubted and doubted.doubts or {})
+  return doubted and doubted.doubts or {}
 end
 
 --- Returns whether a scenario accepts the doubt of that name.
@@ -86,22 +93,18 @@ end
 ---@param result SimResult
 ---@param read table the options of the scenario
 function doubts.drop_accepted(result, read)
-  if result.doubt
-     and (read.schedule or doubts.is_accepted(read, result.doubt.name)) then
-    result.doubt = nil
-  end
   local all = result.doubts or {}
   result.doubts = nil
   for _, doubt in ipairs(all) do
     if not doubts.is_accepted(read, doubt.name)
        and (doubt.is_certain or not read.schedule) then
-      doubts.raise(result, doubt)
+      doubts.add(result, doubt)
     end
   end
 end
 
 --- Returns the message for a doubt that makes a run inconclusive.
----@param doubt NamedDoubt|Doubt
+---@param doubt Doubt
 ---@param version string? the option 'defaults'
 ---@return string
 function doubts.text(doubt, version)

@@ -156,12 +156,8 @@ end
 ---@field may_expect_failures boolean a failed command may be a refusal
 ---@field may_be_unlucky boolean simulated faults may have blocked this seed
 
----@class Doubt what a run has not proved
----@field proved integer how many of the rule's three parts hold
----@field name string? see support/defaults.lua
----@field text string?
+---@class HistoryDoubt: Doubt what a run has not proved
 ---@field has_only_writes boolean?
----@field is_inconclusive boolean? unless another seed proves more
 ---@field is_final boolean? inconclusive, whatever other seeds prove
 
 local function word_of(operation)
@@ -253,7 +249,7 @@ end
 --- Says what a run has not proved.
 ---@param history History
 ---@param facts RunFacts
----@return Doubt?
+---@return HistoryDoubt?
 function check_evidence.of_run(history, facts)
   local is_named = type(facts.model) == "string"
   local n, doubt = count(history, classifier(facts), is_named), nil
@@ -275,22 +271,6 @@ function check_evidence.of_run(history, facts)
       is_final = is_final }
   end
   return doubt
-end
-
---- Returns what remains in doubt after one more seed, or group of seeds. The
---- seed that has proved most decides. Without a 'text', nothing is in doubt.
----@param so_far Doubt? nil: there was no seed before
----@param doubt Doubt? nil: the seed has left no doubt
----@return Doubt
-function check_evidence.merge(so_far, doubt)
-  doubt = doubt or { proved = 3 }
-  if not so_far or doubt.proved > so_far.proved then
-    return doubt
-  elseif doubt.proved == so_far.proved and doubt.is_inconclusive
-     and not so_far.is_inconclusive then
-    return doubt
-  end
-  return so_far
 end
 
 return check_evidence

@@ -160,7 +160,7 @@ function custom.examine(cluster)
   end
   for _, run in ipairs(cluster.custom_runs) do
     if run.failure then
-      doubts.raise(cluster, { name = "failed_act", key = run.name,
+      doubts.add(cluster, { name = "failed_act", key = run.name,
         is_certain = true, is_remark = has_worked[run.name],
         text = ('the act of the fault "%s" returned an error: %s'):format(
           run.name, run.failure) })

@@ -32,7 +32,7 @@ local function visit(cluster, nemesis, path, excuse)
     elseif active.struck[nemesis.fault] == false then
       why = "it found no target, or another fault held the target"
     end
-    doubts.raise(cluster, { name = "idle_fault", key = path,
+    doubts.add(cluster, { name = "idle_fault", key = path,
       text = ("%s never struck: %s"):format(nemesis.label, excuse or why),
       is_remark = excuse ~= nil })
   end

@@ -178,7 +178,7 @@ local function examine(cluster, read, part)
     return
   end
   local function raise(name, text)
-    doubts.raise(cluster, { name = name, key = part and part.name,
+    doubts.add(cluster, { name = name, key = part and part.name,
       text = (part and part.name .. ": " or "") .. text })
   end
   local function may_forge(name)
@@ -214,7 +214,7 @@ end
 ---@param read table the options of the scenario
 function slips.examine(cluster, read)
   if cluster.recorded.odd_verdict then
-    doubts.raise(cluster, { name = "judge_result", is_certain = true,
+    doubts.add(cluster, { name = "judge_result", is_certain = true,
       text = cluster.recorded.odd_verdict })
   end
   local parts = traits.of(read.workload).parts

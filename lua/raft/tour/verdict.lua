@@ -167,7 +167,7 @@ function verdict.conclude(tour, result)
   elseif tour.problem or #untested == #tour.cells then
     result.unknown = tour.problem or "no strike of the tour held any work"
   elseif untested[1] then
-    doubts.raise(result, { name = "untested_cell",
+    doubts.add(result, { name = "untested_cell",
       text = "the tour held no work at " .. table.concat(untested, ", ") })
   end
 end

@@ -181,6 +181,6 @@ describe("an operation of exactly_once that looks like a read", function()
         end,
         effects = function() return ids, 0 end } }:run { seed = 1 }
     assert.is_true(result.ok)
-    assert.is_nil(result.doubt)
+    assert.is_nil(result.doubts)
   end)
 end)

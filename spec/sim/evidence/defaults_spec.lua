@@ -125,6 +125,10 @@ describe("the option defaults", function()
     local sum = doubts.merge(first, { doubts = { both, sure, { name = "c" } } })
     assert.same({ both, sure }, doubts.list(sum))
     assert.same({ sure }, doubts.list(doubts.merge(sum, {})))
+    local none = { doubts = { { name = "no_write", proved = 0 } } }
+    local some = { doubts = { { name = "no_read", proved = 1 } } }
+    assert.same(some, doubts.merge(none, some))
+    assert.same(some, doubts.merge(some, none))
   end)
 
   it("is a flag of sim and chaos #once", function()

@@ -148,7 +148,7 @@ describe("the evidence of a simulated run #once", function()
     expect(0, nil, options, "--seeds 1..6 --jobs 2")
     local scenario, unlucky = dofile(command.folder .. "/test.lua"), 0
     for seed = 1, 6 do
-      unlucky = unlucky + (scenario:run { seed = seed }.doubt and 1 or 0)
+      unlucky = unlucky + (scenario:run { seed = seed }.doubts and 1 or 0)
     end
     assert.is_true(unlucky > 0)
   end)

@@ -107,9 +107,10 @@ end
 local function verdict_on(make, flaw, seeds)
   for seed = 1, seeds do
     local result = run(make(), flaw, seed)
-    if not result.ok or result.doubt and result.doubt.is_inconclusive then
+    local doubt = result.doubts and result.doubts[1]
+    if not result.ok or doubt and doubt.is_inconclusive then
       return "rejects"
-    elseif result.doubt then
+    elseif doubt and doubt.proved then
       return "remarks on"
     end
   end
@@ -131,8 +132,7 @@ local function cross(name, row, make)
   for _, trait in ipairs(CORRECT) do
     it(("%s passes a subject that %s"):format(name, trait), function()
       local result = run(make(), trait, 1, "1.6")
-      assert.is_true(result.ok and not result.doubt, tostring(result))
-      assert.same({}, result.doubts or {})
+      assert.is_true(result.ok and not result.doubts, tostring(result))
     end)
   end
 end

@@ -63,7 +63,7 @@ describe("workload.maelstrom", function()
   for name in ordered.pairs(PROGRAMS) do
     it("passes a correct program for " .. name, function()
       local result = run { name = name }
-      assert.is_true(result.ok and not result.doubt, tostring(result))
+      assert.is_true(result.ok and not result.doubts, tostring(result))
     end)
   end
 
@@ -160,7 +160,7 @@ describe("workload.maelstrom", function()
   end)
 
   it("doubts a program that refuses all writes", function()
-    local doubt = run({ name = "lin-kv" }, "refuses").doubt
+    local doubt = run({ name = "lin-kv" }, "refuses").doubts[1]
     assert.matches("no write succeeded", doubt.text)
     assert.is_true(doubt.is_inconclusive)
   end)

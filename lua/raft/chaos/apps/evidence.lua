@@ -29,7 +29,7 @@ end
 ---@param result SimResult
 function evidence.examine(cluster, result)
   local function doubt(text)
-    doubts.raise(result, { name = "missed_fault", key = text, text = text })
+    doubts.add(result, { name = "missed_fault", key = text, text = text })
   end
   local cuts, has_written = cluster.apps.links:count_stopped(), {}
   for _, name in ipairs(cluster.plan.app_names) do

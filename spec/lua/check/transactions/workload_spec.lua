@@ -15,7 +15,7 @@ end
 
 local function passing(made, given)
   local result = run(made, given)
-  assert.is_true(result.ok and not result.doubt, tostring(result))
+  assert.is_true(result.ok and not result.doubts, tostring(result))
   return result
 end
 
