@@ -26,6 +26,16 @@ function private.of(state)
   return nil
 end
 
+--- Returns whether a decoded value is a collection (records/store.lua).
+---@param value any
+---@return boolean
+function private.is_collection(value)
+  return type(value) == "table" and type(rawget(value, "last_tag")) == "number"
+    and type(rawget(value, "rows")) == "table"
+    and type(rawget(value, "key")) == "table"
+    and type(rawget(value, "indexes")) == "table"
+end
+
 --- Returns whether any command waits in a line.
 ---@param instance table a service
 ---@return boolean

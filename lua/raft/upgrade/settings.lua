@@ -112,7 +112,7 @@ end
 ---@return string?
 local function records_of(bytes)
   local value, list = version.decode(bytes), {}
-  if not value.last_tag or not is_record(value.rows) then
+  if not private.is_collection(value) then
     return nil
   end
   for i, row in ipairs(sorted_keys(value.rows, {})) do

@@ -128,7 +128,8 @@ describe("the guided search #slow", function()
   it("reads odd values, and tells which timers have run", function()
     local report = assert_passes([[
       function S.command:go()
-        self.odd = { last_tag = 1, rows = { { id = 0 / 0 }, { id = {} }, 7 } }
+        self.odd = { last_tag = 1, key = {}, indexes = {},
+          rows = { { id = 0 / 0 }, { id = {} }, 7 } }
         self.far = { math.huge, -math.huge, 0 / 0 }
         self:after("1s", "ring")
       end

@@ -4,6 +4,7 @@
 -- notes whether the calls still reach the situation that once failed.
 
 local ordered = require "raft.ordered"
+local private = require "raft.machine.private"
 local show = require("raft.fuzz.compare.explain").show
 local tables = require "raft.support.tables"
 
@@ -64,9 +65,8 @@ end
 ---@return any state
 function Script.with_records(state)
   for name, field in pairs(type(state) == "table" and state or {}) do
-    if type(field) == "table" and field.last_tag and field.rows
-       and type(field.key) == "table" and field.key.fields then
-      local records, names = {}, field.key.fields
+    if private.is_collection(field) then
+      local records, names = {}, field.key.fields or {}
       for _, record in ordered.pairs(field.rows) do
         records[#names == 1 and record[names[1]] or #records + 1] = record
       end

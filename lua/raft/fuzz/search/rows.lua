@@ -145,7 +145,7 @@ local function walk(self, row, path, value, depth)
     row.shape = row.shape + mix(path.hash, value == true and TRUE or OTHER)
     return
   end
-  local is_records, keys = value.last_tag and type(value.rows) == "table", nil
+  local is_records, keys = private.is_collection(value), nil
   if is_records then
     value = value.rows
   end
