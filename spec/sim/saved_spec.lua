@@ -294,6 +294,20 @@ describe("a saved failure #slow #once", function()
     assert.matches("is refused.*may_fail", verdict(text, true))
   end)
 
+  it("says which ids it has only guessed", function()
+    local guess = "is a guess[^\n]*'from'"
+    for _, text in ipairs { save(machine(DESK), USES) } do
+      assert.not_matches(guess, text)
+    end
+    local text, spec = save(machine [[
+      function S.command:open() self.desk = 7; return 7 end
+      function S.command:close(desk) self.bad = desk == self.desk end]],
+      { { "open" }, { "close", 7 } })
+    assert.matches(guess, text)
+    assert.matches(guess, spec)
+    both("is broken", text, spec)
+  end)
+
   it("passes if the fix refuses the first call's arguments", function()
     local path = machine(DESK .. 'args.command(S, "open", N)')
     edit(path, "open()", "open(n)")

@@ -106,7 +106,8 @@ local function text_of(case)
     if texts[at] and not step.member then -- what happened when it failed
       table.insert(lines, "    -- " .. printable.line(texts[at]))
     end
-    table.insert(lines, ("    %s,"):format(saved_text.value(step)))
+    table.insert(lines, ("    %s%s,"):format(
+      saved_text.guess_comment(step[2], "    "), saved_text.value(step)))
   end
   return table.concat(lines, "\n") .. "\n  },\n}\n"
 end

@@ -13,11 +13,21 @@ local ordered = require "raft.ordered"
 
 local references = {}
 
-local SMALL, SHORT = 1000, 7 -- a number, and the bytes of a word
+-- A larger number, or a longer word, is a token: it is rarely equal by chance.
+local SMALL, SHORT = 1000, 7
 local DEPTH_MAX = 8
 local STATES_MAX = 20 -- an outdated token is looked for so many steps back
+-- Arguments with these names are never ids.
 local AMOUNTS = { amount = true, count = true, n = true, by = true, qty = true,
   quantity = true, price = true, limit = true, size = true }
+
+-- How certain it is that an argument comes from a place in an answer.
+local NONE = 0
+local GUESS = 1 -- the values may be equal by chance
+local LIKELY = 2 -- the value is a token, or the names agree
+local NAMED_TOKEN = 3 -- both
+local DECLARED = 4 -- 'from' names the command, and the place is an id
+local DECLARED_NAME = 5 -- 'from' names the command, and the names agree
 
 ---@class raft.fuzz.Played: raft.fuzz.Step
 ---@field verb string on a cluster, it may also be a fault
@@ -70,6 +80,7 @@ local function reference_to(place, fields)
   return setmetatable(fields, Script.REFERENCE)
 end
 
+-- The names "order", "orders" and "order_id" agree.
 local function stem(name)
   return name and (name:gsub("s$", ""):gsub("_id$", ""))
 end
@@ -93,46 +104,47 @@ local function is_parent(call, argument, origin)
     and not has_record(origin.step, argument.value)
 end
 
--- Rates an answer as the origin of an argument: 0 is none, 1 is a guess.
-local function rate_answer(call, argument, origin, place)
+-- Ranks a place in an answer as the origin of an argument.
+local function rank_answer(call, argument, origin, place)
   local name, wanted = argument.name, argument.wanted
   local field = place.name or "id"
   local is_id = field == "id" or field:find "_id$"
   local is_named = stem(name) == stem(field)
   local is_from = wanted.from and wanted.from == origin.handler.name
   if place.nth then
-    return argument.is_token and 1 or 0
+    return argument.is_token and GUESS or NONE
   elseif is_from and (is_named or is_id) then
-    return is_named and 5 or 4
+    return is_named and DECLARED_NAME or DECLARED
   elseif argument.is_token then
-    return is_named and 3 or 2
+    return is_named and NAMED_TOKEN or LIKELY
   elseif wanted.from or AMOUNTS[name] or argument.is_chosen then
-    return 0
+    return NONE
   elseif is_named or is_id and name and (name:find "_id$"
      or name == origin.handler.name) then
-    return 2
+    return LIKELY
   elseif is_id and type(argument.value) == "string" then
-    return argument.is_new and 1 or 0
+    return argument.is_new and GUESS or NONE
   elseif wanted.kind or not is_id then
-    return 0
+    return NONE
   elseif call.handler == origin.handler then
-    return is_parent(call, argument, origin) and 1 or 0
+    return is_parent(call, argument, origin) and GUESS or NONE
   end
-  return 1
+  return GUESS
 end
 
 local function from_answer(calls, argument)
-  local best, found = 0, nil
+  local best, found = NONE, nil
   for at = #calls - 1, 1, -1 do
     local origin = calls[at]
     -- An answer that repeats an argument is not its origin.
     for _, place in ipairs(origin.answers[argument.value] or {}) do
-      local rate = rate_answer(calls[#calls], argument, origin, place)
+      local rank = rank_answer(calls[#calls], argument, origin, place)
       local sent = origin.sent[argument.value]
-      if rate > best and not (sent and (argument.is_token
+      if rank > best and not (sent and (argument.is_token
          or sent.name and sent.name == place.name)) then
-        best, found = rate, reference_to(place, { of = "answer",
-          step = origin.step.name, was = argument.value, is_guess = rate == 1 })
+        best, found = rank, reference_to(place, { of = "answer",
+          step = origin.step.name, was = argument.value,
+          is_guess = rank == GUESS })
       end
     end
   end

@@ -72,7 +72,7 @@ local function body_of(steps, has_seeds)
     if is_used["answer" .. at] then
       text = ("local _, answer%d = %s"):format(at, text)
     end
-    table.insert(lines, 1, text)
+    table.insert(lines, 1, saved_text.guess_comment(step.value, "    ") .. text)
     if is_used["state" .. at] then
       table.insert(lines, 1, ("local state%d = unit:state()"):format(at))
     end
@@ -129,9 +129,10 @@ end
 local function replay(runner, steps)
   local given, lines = runner.options, {}
   for at, step in ipairs(steps) do
-    lines[at] = saved_text.value { verb = step.verb, value = step.value,
-      caller = step.caller, seed = step.seed, name = step.name,
-      may_fail = step.may_fail, from_entry = step.from_entry } .. ","
+    lines[at] = saved_text.guess_comment(step.value, "      ")
+      .. saved_text.value { verb = step.verb, value = step.value,
+        caller = step.caller, seed = step.seed, name = step.name,
+        may_fail = step.may_fail, from_entry = step.from_entry } .. ","
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,

@@ -36,6 +36,21 @@ function text.value(value, write)
   end))
 end
 
+--- Returns a comment for a call whose reference is only a guess, or else "".
+---@param call any
+---@param indent string of the line that follows the comment
+---@return string
+function text.guess_comment(call, indent)
+  local comment = ""
+  Script.map(call, function(reference)
+    if reference.is_guess then
+      comment = "-- The id's origin is a guess. In a service, declare it with"
+        .. " 'from'.\n" .. indent
+    end
+  end)
+  return comment
+end
+
 --- Copies steps for a file. Only those that a reference needs keep their name,
 --- and a call that has failed may fail again. The last call is an exception,
 --- unless its arguments were guessed: its failure is the bug.
