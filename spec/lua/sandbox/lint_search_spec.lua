@@ -6,6 +6,7 @@
 local Runner = require "raft.fuzz.run.runner"
 local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
+local core = require "raft.core"
 local files = require "spec.lua.unit.files"
 local finding = require "raft.fuzz.save.finding"
 local input = require "raft.support.input"
@@ -277,6 +278,24 @@ describe("the search of lint #slow", function()
     end)
   end
 
+  it("makes the calls of 1.5.0 with search_calls", function()
+    local path = files.service [[
+      function S:init() self.stock = 0 end
+      function S.command:add(count) self:after("3s", "arrive", count) end
+      function S.timer:arrive() self.stock = self.stock + 1; self:wake "x" end
+      function S.ready:take() return self.stock > 0, "x" end
+      function S.command:take() self.stock = self.stock - 1 end
+      function S.question:stock() return self.stock end]]
+    local _, last = search.run { machine = path, sandbox = true, seed = 1,
+      checks = "cheap", stops_at = "error", search_calls = 1000 }
+    local calls = {} -- of the last round, which depend on all earlier draws
+    for at, step in ipairs(last.runner.steps) do
+      calls[at] = { step.verb, step.seed, step.value }
+    end
+    assert.equal("f64ee1681096b5d1",
+      core.machine_hash(select(2, core.encode(calls))))
+  end)
+
   it("reports what it has at Ctrl-C", function()
     local run = search.run
     finally(function() search.run = run end)
@@ -288,7 +307,7 @@ describe("the search of lint #slow", function()
       "--search-calls", "99", files.service "function S.command:go() end" }
     assert.equal(130, code)
     assert.matches("search: 16 calls.*lines: ", out)
-    assert.is_false(require("raft.core").sim_interrupted())
+    assert.is_false(core.sim_interrupted())
   end)
 
   it("never overwrites a file", function()
