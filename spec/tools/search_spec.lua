@@ -241,7 +241,7 @@ describe("the methods of the search #once", function ()
   end)
 
   it("have subjects, and are in the manual with their shares", function ()
-    local page = input.read "docs/internals/search.md"
+    local page = input.read "docs/internals/seeds.md"
     for _, method in ipairs(methods.ALL) do
       assert.is_true(#method.subjects {} > 0, method.name)
       has(page, ("| `%s` | %d |"):format(method.name, method.share))

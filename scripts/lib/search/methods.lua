@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- methods.lua - the methods of the search. docs/internals/search.md has the
+-- methods.lua - the methods of the search. docs/internals/seeds.md has the
 -- same table.
 
 local profile_names = require "raft.sim.profile_names"
