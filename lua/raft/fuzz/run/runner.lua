@@ -12,12 +12,11 @@
 -- That is slow, so it is done for the sequences that reach something new.
 
 local Reads = require "raft.fuzz.compare.reads"
-local Replicas = require "raft.fuzz.compare.replicas"
 local bare = require "raft.machine.bare"
+local compare = require "raft.fuzz.compare"
 local coverage = require "raft.coverage"
 local explain = require "raft.fuzz.compare.explain"
 local failures = require "raft.fuzz.run.failures"
-local migration = require "raft.fuzz.compare.migration"
 local random = require "raft.support.random"
 local restore = require "raft.fuzz.compare.restore"
 local warnings = require "raft.watcher.warnings"
@@ -283,14 +282,6 @@ function Runner:reach(key)
   end
 end
 
-local function compare(self, replicas)
-  replicas:test()
-  self.has_snapshots = restore.test(replicas)
-  if self.has_snapshots and self.options.sandbox then
-    migration.test(replicas)
-  end
-end
-
 --- Records the lines and the writes of this sequence as reached.
 function Runner:reach_code()
   for _, file in ipairs(self.handle:lines()) do
@@ -328,13 +319,7 @@ function Runner:finish(is_forced)
   end
   self.reads:check_state()
   if is_compared and self.log[1] and not self.failure then
-    local replicas = Replicas.new(self)
-    local ok, failure = pcall(compare, self, replicas)
-    replicas:close()
-    if not ok and type(failure) ~= "table" then
-      error(failure, 0)
-    end
-    self.failure = failure
+    self.failure = compare.all(self)
   end
   return not self.failure
 end
