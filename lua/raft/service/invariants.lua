@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- invariants.lua - what the parts of a service say about their state. Only lint
--- and the simulator call these functions (watcher/checks/invariants.lua).
+-- invariants.lua - what a machine, or a part of a service, says about its state.
+-- Only tests and tools call these functions (machine/invariants.lua).
 
 local running = require "raft.service.running"
 
@@ -13,14 +13,15 @@ local of_part = {} -- lists of { name, check }
 
 --- States something that is true of the state after every entry. Call it at the
 --- top of a file. See docs/debugging.md#invariants.
----@param part raft.Service
+---@param part table a service, or the table that the file of a plain machine
+--- returns
 ---@param name string names the invariant in reports
----@param check fun(self: raft.Service): boolean?, string? returns false or
+---@param check fun(self: table): boolean?, string? returns false or
 --- raises an error if the state is wrong
 function invariants.add(part, name, check)
-  if type(part) ~= "table" or not rawget(part, "_parts")
-     or type(name) ~= "string" or type(check) ~= "function" then
-    error("service.invariant: expected a service, a name and a function", 2)
+  if type(part) ~= "table" or type(name) ~= "string"
+     or type(check) ~= "function" then
+    error("service.invariant: expected a machine, a name and a function", 2)
   elseif running.entry or running.view then
     error("service.invariant: expected a call at the top of the file, got one"
       .. " in a handler", 2)
@@ -47,5 +48,9 @@ end
 invariants.call = attempts.around("watch", function(self, check)
   return check(self)
 end)
+
+--- For a plain machine, which lacks the field "service.library".
+invariants.plain = { of_part = of_part, running = running,
+  call_invariant = invariants.call }
 
 return invariants

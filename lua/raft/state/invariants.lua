@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- invariants.lua - calls the invariants of a service, for luaraft state
+-- invariants.lua - calls the invariants of a machine, for luaraft state
 -- --check. Like look.lua, this runs in the machine's own Lua state.
 
 local complaint = require "raft.machine.complaint"
 local error_text = require "raft.machine.error_text"
+local stated = require "raft.machine.invariants"
 
 local invariants = {}
 
@@ -14,14 +15,6 @@ local invariants = {}
 ---@field line integer the line in that file
 ---@field holds boolean false if it is broken, or has exceeded a limit
 ---@field message string? why it does not hold
-
-local function all_of(instance)
-  local library = instance["service.library"]
-  if not library then
-    return {}
-  end
-  return library.invariants_of(getmetatable(instance))
-end
 
 local function text_of(value)
   return error_text.text(value, tostring)
@@ -42,7 +35,7 @@ end
 ---@return raft.state.Invariant[]
 function invariants.list(instance)
   local list = {}
-  for i, invariant in ipairs(all_of(instance)) do
+  for i, invariant in ipairs((stated.of_instance(instance))) do
     local info = debug.getinfo(invariant.check, "S")
     list[i] = { name = invariant.name, file = info.short_src,
       line = info.linedefined }
@@ -57,8 +50,9 @@ end
 ---@return string? message nil: the invariant holds
 ---@return true? is_of_step it is a rule about a step, so a state cannot tell
 function invariants.check(instance, number, time_us)
-  local library = instance["service.library"]
-  local check = all_of(instance)[number].check
+  local all, library = stated.of_instance(instance)
+  local check = all[number].check
+  ---@cast library table
   library.running.begin()
   library.running.time, library.running.is_reading = time_us, true
   if library.call_invariant then -- the library of an old version lacks it

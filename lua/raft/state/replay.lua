@@ -199,7 +199,7 @@ end
 function replay.check(self, on_step)
   local answer = replay.look(self, version.encode { invariant = "list" })
   local list, broken = assert(answer.invariants), 0
-  need(list[1], ("expected a service that calls service.invariant, but the code"
+  need(list[1], ("expected a machine that calls service.invariant, but the code"
     .. " at entry %.0f has no invariant"):format(self.player.index),
     "not_found")
   for i, one in ipairs(list) do

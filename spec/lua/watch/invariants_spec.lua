@@ -111,10 +111,10 @@ describe("an invariant", function ()
     assert.matches('"small" is broken', machine:broken())
   end)
 
-  it("needs a service, a name and a function", function ()
+  it("needs a machine, a name and a function", function ()
     local _, message = workshop.open(
       watched.service 'service.invariant("small", function () end)')
-    assert.matches(":1: service.invariant: expected a service, a name and a"
+    assert.matches(":1: service.invariant: expected a machine, a name and a"
       .. " function", message)
   end)
 end)

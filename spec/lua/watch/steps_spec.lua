@@ -3,6 +3,7 @@
 -- steps_spec.lua - invariants that return a function: rules about a step.
 
 local watched = require "spec.lua.watch.watched"
+local workshop = require "spec.support.workshop"
 
 local NEVER_FALLS = [[local old = {}
   for key, value in pairs(self.all) do old[key] = value end
@@ -11,7 +12,54 @@ local TELLS = [[return function (command, ok, answer)
   return false, tostring(command and command[1]) .. " " .. tostring(ok) .. " "
     .. tostring(answer) end]]
 
+local PLAIN = [[
+  local Base = {}
+  local M = setmetatable({}, { __index = Base })
+  function M.new()
+    return { n = 0, apply = function (self, by)
+      self.n = self.n + by
+      return self.n
+    end }
+  end
+  require("raft.service").invariant(%s, "rule", function (self) %s end)
+  return M]]
+
 for _, head in ipairs { "", 'require "raft.atomic" ' } do
+  describe("an invariant of a plain machine " .. head, function ()
+    local function broken(part, rule)
+      local machine = watched.open(head .. PLAIN:format(part, rule))
+      machine:apply { command = 5 }
+      machine:apply { command = -7 }
+      return machine:broken()
+    end
+
+    it("is checked after each entry, also if it is inherited", function ()
+      for _, part in ipairs { "M", "Base" } do
+        assert.matches('"rule" is broken after entry 2, %-7: it returned false',
+          broken(part, "return self.n >= 0"))
+      end
+      assert.is_nil(broken("M", "return self.n >= -2"))
+    end)
+
+    it("may be a rule about a step, whose command is any value", function ()
+      assert.matches("entry 2, %-7: 5 %-7 %-2", broken("M", [[local n = self.n
+        return function (by, ok, answer)
+          return ok and answer > n, n .. " " .. by .. " " .. answer
+        end]]))
+    end)
+
+    it("is not that of another machine in the file", function ()
+      assert.is_nil(broken("{}", "return false"))
+    end)
+
+    it("is not checked unless the machine is watched", function ()
+      local handle = assert(workshop.open(head
+        .. PLAIN:format("M", "print(self.no.field)")))
+      assert.equal(1, handle:apply { { index = 1, command = 1 } }[1].value)
+      assert.is_nil(handle:broken())
+    end)
+  end)
+
   local function open(rule)
     return watched.open(head .. watched.service([[
       function S:init() self.all = { n = 0 } end

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- invariants.lua - checks the invariants of a service (service/invariants.lua)
+-- invariants.lua - checks the invariants of a machine (service/invariants.lua)
 -- after each entry, restore and upgrade. A broken one fails the run.
 --
 -- An invariant that returns a function is a rule about a step. It also runs
@@ -8,6 +8,7 @@
 
 local complaint = require "raft.machine.complaint"
 local private = require "raft.machine.private"
+local stated = require "raft.machine.invariants"
 local Survey = require "raft.watcher.checks.survey"
 
 local invariants = {}
@@ -80,9 +81,11 @@ end
 
 -- Returns what a judge learns of an entry: command, ok and answer. A client
 -- that is willing to wait sends its command inside "line.try".
-local function step_of(call, null)
+local function step_of(watcher)
+  local call, null = watcher.call, watcher.host.null
   local command, ok, answer = call.value, call.ok, call.result
-  if call.kind == "tick" or type(command) ~= "table" or command == null then
+  if call.kind == "tick" or command == null
+     or watcher.class and type(command) ~= "table" then
     return nil, ok
   elseif call.name and command[1] ~= call.name then
     command = command[2]
@@ -98,14 +101,13 @@ end
 
 -- Calls the invariant, or else its judge.
 local function check(watcher, invariant, instance, judge)
-  local host, running = watcher.host, watcher.library.running
+  local host, running = watcher.host, invariant.running
   local body = invariant.check
   if judge then
-    body = function() return judge(step_of(watcher.call, host.null)) end
+    body = function() return judge(step_of(watcher)) end
   end
-  local ok, count, first, message = collect(host.xpcall(
-    watcher.library.call_invariant or call_plainly, host.handler, instance,
-    body))
+  local ok, count, first, message = collect(host.xpcall(invariant.call,
+    host.handler, instance, body))
   if not ok then
     host.caught(first) -- raises it again if a limit is exceeded
     if first ~= running.NO_TIME then
@@ -140,8 +142,7 @@ local function prepare(watcher, invariant, instance)
     end
   end
   if invariant.is_of_step == nil then
-    invariant.is_of_step =
-      judge_from(watcher.library.call_invariant or call_plainly) ~= nil
+    invariant.is_of_step = judge_from(invariant.call) ~= nil
   end
   if invariant.is_of_step then -- a rollback would empty the judge's tables
     invariant.judge = judge_from(call_plainly)
@@ -150,7 +151,7 @@ end
 
 -- 'action' is check or prepare.
 local function run(action, watcher, invariant, instance, judge)
-  local running, survey = watcher.library.running, invariant.survey
+  local running, survey = invariant.running, invariant.survey
   local before = not watcher.host.is_brief
     and survey:take(invariant, instance)
   local was_reading = running.is_reading
@@ -184,16 +185,18 @@ local function run_paced(action, watcher, invariant, instance, judge)
 end
 
 ---@param watcher raft.watch.Watcher
+---@param first table the machine's instance
 ---@return table check
-function invariants.new(watcher)
-  if not watcher.library then
+function invariants.new(watcher, first)
+  local all, library = stated.of_instance(first)
+  if not library then
     return {}
   end
-  local running = watcher.library.running
-  local all = {}
-  for i, one in ipairs(watcher.library.invariants_of(watcher.class)) do
+  local running = library.running
+  for i, one in ipairs(all) do
     all[i] = { name = one.name, check = one.check, seconds = FIRST_SECONDS,
-      survey = Survey.new(watcher) }
+      survey = Survey.new(watcher), running = running,
+      call = library.call_invariant or call_plainly }
   end
   local skips_undone = watcher.host.is_brief and watcher.host.is_atomic
 
