@@ -32,7 +32,9 @@ local function load(self, name)
   local versions = self.cluster.versions
   local machine = assert(test_subject.find(name, versions.folder))
   local commands = Commands.new(machine, { seed = 1,
-    sandbox = self.read.sandbox, instructions = versions.machine.instructions })
+    sandbox = self.read.sandbox, instructions = versions.machine.instructions,
+    machine_options = self.read.machine_options,
+    keeps_guesses = not self.read.retypes })
   local report = self.report
   self.commands = commands
   report.is_guessed = not (commands.source or commands.handlers.is_declared)

@@ -10,6 +10,7 @@
 
 local Handlers = require "raft.fuzz.generate.handlers"
 local Names = require "raft.fuzz.generate.names"
+local Runner = require "raft.fuzz.run.runner"
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local files = require "raft.machine.files"
@@ -17,6 +18,7 @@ local input = require "raft.support.input"
 local limits = require "raft.support.user_code.limits"
 local lint_source = require "raft.fuzz.static.source"
 local random = require "raft.support.random"
+local retype = require "raft.fuzz.generate.retype"
 local subject = require "raft.machine.subject"
 
 ---@class raft.fuzz.Commands
@@ -49,6 +51,7 @@ local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
 
 -- Parsing a large source takes long, so the seeds of a run share the results.
 local main, latest = {}, {} -- for the main file, and for all files
+local retyped = {} -- the same for retype.run, by machine
 
 -- Returns the source of the machine and of the modules that it requires. If a
 -- string literal in the machine's source names a module, this function assumes
@@ -83,9 +86,36 @@ local function vocabulary_of(texts)
   return latest.vocabulary
 end
 
+-- The trials have a seed of their own, so all seeds get the same types.
+local function correct_guesses(self, options)
+  local machine = self.subject.machine
+  local key = latest.key .. select(2, core.encode { options.machine_options })
+  if not retyped[machine] or retyped[machine].key ~= key then
+    local given = { machine = machine, seed = 1, sandbox = options.sandbox,
+      machine_options = options.machine_options, keeps_guesses = true }
+    local runner = Runner.new(machine, given)
+    runner.counts_lines = false
+    retyped[machine] = { key = key,
+      found = retype.run(Commands.new(machine, given), runner) }
+  end
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(self.handlers[noun]) do
+      handler.retyped = retyped[machine].found[noun .. " " .. handler.name]
+    end
+  end
+end
+
+---@class raft.fuzz.CommandsOptions
+---@field seed integer
+---@field sandbox boolean?
+---@field instructions integer?
+---@field machine_options any?
+---@field keeps_guesses boolean? even those that are always refused
+---@field search_calls integer? implies keeps_guesses, for the seeds of 1.5.0
+
 --- Makes a generator of commands.
 ---@param name string a module name, or the path of the machine's file
----@param options { seed: integer, sandbox: boolean, instructions: integer? }
+---@param options raft.fuzz.CommandsOptions|raft.lint.Options
 ---@return raft.fuzz.Commands
 function Commands.new(name, options)
   local machine, path = assert(subject.find(name))
@@ -114,6 +144,10 @@ function Commands.new(name, options)
     self.source = source
   elseif source then
     source:close()
+    if retype.suspects(self)[1]
+       and not (options.keeps_guesses or options.search_calls) then
+      limits.uncounted(function() correct_guesses(self, options) end)
+    end
   end
   return self
 end
@@ -207,10 +241,13 @@ local function choose_caller(self, call, noun, owner)
     owner)
 end
 
--- Makes a call without the machine's generator.
-local function invent(self, noun)
+--- Makes a call without the machine's generator.
+---@param noun "command"|"question"
+---@param mix raft.machine.Handler[]? those to choose from
+---@return any
+function Commands:invent(noun, mix)
   local call, caller = self.handlers:guess(noun, self.generator,
-    noun == "command" and self.mix or nil)
+    mix or noun == "command" and self.mix or nil)
   self.named = choose_caller(self, call, noun, caller)
   return call or guess(self)
 end
@@ -236,7 +273,7 @@ function Commands:draw()
   if self.problem then
     return nil, self.problem -- a guess might bypass the machine's generator
   elseif not self.source then
-    return invent(self, "command")
+    return self:invent("command")
   end
   local drawn, message = request(self, self:random_bits(), {})
   self.is_generated = drawn and drawn.value ~= nil or nil
@@ -245,7 +282,7 @@ function Commands:draw()
   elseif drawn.value == nil and self.handlers.samples then
     drawn.is_question = self.handlers.question[1] ~= nil
       and self.generator:number(QUESTION_ODDS) == 1
-    drawn.value = invent(self, drawn.is_question and "question" or "command")
+    drawn.value = self:invent(drawn.is_question and "question" or "command")
     drawn.caller = drawn.caller or self.named
   elseif drawn.caller then
     self.has_checks = true
@@ -283,7 +320,7 @@ function Commands:question()
     self.named = asked[2]
     return asked[1]
   end
-  return invent(self, "question")
+  return self:invent("question")
 end
 
 --- Half of the time, returns a question that runs the rules of raft.callers.

@@ -2,7 +2,7 @@
 --
 -- handlers.lua - guesses the commands and questions of a service from the names
 -- of its handlers' parameters, and from the commands that have succeeded.
--- Declared arguments need no guess; see samples.lua.
+-- retype.lua corrects those guesses. Declared arguments need none: samples.lua.
 
 local Samples = require "raft.fuzz.generate.samples"
 
@@ -28,6 +28,14 @@ local GUESSES = {
       "revision" } }, -- a number from a result
   { { "" }, { "a", "b", "c" } },
 }
+
+-- What may replace a guess, best first. A duration in seconds comes before
+-- numbers, which would be taken for microseconds. false: a number from a result.
+local TYPES = { { "a", "b", "c" }, { "20ms", "100ms", "1s" }, { 1, 2, 3 },
+  false, { true, false }, { {} } }
+--- Positions in TYPES, each as often as it is likely.
+Handlers.LIKELY_TYPES = { 1, 1, 1, 2, 3, 3, 3, 4, 5, 6 }
+local FIRST_GUESS_ODDS = 4 -- where it may succeed in a rare state
 
 ---@param description raft.machine.Description|raft.fuzz.Handlers|nil nil: the
 --- machine does not load
@@ -149,8 +157,16 @@ function Handlers:guess(noun, generator, mix)
     return self.samples:call(handler, generator)
   end
   local list = { handler.name } ---@type any[]
+  local types = handler.retyped and handler.retyped.types
+  if types and handler.retyped.may_fit
+     and generator:number(FIRST_GUESS_ODDS) == 1 then
+    types = nil
+  end
   for i, parameter in ipairs(handler.parameters) do
     local values = candidates_of(self, noun, parameter)
+    if types and types[i] > 0 then
+      values = TYPES[types[i]] or self.numbers
+    end
     list[i + 1] = values[generator:number(#values)]
   end
   return list

@@ -1,0 +1,132 @@
+-- SPDX-License-Identifier: MIT
+--
+-- retype.lua - corrects the guesses of handlers.lua by asking the machine.
+--
+-- A name such as 'account' does not tell a type. So before a test, a spare copy
+-- of the service gets random calls. If a handler accepts none, other types are
+-- tried for its arguments. The errors of these trials reach no report.
+
+local Handlers = require "raft.fuzz.generate.handlers"
+local refusal = require "raft.support.refusal"
+local tables = require "raft.support.tables"
+
+local retype = {}
+
+local CALLS_MAX, WORK_MAX = 2000, 600000 -- see run/work.lua
+local FIRST_SHARE = 0.2 -- of both; these calls use only the first guesses
+local SEQUENCE_CALLS, PAUSE_ODDS, PAUSE_MAX_US = 100, 12, 86400 * 1000000
+
+---@class raft.fuzz.Retyped
+---@field types integer[]? by parameter, a position in TYPES of handlers.lua;
+--- 0: the first guess
+---@field may_fit boolean? the state may be why the first guesses were refused
+
+---@class raft.fuzz.Suspect: raft.fuzz.Retyped
+---@field noun "command"|"question"
+---@field handler raft.machine.Handler has accepted no first guess so far
+
+--- Lists the author's handlers whose arguments are guessed.
+---@param commands raft.fuzz.Commands
+---@return raft.fuzz.Suspect[]
+function retype.suspects(commands)
+  local suspects = {}
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(commands.handlers[noun]) do
+      if handler.parameters[1] and not handler.types
+         and not tables.contains(commands.open or {}, handler.name) then
+        table.insert(suspects, { noun = noun, handler = handler })
+      end
+    end
+  end
+  return suspects
+end
+
+-- After a success, only types nearer to the first guess are tried. So an
+-- argument that the handler does not check returns to that guess.
+local function draw_types(commands, suspect, by_name)
+  local types, generator = {}, commands.generator
+  for i, name in ipairs(suspect.handler.parameters) do
+    local best = suspect.types and suspect.types[i]
+    if generator:number(2) == 1 then
+      types[i] = best or by_name[name] or 0
+    elseif best then
+      types[i] = generator:number(best + 1) - 1
+    else
+      types[i] = commands:pick(Handlers.LIKELY_TYPES)
+    end
+  end
+  return types
+end
+
+-- Returns whether the call has succeeded, and else whether it was well-formed.
+local function call(commands, runner, noun, mix)
+  local value = commands:invent(noun, mix)
+  local caller = commands:caller()
+  local ok, answer = runner:play(runner:step(
+    noun == "command" and "propose" or "query", value, caller))
+  if ok and noun == "command" then
+    commands:note(value, answer, caller)
+    return answer ~= false, true
+  end
+  local _, code = refusal.of_service(answer, "apply_failed")
+  return ok, code ~= nil and code ~= "invalid"
+end
+
+-- Returns whether the first guesses have succeeded.
+local function try(commands, runner, suspect, types, by_name)
+  local handler, is_first = suspect.handler, true
+  for _, position in ipairs(types or {}) do
+    is_first = is_first and position == 0
+  end
+  handler.retyped = { types = types }
+  local ok, is_valid = call(commands, runner, suspect.noun, { handler })
+  if is_first then
+    suspect.may_fit = suspect.may_fit or is_valid
+  elseif ok then
+    suspect.types = types
+    for i, name in ipairs(handler.parameters) do
+      by_name[name] = types[i]
+    end
+  end
+  handler.retyped = not (ok and is_first) and suspect or nil
+  return ok and is_first
+end
+
+--- Finds other types for the handlers that accept none of the first guesses.
+---@param commands raft.fuzz.Commands it is of no use afterwards
+---@param runner raft.fuzz.Runner
+---@return table<string, raft.fuzz.Retyped> by "NOUN NAME"
+function retype.run(commands, runner)
+  local suspects, by_name, found = retype.suspects(commands), {}, {}
+  local generator, own = commands.generator, commands:own()
+  for calls = 0, CALLS_MAX - 1, 2 do
+    local share = math.max(calls / CALLS_MAX, runner.work / WORK_MAX)
+    if not suspects[1] or share >= 1 then
+      break
+    elseif calls % SEQUENCE_CALLS == 0 or runner.failure then
+      runner:reset()
+      commands:forget()
+      if runner.failure then
+        break
+      end
+    elseif runner.wanted and generator:number(PAUSE_ODDS) == 1 then
+      runner:play(runner:step("advance",
+        math.min(runner:until_tick(), PAUSE_MAX_US)))
+    end
+    local at = generator:number(#suspects)
+    local types = share >= FIRST_SHARE
+      and draw_types(commands, suspects[at], by_name) or nil
+    if try(commands, runner, suspects[at], types, by_name) then
+      table.remove(suspects, at)
+    end
+    call(commands, runner, "command", own) -- a suspect may need an earlier call
+  end
+  runner:close()
+  for _, suspect in ipairs(suspects) do
+    found[suspect.noun .. " " .. suspect.handler.name] =
+      { types = suspect.types, may_fit = suspect.may_fit }
+  end
+  return found
+end
+
+return retype
