@@ -77,6 +77,18 @@ function subject.describe(given)
   return description, problem
 end
 
+--- Lists the strings that a machine knows; none if they exceed its limits.
+---@param given raft.machine.Subject
+---@return raft.machine.Constants
+function subject.constants(given)
+  local generator, status, found = subject.load(given), nil, nil
+  if generator then
+    status, found = generator:query "constants"
+    generator:close()
+  end
+  return status == "ok" and found or { strings = {}, fields = {} }
+end
+
 --- Explains why a cluster with the default limits cannot store a machine.
 ---@param given raft.machine.Subject
 ---@return string? message nil: the code fits, or does not load

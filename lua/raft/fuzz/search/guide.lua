@@ -9,6 +9,7 @@ local Rows = require "raft.fuzz.search.rows"
 local Parameters = require "raft.fuzz.search.parameters"
 local checkpoints = require "raft.fuzz.run.checkpoints"
 local features = require "raft.fuzz.search.features"
+local subject = require "raft.machine.subject"
 local work = require "raft.fuzz.run.work"
 
 ---@class raft.fuzz.Guide
@@ -39,7 +40,7 @@ local BYTES_PER_WORK = 6
 ---@param commands raft.fuzz.Commands
 ---@return raft.fuzz.Guide
 function Guide.new(runner, commands)
-  local rows = Rows.new()
+  local rows = Rows.new(subject.constants(commands.subject))
   return setmetatable({ runner = runner, commands = commands, rows = rows,
     parameters = Parameters.new(rows, commands.generator),
     corpus = Corpus.new(commands), tries = {}, gains = {}, bytes = 0 }, Guide)

@@ -129,10 +129,13 @@ end
 
 local function borrow(self, arg, taken)
   local column, most = choose_column(self, arg, taken[#taken]), -math.huge
+  -- A status makes a bad name for something new, but a constant may be an id.
+  local takes_words = column and has_same_name(arg, column)
+    or arg.param.best >= BOUND
   for _, row in ipairs(column and self.rows.view.rows[column.kind] or {}) do
     local value = row.cells[column]
     if value and fits(arg, value) and (type(value) == "number"
-       or not self.rows.is_word[value] or has_same_name(arg, column)) then
+       or takes_words or not self.rows.is_word[value]) then
       local noise = chance(self)
       local score = closeness(row, column, taken)
         + noise * noise * success_rate(arg.param, row.shape)

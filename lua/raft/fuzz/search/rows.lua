@@ -3,8 +3,11 @@
 -- rows.lua - reads a machine's state as if it were a database.
 --
 -- Each item of a list, a map or a collection is a row, and so is the state
--- itself. The values at one path, such as shards.*.owner, form a column. A key
--- of letters is a field, unless a client has sent it. Other keys name items.
+-- itself. The values at one path, such as shards.*.owner, form a column. Some
+-- keys are fields, and the others name items. Some strings are words, such as a
+-- status, and the others are names. The machine's constants tell them apart. So
+-- does the spelling, for strings of a library or those that a handler computes.
+-- What a client has sent is neither a field nor a word.
 --
 -- A row's shape is a hash of its flags, its words and the signs of its numbers.
 -- Hashes are combined by addition, so that the order of 'next' cannot matter.
@@ -72,13 +75,9 @@ local function hash_of(key)
   return hash
 end
 
-local function is_field(key)
+local function has_only_letters(key)
   return type(key) == "string" and #key <= WORD_BYTES
     and key:find "^[%a_]+$" ~= nil
-end
-
-local function is_word(text)
-  return #text > 1 and is_field(text)
 end
 
 local function memoized(compute)
@@ -91,8 +90,15 @@ local function memoized(compute)
   end })
 end
 
+---@param constants raft.machine.Constants
 ---@return raft.fuzz.Rows
-function Rows.new()
+function Rows.new(constants)
+  local function is_field(key)
+    return constants.fields[key] or has_only_letters(key)
+  end
+  local function is_word(text)
+    return constants.strings[text] or #text > 1 and has_only_letters(text)
+  end
   return setmetatable({ root = { name = "", hash = 1, inner = {} },
     columns = {}, is_field = memoized(is_field), is_word = memoized(is_word),
     hashes = memoized(hash_of) }, Rows)
@@ -100,7 +106,8 @@ end
 
 -- The key "*" stands for the items of a table, and "#" for their keys.
 local function add_path(self, path, key)
-  path.inner[key] = { name = is_field(key) and key or path.name, inner = {},
+  local is_items = key == "*" or key == "#"
+  path.inner[key] = { name = is_items and path.name or key, inner = {},
     hash = mix(path.hash, self.hashes[key]), is_key = key == "#" }
   return path.inner[key]
 end
@@ -207,7 +214,9 @@ function Rows:read(bytes)
   if own then
     state[private.FIELD] = summary_of(own)
     for name, map in next, own.maps or {} do
-      state[private.FIELD][name] = is_field(name) and map or nil
+      if self.is_field[name] or self.is_word[name] then
+        state[private.FIELD][name] = map
+      end
     end
   end
   self.view = view
