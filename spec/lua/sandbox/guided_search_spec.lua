@@ -65,6 +65,51 @@ describe("the guided search #slow", function()
     assert.equal("error", runner.failure.kind)
   end)
 
+  -- Each wrong digit leads back to the first of ten stages.
+  local function lock(stages, field)
+    return stages .. ([[
+      function S:init() self.lock = { FIELD = stage(1) } end
+      args.command(S, "turn", { digit = args.enum { "n", "e", "s", "w" } })
+      function S.command:turn(digit)
+        local at = 1
+        while self.lock.FIELD ~= stage(at) do at = at + 1 end
+        local is_right = digit == ("nwsenesww"):sub(at, at)
+        self.lock.FIELD = stage(is_right and at + 1 or 1)
+        self.is_wrong = is_right and at == 9
+      end]]):gsub("FIELD", field) .. HOLDS
+  end
+
+  local LITERALS = [=[
+    local function stage(at)
+      return (select(at, "in-review", "in review", "tier1", 'won\'t', "A", "B",
+        "\195\169", [[x.y]], "4", "done!"))
+    end ]=]
+
+  for name, text in pairs {
+    ["literals of any spelling"] = lock(LITERALS, "stage"),
+    ["a field with a digit"] = lock(LITERALS, "stage1"),
+    ["the computed choices of a schema"] = lock([[
+      local function stage(at) return "tier" .. at end
+      local all = {}
+      for at = 1, 10 do all[at] = stage(at) end
+      require("raft.records").define(S, "unused",
+        { schema = { stage = args.enum(all) } }) ]], "stage"),
+  } do
+    it("tells states apart by " .. name, function()
+      assert.equal("failure", run(text, 1500).ended)
+    end)
+  end
+
+  it("takes an argument from a constant in the state", function()
+    assert.equal("failure", run([[
+      function S:init() self.items = { { code = "sku-17" } } end
+      args.command(S, "buy", { what = args.string() })
+      function S.command:buy(what)
+        if what ~= self.items[1].code then self:refuse "unknown" end
+        self.is_wrong = true
+      end]] .. HOLDS, 100).ended)
+  end)
+
   it("stays within declared ranges", function()
     assert_passes([[
       local apply = S.apply
@@ -155,6 +200,25 @@ describe("the guided search #slow", function()
         function S.command:idle() end ]] .. text)
       assert.equal("work", report.ended)
       assert.is_true(report.calls < 100)
+    end)
+  end
+
+  for name, text in pairs {
+    ["a large call"] = [[
+      args.command(S, "go",
+        { all = args.list(args.boolean(), { min = 200, max = 200 }) })]],
+    ["many small rows"] = [[
+      function S:init()
+        self.all = {}
+        for i = 1, 2000 do self.all[i] = 0 end
+      end]],
+    ["many handlers"] = "for i = 1, 800 do S.question['q' .. i] = print end",
+  } do
+    it("counts the work of " .. name, function()
+      finally(constants.lower("raft.fuzz.search", "WORK", 8500000, 200000))
+      local report = run(text .. " function S.command:go() end")
+      assert.equal("work", report.ended)
+      assert.is_true(report.calls < 100, report.calls)
     end)
   end
 

@@ -55,6 +55,7 @@ local function read(self)
   end
   self.is_unread = not bytes
   self.rows:read(bytes)
+  work.charge_size(self.runner, "read", self.rows.view.size)
 end
 
 --- Begins a sequence.
@@ -108,8 +109,10 @@ end
 function Guide:draw()
   local tries, gains, most = self.tries, self.gains, -1
   work.charge(self.runner, DRAW_WORK)
+  work.charge_size(self.runner, "scan", self.rows.view.size)
   for i = 1, CANDIDATES do
     local drawn = draw_candidate(self)
+    work.charge_size(self.runner, "call", work.size_of(drawn.value))
     if drawn.message or drawn.is_question and i == 1 then
       return drawn
     end

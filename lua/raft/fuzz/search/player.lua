@@ -60,6 +60,8 @@ end
 
 --- Begins a round, and forgets the calls of earlier ones.
 function Player:begin()
+  local handlers = self.commands.handlers
+  work.charge_size(self.runner, "round", #handlers.command + #handlers.question)
   self.commands:forget()
   self.rounds, self.waiters, self.successes = self.rounds + 1, {}, {}
 end
@@ -210,6 +212,7 @@ function Player:play(step, observe)
     return nil
   end
   local ok, answer = self.runner:play(step)
+  work.charge_size(self.runner, "call", work.size_of(step.value))
   if ok and step.verb == "propose" then
     step.is_ok, step.answer = true, answer
     note_success(self, step, answer)

@@ -35,6 +35,7 @@ local private = require "raft.machine.private"
 ---@field by_id table<integer, raft.fuzz.Row>
 ---@field has table<raft.fuzz.Column, true> those with a value
 ---@field counts table<integer, integer> of shapes
+---@field size integer how many cells it has
 ---@field may_widen boolean unknown keys may be fields
 ---@field peaks table<raft.fuzz.Column, number> its greatest number
 ---@field shapes table<any, integer> of the rows with each key
@@ -126,7 +127,7 @@ local function add_cell(self, row, path, value, kind)
   elseif self.is_word[value] then
     class = self.hashes[value]
   end
-  row.cells[path], view.has[path] = value, true
+  row.cells[path], view.has[path], view.size = value, true, view.size + 1
   row.shape = row.shape + path.hash * class % PRIME
 end
 
@@ -207,7 +208,7 @@ end
 --- Reads a state into self.view.
 ---@param bytes string? the encoded state; nil: the view becomes empty
 function Rows:read(bytes)
-  local view = { rows = {}, by_id = {}, has = {}, peaks = {},
+  local view = { rows = {}, by_id = {}, has = {}, peaks = {}, size = 0,
     shapes = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX }
   local state, known = bytes and select(2, core.decode(bytes)), #self.columns
   local own = private.of(state)
