@@ -107,6 +107,14 @@ describe("the search of luaraft sim #once", function()
     assert.matches(line.failure.text, out, 1, true)
   end)
 
+  it("counts its successes beside those of the seeds", function()
+    local _, out = sim(WORKS, "--seed 1 --search-steps 200")
+    local knocks, opens = out:match("open 0%).*close 0\n  search: [^\n]*\n"
+      .. "    succeeded: knock (%d+), open ([1-9]%d*)\n    timers: close [1-9]")
+    assert.is_string(knocks, out)
+    assert.is_true(knocks + opens <= 200) -- a restored step counts once
+  end)
+
   it("adds the successes and lines of all processes", function()
     local flags = "--seed 1 --strict --min-coverage 100"
     assert.equal(1, (sim(WORKS, flags)))

@@ -70,7 +70,7 @@ local BACKSTOP_US = 40 * SECOND
 ---@class raft.fuzz.Searched
 ---@field runner raft.fuzz.Runner closed; it has the last round and its failure
 ---@field remarks raft.fuzz.Failure[] the other failures, with their 'calls'
----@field succeeded table<string, table<string, true>> by noun and name
+---@field succeeded table<string, table<string, integer>> by noun and name
 ---@field line_hits raft.coverage.File[] after a pass with the cheap checks
 
 -- Returns a function that tells why the search must end, if it must.
@@ -125,7 +125,7 @@ local function keep_new(self, features)
   local runner = self.runner
   for _, note in ipairs(runner.handle and runner.handle:notes() or {}) do
     if note.noun == "timer" then
-      self.player.succeeded.timer[note.name] = true
+      self.player:count_successes("timer", note.name, note.count)
       runner:reach(note.key)
     end
   end

@@ -179,7 +179,7 @@ describe("the guided search #slow", function()
         self:after("1s", "ring")
       end
       function S.timer:ring() end]], 200)
-    assert.same({ ring = true }, report.succeeded.timer)
+    assert.is_true(report.succeeded.timer.ring > 0)
   end)
 
   it("goes on after a Lua error, until nothing new turns up", function()

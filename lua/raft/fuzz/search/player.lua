@@ -21,7 +21,7 @@ local work = require "raft.fuzz.run.work"
 ---@field successes table<table, integer> of this round, by handler
 ---@field rounds integer every second one queries the guards that refuse
 ---@field calls integer
----@field succeeded table<string, table<string, true>> by noun and name
+---@field succeeded table<string, table<string, integer>> by noun and name
 ---@field limit fun(calls: integer): string? is called after each step
 ---@field ended string? what 'limit' has returned
 local Player = {}
@@ -159,16 +159,25 @@ end
 
 -- ---- playing steps ----------------------------------------------------------
 
-local function reach(self, noun, call)
+--- Counts successes of a handler, for the summary.
+---@param noun "command"|"question"|"timer"
+---@param name string
+---@param count integer
+function Player:count_successes(noun, name, count)
+  self.succeeded[noun][name] = (self.succeeded[noun][name] or 0) + count
+end
+
+local function reach(self, noun, call, count)
   local handler = self.commands.handlers:find(call, noun)
   if handler then
     self.runner:reach(handler)
-    self.succeeded[noun][handler.name] = true
+    self:count_successes(noun, handler.name, count)
   end
   return handler
 end
 
-local function note_success(self, step, answer)
+-- 'count' is 0 for a step that was counted before.
+local function note_success(self, step, answer, count)
   local command, name = step.value, nil
   if self.commands.handlers.command[1] and type(command) == "table" then
     name = command[1]
@@ -178,10 +187,10 @@ local function note_success(self, step, answer)
       caller = step.caller, is_generated = step.is_generated })
   elseif name == "line.try" then
     self.commands:note(command[2], answer.result, step.caller)
-    self.succeeded.command[command[2][1]] = true
+    self:count_successes("command", command[2][1], count)
   elseif name ~= "line.leave" then
     self.commands:note(command, answer, step.caller)
-    local handler = reach(self, "command", command)
+    local handler = reach(self, "command", command, count)
     self.runner.has_succeeded = true
     if handler then
       self.successes[handler] = (self.successes[handler] or 0) + 1
@@ -215,9 +224,9 @@ function Player:play(step, observe)
   work.charge_size(self.runner, "call", work.size_of(step.value))
   if ok and step.verb == "propose" then
     step.is_ok, step.answer = true, answer
-    note_success(self, step, answer)
+    note_success(self, step, answer, 1)
   elseif ok and step.verb == "query" then
-    reach(self, "question", step.value)
+    reach(self, "question", step.value, 1)
   end
   if observe and step.verb ~= "query" then
     observe(step, ok)
@@ -236,7 +245,7 @@ end
 function Player:recall()
   for _, step in ipairs(self.runner.steps) do
     if step.is_ok then
-      note_success(self, step, step.answer)
+      note_success(self, step, step.answer, 0)
     end
   end
 end

@@ -126,6 +126,8 @@ local function add_report(total, report)
   total.search_us = (total.search_us or 0) + report.seconds * 1e6
   sum.ended = report.ended
   sum.too_large = sum.too_large or report.is_too_large
+  totals.sum(sum.handlers, report.succeeded.command)
+  totals.sum(sum.timers, report.succeeded.timer)
   coverage.add(total.line_hits, report.line_hits)
   for _, note in ipairs(total.notes) do
     local names = report.succeeded[note.noun] or {}
@@ -174,7 +176,12 @@ function sim_search.run(subject, total, given, show)
   if given.search_seed then
     seed = given.search_seed + (given.shard and given.shard.number - 1 or 0)
   end
-  total.search, total.found = { seed = seed, calls = 0 }, {}
+  total.search = { seed = seed, calls = 0, handlers = core.map {},
+    timers = core.map {} }
+  total.found = {}
+  for name in pairs(total.driven and total.driven.handlers or {}) do
+    total.search.handlers[name] = 0
+  end
   local failure
   prints.mute(true)
   for _, report in ipairs(search_all(subject, given, seed, progress)) do
