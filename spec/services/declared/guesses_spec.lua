@@ -1,0 +1,97 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Arguments without a declaration: a guess that is always refused changes its
+-- type, and any other guess stays.
+
+local Commands = require "raft.fuzz.generate.commands"
+local drive = require "raft.drive"
+local files = require "spec.lua.unit.files"
+local ordered = require "raft.ordered"
+
+-- Returns the types of the calls of a handler, such as "number string".
+local function types_of(text, name, search_calls)
+  local commands = Commands.new(files.service(text),
+    { seed = 1, sandbox = true, search_calls = search_calls })
+  local seen = {}
+  for _ = 1, 100 do
+    for _, call in ipairs { (commands:next()), (commands:question()) } do
+      if type(call) == "table" and call[1] == name then
+        local types = {}
+        for at = 2, #call do
+          types[at - 1] = type(call[at])
+        end
+        seen[table.concat(types, " ")] = true
+      end
+    end
+  end
+  return table.concat(ordered.keys(seen), ", ")
+end
+
+local WITHDRAW = [[
+  function S.command:withdraw(account, amount, note)
+    service.text(account, "account")
+    self.is_overdrawn = true
+  end]]
+
+describe("a guessed argument", function()
+  after_each(files.remove)
+
+  it("changes its type, unlike those that the handler ignores", function()
+    assert.equal("string number string", types_of(WITHDRAW, "withdraw"))
+  end)
+
+  it("keeps its type in the search of 1.5.0", function()
+    assert.equal("number number string", types_of(WITHDRAW, "withdraw", 10))
+  end)
+
+  it("changes together with others, also after a Lua error", function()
+    assert.equal("string string number", types_of([[
+      function S.command:send(account, country, cents)
+        return #account + #country + cents
+      end]], "send"))
+  end)
+
+  it("changes in a query, and to a boolean", function()
+    assert.equal("boolean", types_of([[
+      function S.command:go() end
+      function S.question:list(all) assert(type(all) == "boolean") end
+    ]], "list"))
+  end)
+
+  it("becomes a duration with a unit", function()
+    assert.equal("string", types_of([[
+      function S.command:wait(span) service.duration(span) end]], "wait"))
+  end)
+
+  it("stays in use if a rare state may accept it", function()
+    assert.equal("number, string", types_of([[
+      function S:init() self.known = {} end
+      function S.command:open(name) self.known[name] = true end
+      function S.command:close(account)
+        if not self.known[account] then self:refuse "unknown" end
+      end]], "close"))
+  end)
+
+  it("stays if it succeeds, even late, or if no other type does", function()
+    local text = [[
+      function S:init() self.calls = 0 end
+      function S.command:go() self.calls = self.calls + 1 end
+      function S.command:late(count)
+        if type(count) == "number" and self.calls < 15 then
+          self:refuse "invalid"
+        end
+      end
+      function S.command:never(count) self:refuse "invalid" end]]
+    assert.equal("number", types_of(text, "late"))
+    assert.equal("number", types_of(text, "never"))
+  end)
+
+  it("changes in a scenario only on request, so old files replay", function()
+    local path = files.service(WITHDRAW)
+    local function successes(retypes)
+      return drive.scenario { machine = path, members = 1, retypes = retypes,
+        steps = { { "call", 1 } } }:run().driven.counts.succeeded
+    end
+    assert.same({ 0, 1 }, { successes(nil), successes(true) })
+  end)
+end)
