@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- invariants.lua - what a machine, or a part of a service, says about its state.
+-- invariants.lua - what a machine or a part of a service says about its state.
 -- Only tests and tools call these functions (machine/invariants.lua).
 
 local running = require "raft.service.running"

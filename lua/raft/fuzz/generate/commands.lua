@@ -10,7 +10,6 @@
 
 local Handlers = require "raft.fuzz.generate.handlers"
 local Names = require "raft.fuzz.generate.names"
-local Runner = require "raft.fuzz.run.runner"
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local files = require "raft.machine.files"
@@ -51,7 +50,6 @@ local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
 
 -- Parsing a large source takes long, so the seeds of a run share the results.
 local main, latest = {}, {} -- for the main file, and for all files
-local retyped = {} -- the same for retype.run, by machine
 
 -- Returns the source of the machine and of the modules that it requires. If a
 -- string literal in the machine's source names a module, this function assumes
@@ -86,36 +84,10 @@ local function vocabulary_of(texts)
   return latest.vocabulary
 end
 
--- The trials have a seed of their own, so all seeds get the same types.
-local function correct_guesses(self, options)
-  local machine = self.subject.machine
-  local key = latest.key .. select(2, core.encode { options.machine_options })
-  if not retyped[machine] or retyped[machine].key ~= key then
-    local given = { machine = machine, seed = 1, sandbox = options.sandbox,
-      machine_options = options.machine_options, keeps_guesses = true }
-    local runner = Runner.new(machine, given)
-    runner.counts_lines = false
-    retyped[machine] = { key = key,
-      found = retype.run(Commands.new(machine, given), runner) }
-  end
-  for _, noun in ipairs { "command", "question" } do
-    for _, handler in ipairs(self.handlers[noun]) do
-      handler.retyped = retyped[machine].found[noun .. " " .. handler.name]
-    end
-  end
-end
-
----@class raft.fuzz.CommandsOptions
----@field seed integer
----@field sandbox boolean?
----@field instructions integer?
----@field machine_options any?
----@field keeps_guesses boolean? even those that are always refused
----@field search_calls integer? implies keeps_guesses, for the seeds of 1.5.0
-
 --- Makes a generator of commands.
 ---@param name string a module name, or the path of the machine's file
----@param options raft.fuzz.CommandsOptions|raft.lint.Options
+---@param options table 'seed', 'sandbox', 'instructions' and 'machine_options'.
+--- With 'keeps_guesses' or 'search_calls', no guess changes its type
 ---@return raft.fuzz.Commands
 function Commands.new(name, options)
   local machine, path = assert(subject.find(name))
@@ -144,9 +116,10 @@ function Commands.new(name, options)
     self.source = source
   elseif source then
     source:close()
-    if retype.suspects(self)[1]
-       and not (options.keeps_guesses or options.search_calls) then
-      limits.uncounted(function() correct_guesses(self, options) end)
+    if not (options.keeps_guesses or options.search_calls) then
+      limits.uncounted(function()
+        retype.correct(self, options, latest.key, Commands.new)
+      end)
     end
   end
   return self

@@ -30,7 +30,7 @@ local GUESSES = {
 }
 
 -- What may replace a guess, best first. A duration in seconds comes before
--- numbers, which would be taken for microseconds. false: a number from a result.
+-- numbers, which would count as microseconds. false: a number from a result.
 local TYPES = { { "a", "b", "c" }, { "20ms", "100ms", "1s" }, { 1, 2, 3 },
   false, { true, false }, { {} } }
 --- Positions in TYPES, each as often as it is likely.

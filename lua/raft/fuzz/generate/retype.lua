@@ -7,6 +7,8 @@
 -- tried for its arguments. The errors of these trials reach no report.
 
 local Handlers = require "raft.fuzz.generate.handlers"
+local Runner = require "raft.fuzz.run.runner"
+local core = require "raft.core"
 local refusal = require "raft.support.refusal"
 local tables = require "raft.support.tables"
 
@@ -15,6 +17,8 @@ local retype = {}
 local CALLS_MAX, WORK_MAX = 2000, 600000 -- see run/work.lua
 local FIRST_SHARE = 0.2 -- of both; these calls use only the first guesses
 local SEQUENCE_CALLS, PAUSE_ODDS, PAUSE_MAX_US = 100, 12, 86400 * 1000000
+
+local known = {} -- the latest result for each machine, which all seeds share
 
 ---@class raft.fuzz.Retyped
 ---@field types integer[]? by parameter, a position in TYPES of handlers.lua;
@@ -25,10 +29,9 @@ local SEQUENCE_CALLS, PAUSE_ODDS, PAUSE_MAX_US = 100, 12, 86400 * 1000000
 ---@field noun "command"|"question"
 ---@field handler raft.machine.Handler has accepted no first guess so far
 
---- Lists the author's handlers whose arguments are guessed.
----@param commands raft.fuzz.Commands
+-- Lists the author's handlers whose arguments are guessed.
 ---@return raft.fuzz.Suspect[]
-function retype.suspects(commands)
+local function suspects_of(commands)
   local suspects = {}
   for _, noun in ipairs { "command", "question" } do
     for _, handler in ipairs(commands.handlers[noun]) do
@@ -92,12 +95,9 @@ local function try(commands, runner, suspect, types, by_name)
   return ok and is_first
 end
 
---- Finds other types for the handlers that accept none of the first guesses.
----@param commands raft.fuzz.Commands it is of no use afterwards
----@param runner raft.fuzz.Runner
----@return table<string, raft.fuzz.Retyped> by "NOUN NAME"
-function retype.run(commands, runner)
-  local suspects, by_name, found = retype.suspects(commands), {}, {}
+-- Returns the suspects that remain, with the types that have succeeded.
+local function run_trials(commands, runner)
+  local suspects, by_name = suspects_of(commands), {}
   local generator, own = commands.generator, commands:own()
   for calls = 0, CALLS_MAX - 1, 2 do
     local share = math.max(calls / CALLS_MAX, runner.work / WORK_MAX)
@@ -122,11 +122,32 @@ function retype.run(commands, runner)
     call(commands, runner, "command", own) -- a suspect may need an earlier call
   end
   runner:close()
-  for _, suspect in ipairs(suspects) do
-    found[suspect.noun .. " " .. suspect.handler.name] =
-      { types = suspect.types, may_fit = suspect.may_fit }
+  return suspects
+end
+
+--- Sets 'retyped' in the handlers that accept none of the first guesses.
+---@param commands raft.fuzz.Commands
+---@param options { sandbox: boolean?, machine_options: any }
+---@param sources string the text of the machine's files
+---@param new_commands function Commands.new
+function retype.correct(commands, options, sources, new_commands)
+  if not suspects_of(commands)[1] then
+    return
   end
-  return found
+  local machine = commands.subject.machine
+  local key = sources .. select(2, core.encode { options.machine_options })
+  if not known[machine] or known[machine].key ~= key then
+    local given = { machine = machine, seed = 1, sandbox = options.sandbox,
+      machine_options = options.machine_options, keeps_guesses = true }
+    known[machine] = { key = key, suspects = run_trials(
+      new_commands(machine, given), Runner.new(machine, given, {})) }
+  end
+  for _, suspect in ipairs(known[machine].suspects) do
+    local own = commands.handlers:find({ suspect.handler.name }, suspect.noun)
+    if own then
+      own.retyped = suspect
+    end
+  end
 end
 
 return retype
