@@ -182,6 +182,13 @@ describe("the guided search #slow", function()
     assert.is_true(report.succeeded.timer.ring > 0)
   end)
 
+  it("counts a success once, although it restores its state", function()
+    local count = assert_passes([[
+      function S.command:go() self.n = (self.n or 0) + 1 end
+    ]], 200).succeeded.command.go
+    assert.is_true(count > 100 and count <= 200, count)
+  end)
+
   it("goes on after a Lua error, until nothing new turns up", function()
     local report = run "function S.command:go() return self.x.y end"
     assert.same({ "stale", 1, "error" },
