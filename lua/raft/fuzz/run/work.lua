@@ -13,9 +13,9 @@ local FREE_INSTRUCTIONS = 20000
 -- The fixed charges cover a usual call, state and service. Each value or
 -- handler beyond those costs 'each'.
 local SIZES = {
-  call = { usual = 12, each = 25 }, -- values of a call that is drawn or played
+  call = { usual = 12, each = 50 }, -- values of a call that is drawn or played
   read = { usual = 150, each = 2.5 }, -- values of a state that is read
-  scan = { usual = 150, each = 0.5 }, -- the same, to take arguments from them
+  scan = { usual = 150, each = 0.7 }, -- the same, to take arguments from them
   round = { usual = 20, each = 15 }, -- handlers, which each restore sets up
 }
 
