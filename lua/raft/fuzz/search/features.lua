@@ -8,23 +8,25 @@
 --   changes  the shape into which a row has changed
 --   shapes   the shape of a new row, or one that two rows now have
 --   peaks    the value to which a counter or a size has climbed
+--   pairs    two facts (facts.lua) that a changed row now has together
 
 local Rows = require "raft.fuzz.search.rows"
+local facts = require "raft.fuzz.search.facts"
 
 local features = {}
 
-features.FAMILIES = { "effects", "changes", "shapes", "peaks" }
+features.FAMILIES = { "effects", "changes", "shapes", "peaks", "pairs" }
 --- How the rounds are shared, however many features each family has.
-features.SHARES = { "effects", "effects", "effects", "effects", "changes",
-  "changes", "changes", "shapes", "peaks" }
+features.SHARES = { { "effects", 4 }, { "changes", 3 }, { "shapes", 1 },
+  { "peaks", 1 }, { "pairs", 9 } }
 
 local mix = Rows.mix
 local ADDED, REMOVED, RESHAPED, TWIN = 2, 3, 4, 5
 local EXACT, STRIDE, PEAK_MAX = 12, 4, 128 -- which peaks are features
 
--- Returns the parts of the effect, as a set.
+-- Returns the parts of the effect as a set, and the rows that have changed.
 local function compare_rows(before, view, found)
-  local parts = {}
+  local parts, changed = {}, {}
   for id, row in next, view.by_id do
     local old = before.by_id[id]
     if not old then
@@ -32,12 +34,16 @@ local function compare_rows(before, view, found)
       table.insert(found.shapes, row.shape)
     else
       for column, value in next, row.cells do
-        if old.cells[column] ~= value and value == value then -- not NaN
-          parts[column.hash] = true
+        local was = old.cells[column]
+        if was ~= value and value == value then -- not NaN
+          parts[column.hash], changed[row] = true, old
+          if type(value) == "number" and type(was) == "number" then
+            facts.learn(row, column, was)
+          end
         end
       end
       if old.shape ~= row.shape then
-        parts[row.kind.hash * RESHAPED] = true
+        parts[row.kind.hash * RESHAPED], changed[row] = true, old
         table.insert(found.changes, row.shape + RESHAPED)
       end
     end
@@ -50,7 +56,7 @@ local function compare_rows(before, view, found)
       parts[old.kind.hash * REMOVED] = true
     end
   end
-  return parts
+  return parts, changed
 end
 
 --- Returns the features of a step, in no particular order.
@@ -59,9 +65,15 @@ end
 ---@param cause integer a hash of the command's name
 ---@return table<string, integer[]> by family; no effect: nothing has changed
 function features.of(before, view, cause)
-  local found = { effects = {}, changes = {}, shapes = {}, peaks = {} }
-  for part in next, compare_rows(before, view, found) do
+  local found = { effects = {}, changes = {}, shapes = {}, peaks = {},
+    pairs = {} }
+  local parts, changed = compare_rows(before, view, found)
+  for part in next, parts do
     table.insert(found.effects, mix(cause, part))
+  end
+  -- Only after all is learned, or the order of the rows would matter.
+  for row, old in next, changed do
+    facts.add_new_pairs(old, row, found.pairs)
   end
   for column, peak in next, view.peaks do
     if peak - 1 == before.peaks[column] and peak % 1 == 0

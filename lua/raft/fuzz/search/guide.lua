@@ -2,12 +2,13 @@
 --
 -- guide.lua - steers the short rounds of a search by the machine's state. It
 -- reads that state after each step, gives the step's features to the corpus,
--- and prefers the commands that have had rare effects.
+-- and prefers the commands and the timers that have had rare effects.
 
 local Corpus = require "raft.fuzz.search.corpus"
 local Rows = require "raft.fuzz.search.rows"
 local Parameters = require "raft.fuzz.search.parameters"
 local checkpoints = require "raft.fuzz.run.checkpoints"
+local facts = require "raft.fuzz.search.facts"
 local features = require "raft.fuzz.search.features"
 local subject = require "raft.machine.subject"
 local work = require "raft.fuzz.run.work"
@@ -34,7 +35,8 @@ local STEPS_MAX = 300 -- before a corpus entry, so that a round has room left
 local SHALLOW = 8 -- steps
 local DRAW_WORK = 200
 local CANDIDATES = 3 -- commands, of which a step takes the most promising
-local BYTES_PER_WORK = 6
+local TIMER_ODDS = 2 -- that the next timer is one more candidate
+local BYTES_PER_WORK, PAIRS_PER_WORK = 6, 2
 
 ---@param runner raft.fuzz.Runner
 ---@param commands raft.fuzz.Commands
@@ -84,6 +86,22 @@ local function name_of(self, command)
   return type(name) == "string" and self.rows.hashes[name] or 0
 end
 
+local function shape_of(self, key)
+  local row, sum = self.rows.view.by_key[key], 0
+  while row do
+    row, sum = row.same_key, sum + facts.refine(row)
+  end
+  return sum
+end
+
+-- A pause that ends just past the next timer competes like a command.
+local function timer_candidate(self)
+  local kind, key = next(self.rows.view.timer or {})
+  local name = self.rows.hashes[kind or ""] + 1 -- a command may have that name
+  return { is_pause = true, name = name,
+    case = Rows.mix(name, shape_of(self, key)) }
+end
+
 -- Its case is a hash of its name, and of the shapes of the rows that it names.
 local function draw_candidate(self)
   local commands = self.commands
@@ -96,7 +114,7 @@ local function draw_candidate(self)
       self.parameters:fill(handler, value)
   elseif type(value) == "table" then
     for _, argument in next, value do
-      drawn.case = drawn.case + (self.rows.view.shapes[argument] or 0)
+      drawn.case = drawn.case + shape_of(self, argument)
     end
   end
   drawn.name = name_of(self, value)
@@ -104,14 +122,17 @@ local function draw_candidate(self)
   return drawn
 end
 
---- Draws some commands, and returns one whose case is new or has done well.
----@return raft.fuzz.Drawn
+--- Draws some candidates, and returns one whose case is new or has done well.
+---@return raft.fuzz.Drawn|{ is_pause: true }
 function Guide:draw()
   local tries, gains, most = self.tries, self.gains, -1
   work.charge(self.runner, DRAW_WORK)
   work.charge_size(self.runner, "scan", self.rows.view.size)
-  for i = 1, CANDIDATES do
-    local drawn = draw_candidate(self)
+  local has_timer = self.runner.wanted
+    and self.commands.generator:number(TIMER_ODDS) == 1
+  for i = 1, CANDIDATES + (has_timer and 1 or 0) do
+    local drawn = i > CANDIDATES and timer_candidate(self)
+      or draw_candidate(self)
     work.charge_size(self.runner, "call", work.size_of(drawn.value))
     if drawn.message or drawn.is_question and i == 1 then
       return drawn
@@ -163,12 +184,13 @@ function Guide:observe(step, ok, is_kept)
     note_names(self.rows, step, drawn)
     read(self)
     local found = features.of(before, self.rows.view, drawn.name)
+    work.charge(self.runner, #found.pairs / PAIRS_PER_WORK)
     has_worked = found.effects[1] ~= nil
     self.depth = self.depth + (has_worked and 1 or 0)
     if is_kept and not self.is_unread and #self.runner.steps <= STEPS_MAX then
       gain = 1 / self.corpus:add(found, self.depth, function()
         return { checkpoint = checkpoints.take(self.runner), depth = self.depth,
-          bounds = self.parameters.bounds }
+          bounds = self.parameters.bounds, chosen = 0 }
       end)
     end
   end

@@ -75,7 +75,9 @@ local function draw(self, kind)
   if kind == "pause" then
     return player:pause_step(PAUSES, true) -- no timer may run early
   elseif kind == "command" then
-    return player:call_step(self.guide:draw())
+    local drawn = self.guide:draw()
+    return drawn.is_pause and player:pause_step({ "past_timer" }, true)
+      or player:call_step(drawn)
   elseif kind ~= "query" then
     return player:waiter_step(kind)
   end

@@ -8,6 +8,7 @@
 
 local Samples = require "raft.fuzz.generate.samples"
 local arguments = require "raft.fuzz.generate.arguments"
+local facts = require "raft.fuzz.search.facts"
 local random = require "raft.support.random"
 
 ---@class raft.fuzz.FilledArgument: raft.fuzz.Argument
@@ -199,6 +200,10 @@ function Parameters:fill(handler, sample)
     local kind = type(arg.holder[arg.key])
     if arg.path and (kind == "string" or kind == "number") then
       list[#list + 1] = arg
+    elseif kind == "boolean" and arg.wanted.kind == "boolean" then
+      -- Samples are mostly false. Here the case tells which value is rare.
+      arg.holder[arg.key] = self.random:number(2) == 1
+      case = case + self.rows.hashes[arg.holder[arg.key]]
     end
   end
   for _, arg in ipairs(list) do
@@ -212,7 +217,7 @@ function Parameters:fill(handler, sample)
         borrow(self, arg, taken)
       end
       if arg.row and param.best >= BOUND then
-        case = case + arg.row.shape
+        case = case + facts.refine(arg.row)
       elseif wanted.kind and not (arg.row or wanted.from or wanted.examples)
       then
         narrow(self, arg, bound_weights_of(list))

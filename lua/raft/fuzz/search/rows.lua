@@ -9,8 +9,9 @@
 -- does the spelling, for strings of a library or those that a handler computes.
 -- What a client has sent is neither a field nor a word.
 --
--- A row's shape is a hash of its flags, its words and the signs of its numbers.
--- Hashes are combined by addition, so that the order of 'next' cannot matter.
+-- A row's facts are hashes of its flags, its words, the signs of its numbers
+-- and the sizes of its tables. Its shape is their sum, so that the order of
+-- 'next' cannot matter.
 
 local core = require "raft.core"
 local private = require "raft.machine.private"
@@ -22,12 +23,18 @@ local private = require "raft.machine.private"
 ---@field kind raft.fuzz.Column? the path of its rows, once it has had a value
 ---@field type "string"|"number"|nil of its first value
 ---@field is_key boolean
+---@field rises integer? positive for a counter; see facts.lua
+---@field sides table<raft.fuzz.Column, integer>? where it lies beside others
 
 ---@class raft.fuzz.Row
 ---@field parent raft.fuzz.Row?
 ---@field kind raft.fuzz.Column
 ---@field cells table<raft.fuzz.Column, string|number>
+---@field facts table<integer, true>
 ---@field shape integer
+---@field fine_shape integer? see facts.refine
+---@field words integer the sum of the hashes of its words
+---@field same_key raft.fuzz.Row? the next row with its key
 ---@field id integer a hash of the keys that lead to it
 
 ---@class raft.fuzz.View
@@ -38,7 +45,8 @@ local private = require "raft.machine.private"
 ---@field size integer how many cells it has
 ---@field may_widen boolean unknown keys may be fields
 ---@field peaks table<raft.fuzz.Column, number> its greatest number
----@field shapes table<any, integer> of the rows with each key
+---@field by_key table<any, raft.fuzz.Row> the first of the rows with that key
+---@field timer table<string, any>? the key of the next timer, by its kind
 
 ---@class raft.fuzz.Rows
 ---@field root raft.fuzz.Column
@@ -113,6 +121,10 @@ local function add_path(self, path, key)
   return path.inner[key]
 end
 
+local function add_fact(row, fact)
+  row.facts[fact], row.shape = true, row.shape + fact
+end
+
 local function add_cell(self, row, path, value, kind)
   local view, class = self.view, NAME
   if not path.kind then
@@ -126,9 +138,10 @@ local function add_cell(self, row, path, value, kind)
     end
   elseif self.is_word[value] then
     class = self.hashes[value]
+    row.words = row.words + class
   end
   row.cells[path], view.has[path], view.size = value, true, view.size + 1
-  row.shape = row.shape + path.hash * class % PRIME
+  add_fact(row, path.hash * class % PRIME)
 end
 
 local function is_before(a, b)
@@ -139,7 +152,8 @@ local function is_before(a, b)
 end
 
 local function add_row(view, parent, kind, id)
-  local row = { parent = parent, kind = kind, cells = {}, shape = 0, id = id }
+  local row = { parent = parent, kind = kind, cells = {}, facts = {}, shape = 0,
+    words = 0, id = id }
   local list = view.rows[kind] or {}
   view.rows[kind], list[#list + 1], view.by_id[id] = list, row, row
   return row
@@ -150,8 +164,7 @@ local function walk(self, row, path, value, depth)
   if kind == "number" or kind == "string" then
     return add_cell(self, row, path, value, kind)
   elseif kind ~= "table" or depth > DEPTH_MAX then
-    row.shape = row.shape + mix(path.hash, value == true and TRUE or OTHER)
-    return
+    return add_fact(row, mix(path.hash, value == true and TRUE or OTHER))
   end
   local is_records, keys = private.is_collection(value), nil
   if is_records then
@@ -182,14 +195,14 @@ local function walk(self, row, path, value, depth)
     view.counts[inner.shape] = (view.counts[inner.shape] or 0) + 1
     local id = is_records and type(item) == "table" and item.id or key
     if id == id then -- not NaN
-      view.shapes[id] = (view.shapes[id] or 0) + inner.shape
+      view.by_key[id], inner.same_key = inner, view.by_key[id]
     end
     if row.parent and type(item) == "string" and self.is_word[item] then
-      row.shape = row.shape + inner.shape -- such as the stages of a workflow
+      add_fact(row, inner.shape % PRIME) -- such as the stages of a workflow
     end
   end
   view.peaks[path] = math.max(view.peaks[path] or 0, #keys)
-  row.shape = row.shape + mix(path.hash, math.min(#keys, MANY))
+  add_fact(row, mix(path.hash, math.min(#keys, MANY)))
 end
 
 -- Keeps those parts of the library's state that decide what happens next.
@@ -209,11 +222,12 @@ end
 ---@param bytes string? the encoded state; nil: the view becomes empty
 function Rows:read(bytes)
   local view = { rows = {}, by_id = {}, has = {}, peaks = {}, size = 0,
-    shapes = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX }
+    by_key = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX }
   local state, known = bytes and select(2, core.decode(bytes)), #self.columns
   local own = private.of(state)
   if own then
     state[private.FIELD] = summary_of(own)
+    view.timer = state[private.FIELD]._next
     for name, map in next, own.maps or {} do
       if self.is_field[name] or self.is_word[name] then
         state[private.FIELD][name] = map
