@@ -229,8 +229,9 @@ function Rows:read(bytes)
     state[private.FIELD] = summary_of(own)
     view.timer = state[private.FIELD]._next
     for name, map in next, own.maps or {} do
-      if self.is_field[name] or self.is_word[name] then
-        state[private.FIELD][name] = map
+      -- A built-in service's maps, such as "queue.taken", repeat its rows.
+      if (self.is_field[name] or self.is_word[name]) and not name:find "%." then
+        state[private.FIELD][name], self.is_field[name] = map, true
       end
     end
   end
