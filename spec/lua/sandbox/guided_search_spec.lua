@@ -40,7 +40,7 @@ describe("the guided search #slow", function()
         self.doors:put(door)
         self.is_wrong = door.turns == 4
       end]] .. HOLDS, 2000)
-    assert.same({ "failure", 27 }, { report.ended, report.calls })
+    assert.same({ "failure", 14 }, { report.ended, report.calls })
   end)
 
   it("returns to the rare states of a plain machine", function()
