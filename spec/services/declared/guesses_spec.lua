@@ -6,12 +6,14 @@
 local Commands = require "raft.fuzz.generate.commands"
 local drive = require "raft.drive"
 local files = require "spec.lua.unit.files"
+local lint = require "raft.lint"
 local ordered = require "raft.ordered"
+local sim_search = require "raft.cli.test.sim.search"
 
 -- Returns the types of the calls of a handler, such as "number string".
-local function types_of(text, name, search_calls)
+local function types_of(text, name)
   local commands = Commands.new(files.service(text),
-    { seed = 1, sandbox = true, search_calls = search_calls })
+    { seed = 1, sandbox = true, retypes = true })
   local seen = {}
   for _ = 1, 100 do
     for _, call in ipairs { (commands:next()), (commands:question()) } do
@@ -40,8 +42,28 @@ describe("a guessed argument", function()
     assert.equal("string number string", types_of(WITHDRAW, "withdraw"))
   end)
 
-  it("keeps its type in the search of 1.5.0", function()
-    assert.equal("number number string", types_of(WITHDRAW, "withdraw", 10))
+  it("changes in lint only for the guided search", function()
+    local path = files.service(WITHDRAW .. [[
+      function S.command:go() end
+      service.invariant(S, "covered", function (self)
+        return not self.is_overdrawn
+      end)]])
+    local function passes(option)
+      return lint.run { machine = path, commands = 5, [option] = 50 }.ok
+    end
+    assert.same({ true, true, false },
+      { passes "seed", passes "search_calls", passes "search_steps" })
+  end)
+
+  it("changes in the search of sim, unless its defaults are 1.6", function()
+    local subject = { label = files.service(WITHDRAW) }
+    local function succeeds(version)
+      local report = sim_search.here(subject,
+        { defaults = version, search_steps = 5 }, 1)
+      return report.succeeded.command.withdraw ~= nil
+    end
+    assert.same({ true, false, true },
+      { succeeds(nil), succeeds "1.6", succeeds "1.7" })
   end)
 
   it("changes together with others, also after a Lua error", function()
@@ -86,12 +108,13 @@ describe("a guessed argument", function()
     assert.equal("number", types_of(text, "never"))
   end)
 
-  it("changes in a scenario only on request, so old files replay", function()
+  it("changes in a scenario only with the defaults of 1.7", function()
     local path = files.service(WITHDRAW)
-    local function successes(retypes)
-      return drive.scenario { machine = path, members = 1, retypes = retypes,
+    local function successes(version)
+      return drive.scenario { machine = path, members = 1, defaults = version,
         steps = { { "call", 1 } } }:run().driven.counts.succeeded
     end
-    assert.same({ 0, 1 }, { successes(nil), successes(true) })
+    assert.same({ 0, 0, 1 },
+      { successes(nil), successes "1.6", successes "1.7" })
   end)
 end)

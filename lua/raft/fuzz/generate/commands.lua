@@ -87,7 +87,7 @@ end
 --- Makes a generator of commands.
 ---@param name string a module name, or the path of the machine's file
 ---@param options table 'seed', 'sandbox', 'instructions' and 'machine_options'.
---- With 'keeps_guesses' or 'search_calls', no guess changes its type
+--- With 'retypes', a guess that is always refused changes its type
 ---@return raft.fuzz.Commands
 function Commands.new(name, options)
   local machine, path = assert(subject.find(name))
@@ -116,7 +116,7 @@ function Commands.new(name, options)
     self.source = source
   elseif source then
     source:close()
-    if not (options.keeps_guesses or options.search_calls) then
+    if options.retypes then
       limits.uncounted(function()
         retype.correct(self, options, latest.key, Commands.new)
       end)

@@ -138,7 +138,7 @@ function retype.correct(commands, options, sources, new_commands)
   local key = sources .. select(2, core.encode { options.machine_options })
   if not known[machine] or known[machine].key ~= key then
     local given = { machine = machine, seed = 1, sandbox = options.sandbox,
-      machine_options = options.machine_options, keeps_guesses = true }
+      machine_options = options.machine_options }
     known[machine] = { key = key, suspects = run_trials(
       new_commands(machine, given), Runner.new(machine, given, {})) }
   end

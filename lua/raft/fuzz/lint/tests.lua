@@ -197,7 +197,8 @@ function tests.run(runner, commands, seen)
     core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
     local searched
     seen.search, searched = search.run(tables.copy(given,
-      { checks = "all", stops_at = "error" }), runner)
+      { checks = "all", stops_at = "error", retypes = not given.search_calls }),
+      runner)
     has_succeeded = has_succeeded or searched.runner.has_succeeded
     finding = findings.shrunk(searched.runner, commands.handlers,
       { is_searched = true }) or finding

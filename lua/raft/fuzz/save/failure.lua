@@ -55,7 +55,6 @@ local function play(case, steps, is_numbered)
   processes.check_interrupt()
   local options = tables.copy(case.options)
   options.steps = drive_steps.of_played(steps, is_numbered)
-  options.retypes = is_numbered and options.retypes or nil
   local made = case.subject.scenario.remake(options)
   local result = made:run { lines = case.counts_lines }
   local outcome = { work = RUN_CALLS + result.events / EVENTS_PER_CALL,

@@ -43,7 +43,7 @@ local function text_of_driven(subject, first)
       machine = form.machine, machine_options = form.machine_options,
       sandbox = form.sandbox, members = form.nodes, seed = form.seed,
       settings = form.options.settings, bug = form.bug, expect = form.expect,
-      leaps = true, retypes = true, defaults = form.defaults,
+      leaps = true, defaults = form.defaults,
     } .. "\n"
 end
 

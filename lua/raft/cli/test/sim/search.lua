@@ -83,6 +83,7 @@ function sim_search.here(subject, given, seed, progress)
     machine_options = given.machine_options and given.machine_options.value,
     seed = seed, search = given.search, search_steps = given.search_steps,
     checks = "cheap", stops_at = is_strict(given) and "error" or "invariant",
+    retypes = not given.defaults or defaults.get(given.defaults, "retypes"),
     progress = progress }
   local result, searched = require("raft.fuzz.search").run(options)
   local report, runner = tables.copy(result, searched), searched.runner
