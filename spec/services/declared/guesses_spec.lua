@@ -108,6 +108,19 @@ describe("a guessed argument", function()
     assert.equal("number", types_of(text, "never"))
   end)
 
+  it("stays if only the state has refused it", function()
+    for votes = 21, 23 do -- so rare that the first success has other types
+      assert.equal("string number number number", types_of(([[
+        function S:init() self.votes = 0 end
+        function S.command:vote() self.votes = self.votes + 1 end
+        function S.command:ping() end
+        function S.command:award(name, amount, count, limit)
+          if self.votes < %d then self:refuse "too_early" end
+          self.votes = 0
+        end]]):format(votes), "award"))
+    end
+  end)
+
   it("changes in a scenario only with the defaults of 1.7", function()
     local path = files.service(WITHDRAW)
     local function successes(version)

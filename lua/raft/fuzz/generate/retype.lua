@@ -44,8 +44,7 @@ local function suspects_of(commands)
   return suspects
 end
 
--- After a success, only types nearer to the first guess are tried. So an
--- argument that the handler does not check returns to that guess.
+-- After a success, only types that come earlier in TYPES are tried.
 local function draw_types(commands, suspect, by_name)
   local types, generator = {}, commands.generator
   for i, name in ipairs(suspect.handler.parameters) do
@@ -62,8 +61,7 @@ local function draw_types(commands, suspect, by_name)
 end
 
 -- Returns whether the call has succeeded, and else whether it was well-formed.
-local function call(commands, runner, noun, mix)
-  local value = commands:invent(noun, mix)
+local function call(commands, runner, noun, value)
   local caller = commands:caller()
   local ok, answer = runner:play(runner:step(
     noun == "command" and "propose" or "query", value, caller))
@@ -75,24 +73,38 @@ local function call(commands, runner, noun, mix)
   return ok, code ~= nil and code ~= "invalid"
 end
 
--- Returns whether the first guesses have succeeded.
+-- A call may succeed only because the state has changed. So each new type must
+-- prove necessary: just before, the same call must fail with the first guess in
+-- its place. Returns whether the first guesses have succeeded.
 local function try(commands, runner, suspect, types, by_name)
-  local handler, is_first = suspect.handler, true
-  for _, position in ipairs(types or {}) do
-    is_first = is_first and position == 0
-  end
+  local handler, noun, changed = suspect.handler, suspect.noun, {}
+  handler.retyped = nil
+  local first = commands:invent(noun, { handler })
   handler.retyped = { types = types }
-  local ok, is_valid = call(commands, runner, suspect.noun, { handler })
-  if is_first then
+  local value = commands:invent(noun, { handler })
+  handler.retyped = suspect
+  for i, position in ipairs(types or {}) do
+    if position > 0 then
+      table.insert(changed, i + 1)
+    end
+  end
+  for _, at in ipairs(changed) do
+    if call(commands, runner, noun, tables.copy(value, { [at] = first[at] }))
+    then
+      return not changed[2]
+    end
+  end
+  local ok, is_valid = call(commands, runner, noun, value)
+  if not changed[1] then
     suspect.may_fit = suspect.may_fit or is_valid
+    return ok
   elseif ok then
     suspect.types = types
     for i, name in ipairs(handler.parameters) do
       by_name[name] = types[i]
     end
   end
-  handler.retyped = not (ok and is_first) and suspect or nil
-  return ok and is_first
+  return false
 end
 
 -- Returns the suspects that remain, with the types that have succeeded.
@@ -117,9 +129,10 @@ local function run_trials(commands, runner)
     local types = share >= FIRST_SHARE
       and draw_types(commands, suspects[at], by_name) or nil
     if try(commands, runner, suspects[at], types, by_name) then
-      table.remove(suspects, at)
+      table.remove(suspects, at).handler.retyped = nil
     end
-    call(commands, runner, "command", own) -- a suspect may need an earlier call
+    -- A suspect may need an earlier call.
+    call(commands, runner, "command", commands:invent("command", own))
   end
   runner:close()
   return suspects
