@@ -154,14 +154,43 @@ local function count_lines(self)
   return runner.lines
 end
 
+-- A retyped call gets past a handler's checks, so a wrong guess for an argument
+-- without a check may break an invariant. That must not fail a service that
+-- passes with the first guesses, which takes a command that keeps them.
+-- Returns the other steps of the round, or nil if no step is in such doubt.
+local function without_retyped(handlers, steps)
+  local has_first, others = false, {}
+  for _, handler in ipairs(handlers.command) do
+    has_first = has_first or not (handler.retyped or {}).types
+  end
+  for _, step in ipairs(steps) do
+    local handler = step.verb == "propose" and handlers:find(step.value)
+    if not (handler and (handler.retyped or {}).types) then
+      table.insert(others, step)
+    end
+  end
+  return has_first and #others < #steps and others or nil
+end
+
 -- Returns whether the latest round ends the search. If not, its failures and
 -- Lua errors become remarks.
-local function has_failed(self)
+local function has_failed(self, handlers)
   local runner, failure = self.runner, self.runner.failure
-  if runner.mode.stops_at_errors or failure and failure.kind == "invariant" then
+  local is_broken = failure and failure.kind == "invariant"
+  local others = is_broken and without_retyped(handlers, runner.steps)
+  if runner.mode.stops_at_errors or is_broken and not others then
     return failure ~= nil
   end
   local found = runner.handle and failures.of(runner.handle, true)
+  if others and others[1] then
+    runner:reset()
+    for _, step in ipairs(others) do
+      runner:play(step)
+    end
+    if runner.failure and runner.failure.kind == "invariant" then
+      return true
+    end
+  end
   for _, one in ipairs(found and found[1] and found or { failure }) do
     if not self.is_known[one.key] then
       table.insert(self.remarks, one)
@@ -202,7 +231,7 @@ function search.run(given, earlier)
   repeat
     made:play_round()
     after_round(self, made.features)
-    is_failed = has_failed(self)
+    is_failed = has_failed(self, commands.handlers)
   until is_failed or player.ended or not runner.steps[1]
   commands:close()
   runner:close()

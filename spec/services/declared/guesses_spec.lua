@@ -8,6 +8,7 @@ local drive = require "raft.drive"
 local files = require "spec.lua.unit.files"
 local lint = require "raft.lint"
 local ordered = require "raft.ordered"
+local search = require "raft.fuzz.search"
 local sim_search = require "raft.cli.test.sim.search"
 
 -- Returns the types of the calls of a handler, such as "number string".
@@ -34,6 +35,11 @@ local WITHDRAW = [[
     service.text(account, "account")
     self.is_overdrawn = true
   end]]
+local COVERED = [[
+  service.invariant(S, "covered", function (self)
+    return not self.is_overdrawn
+  end)]]
+local GO = " function S.command:go() end"
 
 describe("a guessed argument", function()
   after_each(files.remove)
@@ -42,12 +48,24 @@ describe("a guessed argument", function()
     assert.equal("string number string", types_of(WITHDRAW, "withdraw"))
   end)
 
+  it("fails the default search only if the seeds test nothing", function()
+    local function run(text)
+      return search.run { machine = files.service(text), sandbox = true,
+        seed = 1, search_steps = 30, retypes = true, checks = "cheap",
+        stops_at = "invariant" }
+    end
+    assert.equal("failure", run(WITHDRAW .. COVERED).ended)
+    local result, searched = run(WITHDRAW .. COVERED .. GO)
+    assert.equal("steps", result.ended)
+    assert.matches('"covered" is broken', searched.remarks[1].text)
+    assert.equal("failure", run(WITHDRAW .. [[
+      function S.command:go() self.has_gone = true end
+      service.invariant(S, "here", function (self) return not self.has_gone end)
+    ]]).ended)
+  end)
+
   it("changes in lint only for the guided search", function()
-    local path = files.service(WITHDRAW .. [[
-      function S.command:go() end
-      service.invariant(S, "covered", function (self)
-        return not self.is_overdrawn
-      end)]])
+    local path = files.service(WITHDRAW .. COVERED .. GO)
     local function passes(option)
       return lint.run { machine = path, commands = 5, [option] = 50 }.ok
     end

@@ -2,8 +2,8 @@
 --
 -- search.lua - runs the search (fuzz/search.lua) for luaraft sim MACHINE.
 --
--- A broken invariant always fails the command. Anything else fails it only if
--- the search is "strict": the command line has given it a budget or --defaults.
+-- A broken invariant fails the command. Anything else fails it only if the
+-- search is "strict": the command line has given it a budget or --defaults.
 
 local core = require "raft.core"
 local coverage = require "raft.coverage"
