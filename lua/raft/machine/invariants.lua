@@ -16,7 +16,7 @@ local function is_service(class)
 end
 
 --- Returns the invariants of a service, and those of a plain machine and of the
---- tables from which it inherits.
+--- tables from which it or its instance inherits.
 ---@param loader raft.machine.Loader
 ---@param class table what the machine's file has returned
 ---@param meta table? the metatable of its instance
@@ -27,12 +27,18 @@ function invariants.of(loader, class, meta)
   local all = library and library.invariants_of(meta) or {}
   local stated = (loader.loaded or {})["raft.service.invariants"]
   local plain, seen = stated and stated.plain, {}
-  while plain and type(class) == "table" and not seen[class]
-    and not is_service(class) do
-    for _, invariant in ipairs(plain.of_part[class] or {}) do
-      all[#all + 1] = invariant
+  local function add(part)
+    if type(part) == "table" and not seen[part] and not is_service(part) then
+      seen[part] = true
+      for _, invariant in ipairs(plain.of_part[part] or {}) do
+        all[#all + 1] = invariant
+      end
+      add(rawget(getmetatable(part) or {}, "__index"))
     end
-    seen[class], class = true, rawget(getmetatable(class) or {}, "__index")
+  end
+  if plain then
+    add(class)
+    add(meta and rawget(meta, "__index"))
   end
   return all, library or plain
 end

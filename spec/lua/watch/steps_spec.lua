@@ -48,6 +48,20 @@ for _, head in ipairs { "", 'require "raft.atomic" ' } do
         end]]))
     end)
 
+    it("may be stated for the class of the instance", function ()
+      for _, meta in ipairs { "Class", "{ __index = Class }" } do
+        local machine = watched.open(head .. ([[
+          local Class = { apply = function () end }
+          Class.__index = Class
+          require("raft.service").invariant(Class, "rule",
+            function () return false end)
+          return { new = function () return setmetatable({}, %s) end }
+        ]]):format(meta))
+        machine:apply { command = 1 }
+        assert.matches('"rule" is broken', machine:broken())
+      end
+    end)
+
     it("is not that of another machine in the file", function ()
       assert.is_nil(broken("{}", "return false"))
     end)
