@@ -2,6 +2,7 @@
 --
 -- steps_spec.lua - invariants that return a function: rules about a step.
 
+local invariants = require "raft.machine.invariants"
 local watched = require "spec.lua.watch.watched"
 local workshop = require "spec.support.workshop"
 
@@ -23,6 +24,19 @@ local PLAIN = [[
   end
   require("raft.service").invariant(%s, "rule", function (self) %s end)
   return M]]
+
+describe("the invariants of a machine", function ()
+  it("list each once, also for a service", function ()
+    local rule, plain, service = {}, {}, { _parts = {} }
+    plain.__index = plain
+    service["service.library"] = {
+      invariants_of = function () return { rule } end }
+    local loader = { loaded = { ["raft.service.invariants"] = {
+      plain = { of_part = { [plain] = { rule }, [service] = { rule } } } } } }
+    assert.equal(1, #invariants.of(loader, plain, plain))
+    assert.equal(1, #invariants.of(loader, service, service))
+  end)
+end)
 
 for _, head in ipairs { "", 'require "raft.atomic" ' } do
   describe("an invariant of a plain machine " .. head, function ()

@@ -6,6 +6,7 @@
 local Commands = require "raft.fuzz.generate.commands"
 local drive = require "raft.drive"
 local files = require "spec.lua.unit.files"
+local input = require "raft.support.input"
 local lint = require "raft.lint"
 local ordered = require "raft.ordered"
 local search = require "raft.fuzz.search"
@@ -28,6 +29,11 @@ local function types_of(text, name)
     end
   end
   return table.concat(ordered.keys(seen), ", ")
+end
+
+local function retyped(path, name)
+  return Commands.new(path, { seed = 1, sandbox = true, retypes = true })
+    .handlers:find { name }.retyped
 end
 
 local WITHDRAW = [[
@@ -124,6 +130,56 @@ describe("a guessed argument", function()
       function S.command:never(count) self:refuse "invalid" end]]
     assert.equal("number", types_of(text, "late"))
     assert.equal("number", types_of(text, "never"))
+  end)
+
+  it("changes if the handler answers false", function()
+    assert.equal("number, string", types_of([[
+      function S.command:pay(account) return type(account) == "string" end
+    ]], "pay"))
+  end)
+
+  it("changes if only a timer opens the handler", function()
+    assert.equal("string", types_of([[
+      function S.command:go() self:after("1h", "open") end
+      function S.timer:open() self.is_open = true end
+      function S.command:pay(account)
+        assert(self.is_open and type(account) == "string")
+      end]], "pay"))
+  end)
+
+  it("takes the type that its name has needed elsewhere", function()
+    assert.equal("boolean boolean boolean", types_of([[
+      local function need(flag) assert(type(flag) == "boolean") end
+      function S.command:a(x) need(x) end
+      function S.command:b(y) need(y) end
+      function S.command:c(z) need(z) end
+      function S.command:all(x, y, z) need(x); need(y); need(z) end]], "all"))
+  end)
+
+  it("is tried again after a change of the file", function()
+    local path = files.service(WITHDRAW)
+    assert.is_table(retyped(path, "withdraw"))
+    local text = assert(input.read(path)):gsub("service.text", "tostring")
+    local file = assert(io.open(path, "w"))
+    assert(file:write(text))
+    file:close()
+    assert.is_nil(retyped(path, "withdraw"))
+  end)
+
+  it("is none that is declared, or of a built-in service", function()
+    local path = files.machine [[
+      local service = require "raft.service"
+      local args = require "raft.arguments"
+      local S = service.new(require "raft.services.queue")
+      args.command(S, "never", { seat = args.string {} })
+      function S.command:never(seat) self:refuse "invalid" end
+      return S]]
+    local commands = Commands.new(path,
+      { seed = 1, sandbox = true, retypes = true })
+    assert.is_true(#commands.handlers.command > 1, commands.problem)
+    for _, handler in ipairs(commands.handlers.command) do
+      assert.is_nil(handler.retyped, handler.name)
+    end
   end)
 
   it("stays if only the state has refused it", function()
