@@ -13,6 +13,7 @@
   X(events, "events handled")                                                  \
   X(messages, "messages delivered between members")                            \
   X(requests, "requests delivered from clients")                               \
+  X(forwarded, "messages sent to forward a write, or to answer for one")       \
   X(lost, "messages lost at random")                                           \
   X(cut, "messages lost in a partition")                                       \
   X(overflowed, "messages lost at a full link or backlog")                     \

@@ -149,6 +149,7 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
   if (kind > RAFT_MESSAGE_TIMEOUT_NOW) {
     check_read_by (sim, member, to, kind);
   }
+  sim->counters.forwarded += kind == WIRE_MESSAGE_FORWARD;
   if (kind == WIRE_MESSAGE_PROBE) {
     return SIM_SUBJECT_PROBE;
   }

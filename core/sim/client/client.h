@@ -59,6 +59,9 @@ struct sim_operation {
   struct sim_operation *made;
 };
 
+/* The only address that clients are given with the option 'balancer'. */
+#define SIM_BALANCER "balancer:1"
+
 enum sim_endpoint_state { SIM_ENDPOINT_DOWN, SIM_ENDPOINT_DIALLING,
                           SIM_ENDPOINT_UP };
 
@@ -138,6 +141,11 @@ void sim_client_give_back (struct sim_client *client,
                            struct sim_operation *operation);
 
 void sim_client_handle (struct sim_client *client, struct sim_event *event);
+
+/* Returns the member that a new connection to 'address' reaches, or 0.
+** 'previous' is the result for the client's last connection there, or 0. */
+raft_id sim_client_route (const struct sim_client *client, const char *address,
+                          raft_id previous);
 
 /* Makes the client issue random reads and writes, at the rates that the
 ** simulation's options set. */

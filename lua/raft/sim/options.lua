@@ -99,6 +99,9 @@ function sim_options.value_of(name, value, level, alias)
     return heal_of(value, level + 1)
   elseif name == "witnesses" and type(value) == "table" then
     return (bits_of(value, level + 1))
+  elseif type(value) == "boolean" and ROWS[name]
+         and ROWS[name].unit == "yes or no" then
+    return value and 1 or 0
   end
   local read = ROWS[name] and READERS[ROWS[name].unit]
   if type(value) ~= "string" or not read then

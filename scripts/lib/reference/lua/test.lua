@@ -130,7 +130,7 @@ local sim = {
   { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
-'names' lists all but 'slow_leader'.]] },
+'names' lists all but 'slow_leader' and 'balancer'.]] },
   object("Simulation", "Methods of a simulation", [[
 raft.sim.new returns a simulation. Times are microseconds. Members are numbers
 from 1. As the end of a link, 0 stands for all clients.]]),
