@@ -8,10 +8,13 @@ local raft = require "raft"
 local S = 1000 * 1000
 local WORK = { "set", "x", ("x"):rep(190) } -- the machine applies 25 a second
 
-local function run(settings, story)
+local WAYS = { [0] = "", " behind a balancer" }
+
+local function run(settings, balancer, story)
   local result = raft.scenario { members = 3, machine = "raft.services",
     timeout = "5min",
-    sim_options = { settings = settings, format = 2, apply_byte_us = 200 },
+    sim_options = { settings = settings, format = 2, apply_byte_us = 200,
+      balancer = balancer },
     run = function (cluster)
       cluster:client():propose(WORK)
       cluster:sleep "1s"
@@ -19,6 +22,7 @@ local function run(settings, story)
     end }:run { seed = 1 }
   assert(result.ok,
     result.traceback or (result.failure or result.violation or {}).text)
+  assert.equal(balancer > 0, result.forwarded > 0)
 end
 
 -- Sends load.rate commands a second from 'count' clients, until the rate is 0.
@@ -26,7 +30,7 @@ end
 local function begin_load(cluster, count, load)
   local clients = {}
   for i = 1, count do
-    clients[i] = cluster:client()
+    clients[i] = cluster:client(load.home)
     clients[i]:propose(WORK)
   end
   local function call(client)
@@ -57,10 +61,11 @@ local function answered(cluster, load, seconds)
 end
 
 describe("sim: a third too many commands", function ()
-  local function rates(settings, clients)
+  local function rates(settings, balancer, clients)
     local during, after
-    run(settings, function (cluster)
-      local load = begin_load(cluster, clients, { rate = 33 })
+    run(settings, balancer, function (cluster, leader)
+      local load = begin_load(cluster, clients,
+        { rate = 33, home = balancer > 0 and leader % 3 + 1 or nil })
       cluster:sleep "6s"
       during = answered(cluster, load, 6)
       load.rate = 12
@@ -72,21 +77,24 @@ describe("sim: a third too many commands", function ()
   end
 
   it("get no answer without the rule", function ()
-    assert.same({ 0, 0 }, { rates(5, 1) })
+    assert.same({ 0, 0 }, { rates(5, 0, 1) })
   end)
 
-  for _, clients in ipairs { 1, 10 } do
-    it("are answered at the machine's rate: " .. clients, function ()
-      local during, after = rates(6, clients)
-      assert(during >= 22.5 and after >= 11.5, during .. ", " .. after)
-    end)
+  for balancer = 0, 1 do
+    for _, clients in ipairs { 1, 10 } do
+      it("are answered at the machine's rate: " .. clients .. WAYS[balancer],
+      function ()
+        local during, after = rates(6, balancer, clients)
+        assert(during >= 22.5 and after >= 11.5, during .. ", " .. after)
+      end)
+    end
   end
 end)
 
 describe("sim: retries after a change of leader", function ()
-  local function rate_afterwards(settings)
+  local function rate_afterwards(settings, balancer)
     local rate
-    run(settings, function (cluster, leader)
+    run(settings, balancer, function (cluster, leader)
       local load = begin_load(cluster, 5, { rate = 20, attempts = 4 })
       assert(answered(cluster, load, 2) > 18)
       cluster:pause(leader)
@@ -102,37 +110,42 @@ describe("sim: retries after a change of leader", function ()
   end
 
   it("keep a collapse alive without the rule", function ()
-    local rate = rate_afterwards(5)
+    local rate = rate_afterwards(5, 0)
     assert(rate < 5, rate)
   end)
 
-  it("are answered", function ()
-    local rate = rate_afterwards(6)
-    assert(rate >= 19, rate)
-  end)
+  for balancer = 0, 1 do
+    it("are answered" .. WAYS[balancer], function ()
+      local rate = rate_afterwards(6, balancer)
+      assert(rate >= 19, rate)
+    end)
+  end
 end)
 
 describe("sim: an overloaded leader", function ()
-  it("renews locks, runs timers, stays, and obeys an operator", function ()
-    run(6, function (cluster, leader)
-      local term = cluster:status(leader).term
-      local lock = assert(cluster:client():lock("held", { ttl = "1s" }))
-      local other = cluster:client()
-      local load = begin_load(cluster, 30, { rate = 60 })
-      cluster:sleep "2s"
-      assert(other:propose { "acquire", "left", "me", 1 })
-      cluster:sleep "2s"
-      assert.equal(0, other:query { "holder", "left" }.token)
-      cluster:sleep "12s"
-      assert.is_true(lock:held())
-      assert.equal(term, cluster:status(leader).term)
-      assert(cluster:transfer(leader % 3 + 1))
-      cluster:sleep "2s"
-      assert.equal(leader % 3 + 1, cluster:leader())
-      local rate = answered(cluster, load, 2)
-      assert(rate >= 22.5, rate)
-      assert.is_true(lock:held())
-      load.rate = 0
+  for balancer = 0, 1 do
+    it("renews locks, runs timers, stays, and obeys an operator"
+      .. WAYS[balancer], function ()
+      run(6, balancer, function (cluster, leader)
+        local term = cluster:status(leader).term
+        local lock = assert(cluster:client():lock("held", { ttl = "1s" }))
+        local other = cluster:client()
+        local load = begin_load(cluster, 30, { rate = 60 })
+        cluster:sleep "2s"
+        assert(other:propose { "acquire", "left", "me", 1 })
+        cluster:sleep "2s"
+        assert.equal(0, other:query { "holder", "left" }.token)
+        cluster:sleep "12s"
+        assert.is_true(lock:held())
+        assert.equal(term, cluster:status(leader).term)
+        assert(cluster:transfer(leader % 3 + 1))
+        cluster:sleep "2s"
+        assert.equal(leader % 3 + 1, cluster:leader())
+        local rate = answered(cluster, load, 2)
+        assert(rate >= 22.5, rate)
+        assert.is_true(lock:held())
+        load.rate = 0
+      end)
     end)
-  end)
+  end
 end)

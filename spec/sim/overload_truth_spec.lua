@@ -62,14 +62,16 @@ local function story(cluster)
 end
 
 describe("sim: an overloaded cluster whose leaders fail", function ()
-  for seed = 1, 2 do
+  for seed, balancer in ipairs { 0, 0, 1, 1 } do
     it("applies nothing twice, and tells the truth: " .. seed, function ()
       local result = raft.scenario { members = 3, timeout = "5min", run = story,
         machine = "spec/fixture/tally.lua",
-        sim_options = { settings = 6, format = 2, apply_byte_us = 200 },
+        sim_options = { settings = 6, format = 2, apply_byte_us = 200,
+          balancer = balancer },
       }:run { seed = seed }
       assert(result.ok,
         result.traceback or (result.failure or result.violation or {}).text)
+      assert.equal(balancer > 0, result.forwarded > 0)
     end)
   end
 end)

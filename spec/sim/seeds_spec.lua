@@ -51,6 +51,7 @@ local COUNTS = {
   witnesses = { 10, 3000 },
   unfit = { 10, 3000 },
   slow_leader = { 4, 1000 },
+  balancer = { 30, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
@@ -62,6 +63,8 @@ local MUST = {
   witnesses = { "crashes", "versions", "snapshots_installed" },
   unfit = { "partial_heals", "acknowledged" },
   slow_leader = { "crashes", "acknowledged" },
+  balancer = { "forwarded", "duplicated", "unknowns", "refusals", "reads_done",
+    "kills", "pauses", "configurations" },
   quiet = { "acknowledged", "reads_done", "agreements", "versions" },
   replays = { "crashes", "versions", "snapshots_installed" },
   resumes = { "crashes", "versions", "snapshots_installed" },

@@ -1,0 +1,165 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests clients that reach the members only through a load balancer, and that
+-- no other simulated client is forwarded.
+
+local helper = require "spec.support.helper"
+local raft = require "raft"
+local settings = require "raft.sim.settings"
+local sim = require "raft.sim"
+
+local TALLY = "spec/fixture/tally.lua"
+
+local function run(options, story, machine)
+  local result = raft.scenario { members = 3, machine = machine, run = story,
+    timeout = "5min", sim_options = options }:run { seed = 1 }
+  assert(result.ok,
+    result.traceback or (result.failure or result.violation or {}).text)
+  return result
+end
+
+local function follower_of(cluster)
+  return cluster:others(cluster:await_leader())[1]
+end
+
+local function write_and_read(client, value)
+  client:propose { "set", "x", value }
+  for _, read in ipairs { "linear", "lease", "follower" } do
+    assert.equal(value, client:query({ "get", "x" }, { read = read }))
+  end
+end
+
+describe("sim: a client behind a balancer", function ()
+  for _, number in ipairs { settings.FIRST, settings.NEWEST } do
+    it("is served by a follower, with settings " .. number, function ()
+      local result = run({ balancer = true, settings = number },
+        function (cluster)
+          local follower = follower_of(cluster)
+          cluster:cut("clients", cluster:others(follower))
+          -- Members' addresses refuse one client, and never answer the other.
+          write_and_read(cluster:client(follower), 1)
+          write_and_read(cluster:client(follower, { session = false }), 2)
+        end)
+      assert.is_true(result.forwarded > 0)
+    end)
+  end
+
+  it("is served by a learner", function ()
+    local result = run({ balancer = true, spares = 1 }, function (cluster)
+      cluster:client(cluster:await_leader()):propose { "set", "x", 0 }
+      cluster:set_members({ 1, 2, 3 }, 4)
+      cluster:sleep "1s"
+      cluster:cut("clients", { 1, 2, 3 })
+      write_and_read(cluster:client(4), 1)
+    end)
+    assert.is_true(result.forwarded > 0)
+  end)
+
+  -- The balancer gives a client its first connection to the member it names.
+  for what, options in pairs {
+    ["a witness"] = { witnesses = { 3 }, settings = 6 },
+    ["a member of an older version"] = { older = 8 },
+    ["a member without a leader"] = { members = 2, spares = 1 },
+  } do
+    it("leaves " .. what, function ()
+      local result = raft.scenario { members = options.members or 3,
+        sim_options = sim.mix(options, { balancer = true }),
+        run = function (cluster)
+          if cluster:await_leader() == 3 then
+            cluster:pause(3)
+            cluster:sleep "3s"
+            cluster:resume(3)
+          end
+          cluster:sleep "1s"
+          write_and_read(cluster:client(3), 1)
+        end }:run { seed = 1 }
+      assert(result.ok, tostring(result))
+    end)
+  end
+
+  it("gets large results, and the leader stays", function ()
+    run({ balancer = true, settings = 6, loss = 2 }, function (cluster)
+      local follower, name = follower_of(cluster), ("x"):rep(400 * 1000)
+      local term, answers = cluster:status(follower).term, 0
+      cluster:cut("clients", cluster:others(follower))
+      for i = 1, 6 do
+        cluster:spawn(function ()
+          local client = cluster:client(follower, { timeout = "30s" })
+          assert.is_true(client:propose { i .. name } == i .. name)
+          answers = answers + 1
+        end)
+      end
+      assert(cluster:wait_until(function () return answers == 6 end, "30s"))
+      assert.equal(term, cluster:status(follower).term)
+    end, TALLY)
+  end)
+
+  it("is not forwarded if it can reach the leader", function ()
+    local result = run({ balancer = 2, settings = 6 }, function (cluster)
+      write_and_read(cluster:client(follower_of(cluster)), 1)
+    end)
+    assert.equal(0, result.forwarded)
+  end)
+
+  it("can drive a machine", function ()
+    local result = require("raft.drive").scenario { machine = "raft.kv",
+      sim_options = { balancer = true } }:run { seed = 1 }
+    assert(result.ok and result.forwarded > 0, tostring(result))
+  end)
+
+  it("cannot call a program", function ()
+    assert.error_matches(function ()
+      sim.check({ balancer = 1 }, "program")
+    end, "balancer: expected a machine")
+  end)
+end)
+
+describe("sim: a client is never forwarded", function ()
+  local function fails(client)
+    for _, call in ipairs { { "propose", { "set", "x", 1 } },
+                            { "query", { "get", "x" } } } do
+      assert.is_nil((client:try(call[1], call[2], { timeout = "3s" })))
+    end
+  end
+
+  for number = settings.FIRST, settings.NEWEST do
+    it("without a balancer, with settings " .. number, function ()
+      local result = run({ settings = number }, function (cluster)
+        local follower = follower_of(cluster)
+        fails(cluster:client(follower, { only = true }))
+        cluster:cut("clients", cluster:leader())
+        fails(cluster:client(follower))
+      end)
+      assert.equal(0, result.forwarded)
+    end)
+  end
+
+  it("if it is pinned to a member", function ()
+    run({ balancer = true }, function (cluster)
+      fails(cluster:client(follower_of(cluster), { only = true }))
+    end)
+  end)
+end)
+
+-- The profile "balancer" runs in seeds_spec.lua.
+describe("sim: behind a balancer, every invariant holds #long", function ()
+  for _, name in ipairs { "messages", "partitions", "contested", "reads",
+    "leases", "transfers", "members", "witnesses", "format_switch", "tight",
+    "bulk", "idle", "everything", "wide" } do
+    it("in the profile " .. name, function ()
+      local forwarded, runs = 0, 0
+      for seed in helper.seeds(200) do
+        local options = { seed = seed, settings = settings.NEWEST,
+          balancer = seed % 4 == 0 and 2 or 1, sessionless = 500 }
+        local result = sim.run(sim.mix(sim.profiles[name], options))
+        assert(result.ok, ("seed=%d balancer=%d %s"):format(seed,
+          options.balancer, result.violation and result.violation.text or ""))
+        forwarded, runs = forwarded + result.forwarded, runs + 1
+        if forwarded > 0 and not helper.full then
+          break
+        end
+      end
+      assert(forwarded > 0, "nothing was forwarded in " .. runs .. " runs")
+    end)
+  end
+end)
