@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/access.h"
 #include "base/panic.h"
 #include "bindings/compat.h"
 #include "bindings/value/value.h"
@@ -110,6 +111,29 @@ static void try_run (struct wire_view view) {
   free (batch);
 }
 
+/* Decodes the input as a stream of forwarded records. */
+static void try_records (struct wire_view view) {
+  struct wire_record record, again;
+  struct raft_buffer out;
+  size_t size, size_again;
+  raft_buffer_init (&out, &raft_memory_plain);
+  while (wire_record_decode (view, RAFT_MIB, &record, &size) == RAFT_OK
+         && size > 0) {
+    out.size = 0;
+    raft_assert (size <= view.size && record.name.size < RAFT_CLIENT_NAME_MAX);
+    raft_assert (wire_record_encode (&out, &record) == RAFT_OK);
+    raft_assert (wire_record_decode ((struct wire_view){ out.data, out.size },
+                                     RAFT_MIB, &again, &size_again) == RAFT_OK);
+    raft_assert (size_again == size && again.kind == record.kind
+                 && again.connection == record.connection
+                 && again.id == record.id
+                 && memcmp (again.body.data, record.body.data,
+                            record.body.size) == 0);
+    view = (struct wire_view){ view.data + size, view.size - size };
+  }
+  raft_buffer_free (&out);
+}
+
 /* Decodes a message body. This function adds the correct checksum, which the
 ** fuzzer could not guess. */
 static void try_body (struct wire_view body) {
@@ -133,6 +157,9 @@ static void try_body (struct wire_view body) {
   view.size = params.size;
   if (wire_message_decode (view, &room, &message, &detail) == RAFT_OK) {
     raft_assert (message.from == 1 && message.to == 2 && message.group == 7);
+    if (message.is_forward) {
+      try_records (message.forward.bytes);
+    }
   }
   raft_buffer_free (&params);
 }
@@ -203,7 +230,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
     case 0: try_value (view); break;
     case 1: try_configuration (view); try_versions (view); break;
     case 2: try_entry (view); try_run (view); break;
-    case 3: try_body (view); break;
+    case 3: try_body (view); try_records (view); break;
     default: try_rpc (view); try_envelope (view);
   }
   return 0;

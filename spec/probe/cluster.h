@@ -127,6 +127,9 @@ struct cluster {
   uint64_t hash_interval;
   struct cluster_queue messages;
   struct cluster_queue answers;
+  /* With 'holds_forwards', the messages FORWARD wait here for the spec. */
+  struct cluster_queue forwards;
+  bool holds_forwards;
   struct raft_buffer traces; /* lines of text */
   uint64_t refused; /* number of messages and greetings that were refused */
   int init_status;
@@ -204,6 +207,9 @@ bool cluster_step_machine (struct cluster *cluster, raft_id id);
 void cluster_settle (struct cluster *cluster);
 void cluster_run (struct cluster *cluster, raft_time length);
 
+/* Sends a message as if member 'from' had sent it. */
+void cluster_post (struct cluster *cluster, raft_id from, raft_id to,
+                   struct wire_view bytes);
 /* Removes and returns the oldest message, or NULL. The caller frees it. */
 struct cluster_message *cluster_queue_take (struct cluster_queue *queue);
 /* Removes and returns the oldest answer, or NULL. The caller frees it. */

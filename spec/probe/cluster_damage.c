@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
 ** cluster_damage.c - methods of the test cluster that read and damage a
-** member's files and entries. */
+** member's files, entries and messages. */
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -110,6 +111,36 @@ static int cluster_l_append (lua_State *L) {
   return 0;
 }
 
+/* cluster:hold_forwards (flag): the messages FORWARD are not delivered, and
+** wait for take_forward. */
+static int cluster_l_hold_forwards (lua_State *L) {
+  cluster_at (L)->holds_forwards = lua_toboolean (L, 2);
+  return 0;
+}
+
+/* cluster:take_forward () removes the oldest held message. Returns its sender,
+** its receiver and its bytes, or nothing. */
+static int cluster_l_take_forward (lua_State *L) {
+  struct cluster_message *held = cluster_queue_take (&cluster_at (L)->forwards);
+  if (held == NULL) {
+    return 0;
+  }
+  lua_pushinteger (L, (lua_Integer)held->from);
+  lua_pushinteger (L, (lua_Integer)held->to);
+  lua_pushlstring (L, (const char *)held->bytes, held->size);
+  free (held);
+  return 3;
+}
+
+/* cluster:post (from, to, bytes) sends a message in the name of a member. */
+static int cluster_l_post (lua_State *L) {
+  struct wire_view bytes;
+  bytes.data = (const uint8_t *)luaL_checklstring (L, 4, &bytes.size);
+  cluster_post (cluster_at (L), cluster_member_at (L, 2)->id,
+                cluster_member_at (L, 3)->id, bytes);
+  return 0;
+}
+
 void cluster_damage_add_methods (lua_State *L) {
   static const luaL_Reg methods[] = {
     { "files", cluster_l_files },
@@ -119,6 +150,9 @@ void cluster_damage_add_methods (lua_State *L) {
     { "write_snapshot", cluster_l_write_snapshot },
     { "rot", cluster_l_rot },
     { "append", cluster_l_append },
+    { "hold_forwards", cluster_l_hold_forwards },
+    { "take_forward", cluster_l_take_forward },
+    { "post", cluster_l_post },
     { NULL, NULL }
   };
   luaL_setfuncs (L, methods, 0);

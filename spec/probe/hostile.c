@@ -39,7 +39,7 @@ void raft_probe_hostile (lua_State *L);
 #define COUNTERS(X)                                                       \
   X(inputs) X(bytes) X(scanned) X(scan_refused) X(values) X(canonical)    \
   X(rpcs) X(proposes) X(queries) X(messages) X(entries) X(greetings)      \
-  X(configurations) X(leaders) X(decoded) X(disagreements)
+  X(configurations) X(leaders) X(records) X(decoded) X(disagreements)
 
 struct hostile {
   uint64_t state;
@@ -286,6 +286,18 @@ static void read_params (struct hostile *hostile, struct wire_view view) {
        == RAFT_OK;
 }
 
+static void read_record (struct hostile *hostile, struct wire_view view) {
+  struct wire_record record;
+  size_t size;
+  if (wire_record_decode (view, INPUT_MAX, &record, &size) == RAFT_OK
+      && size > 0) {
+    hostile->records++;
+    compare (hostile, size > view.size
+                      || record.body.data + record.body.size
+                           != view.data + size);
+  }
+}
+
 static void read_parts (struct hostile *hostile, struct wire_view view) {
   struct wire_configuration configuration;
   struct wire_entry entry;
@@ -301,6 +313,7 @@ static void read_parts (struct hostile *hostile, struct wire_view view) {
   hostile->leaders
     += wire_leader_detail_decode (view, &leader, &address) == RAFT_OK;
   read_params (hostile, view);
+  read_record (hostile, view);
   if (wire_rpc_decode (view.data, view.size, &rpc) == RAFT_OK) {
     hostile->rpcs++;
     if (rpc.type == WIRE_RESPONSE) {

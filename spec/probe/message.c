@@ -268,6 +268,37 @@ static int probe_message_decode (lua_State *L) {
   return 1;
 }
 
+/* forward_again (params, room) decodes a message FORWARD, and returns it
+** encoded again. */
+static int probe_forward_again (lua_State *L) {
+  struct wire_view params = view_at (L, 1);
+  struct message_room *room = luaL_checkudata (L, 2, ROOM);
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct raft_detail detail = { "" };
+  struct wire_message message;
+  int status = wire_message_decode (params, &room->room, &message, &detail);
+  if (status == RAFT_OK) {
+    luaL_argcheck (L, message.is_forward, 1, "another kind of message");
+    status = wire_forward_encode (out, message.group, message.from, message.to,
+                                  &message.forward);
+  }
+  return push_encoded (L, status, out, &detail);
+}
+
+/* record_again (bytes, body_max) decodes the first forwarded record, and
+** returns it encoded again, or "" if it is incomplete. */
+static int probe_record_again (lua_State *L) {
+  struct wire_view bytes = view_at (L, 1);
+  size_t body_max = (size_t)luaL_checkinteger (L, 2), size;
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct wire_record record;
+  int status = wire_record_decode (bytes, body_max, &record, &size);
+  if (status == RAFT_OK && size > 0) {
+    status = wire_record_encode (out, &record);
+  }
+  return push_encoded (L, status, out, NULL);
+}
+
 /* ---- greetings --------------------------------------------------------- */
 
 #define GREETING_BITS(X)                                  \
@@ -448,6 +479,8 @@ static const luaL_Reg functions[] = {
   { "message_room_free", probe_message_room_free },
   { "message_params", probe_message_params },
   { "message_decode", probe_message_decode },
+  { "forward_again", probe_forward_again },
+  { "record_again", probe_record_again },
   { "greeting_encode", probe_greeting_encode },
   { "greeting_decode", probe_greeting_decode },
   { "configuration_encode", probe_configuration_encode },

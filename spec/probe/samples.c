@@ -185,6 +185,20 @@ static int sample_result_hash (struct raft_buffer *out) {
   return wire_result_hash_encode (out, 7, 1, 2, &hash);
 }
 
+static int sample_record (struct raft_buffer *out) {
+  struct wire_record record = { .kind = WIRE_RECORD_REQUEST, .connection = 300,
+    .id = 4, .time_ms = 100, .may_pass = true,
+    .name = { (const uint8_t *)"ann", 3 }, .body = command_view };
+  return wire_record_encode (out, &record);
+}
+
+static int sample_forward (struct raft_buffer *out) {
+  struct wire_forward forward = { .term = 5, .flags = WIRE_FORWARD_PING,
+    .follower_end = UINT64_C (0x7edcba9876543210), .leader_end = 9,
+    .offset = 70000, .received = 300, .bytes = command_view };
+  return wire_forward_encode (out, 7, 1, 2, &forward);
+}
+
 /* Encodes entries 1 to 3: a configuration, a no-op and a command. */
 static int put_entries (struct raft_buffer *bytes, struct raft_slice *slices) {
   struct wire_entry entry;
@@ -248,6 +262,8 @@ const struct probe_sample probe_samples[] = {
   { "append", sample_append },
   { "append_result", sample_append_result },
   { "result_hash", sample_result_hash },
+  { "forward", sample_forward },
+  { "record", sample_record },
 };
 const unsigned probe_sample_count
   = sizeof probe_samples / sizeof probe_samples[0];

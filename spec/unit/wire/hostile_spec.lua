@@ -6,7 +6,7 @@ local probe = require "raft.probe"
 -- parsers. Each must be above zero, or the run has not tested every parser.
 local SEEN = { "scanned", "scan_refused", "values", "canonical", "rpcs",
   "proposes", "queries", "messages", "entries", "greetings",
-  "configurations", "leaders", "decoded" }
+  "configurations", "leaders", "records", "decoded" }
 
 local function run(count)
   local warm_up = 5000 -- lets reused buffers reach their final size

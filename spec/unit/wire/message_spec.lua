@@ -177,7 +177,7 @@ end)
 describe("wire_message: checksum", function ()
   it("detects one flipped bit anywhere in the params", function ()
     for _, name in ipairs { "vote", "append", "append_result",
-      "result_hash" } do
+      "result_hash", "forward" } do
       local params = params_of(probe.sample_encode(name))
       local shared = room()
       assert.is_table((probe.message_decode(params, shared)))

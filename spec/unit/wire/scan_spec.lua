@@ -115,7 +115,7 @@ describe("wire_scan: feed", function ()
   it("can be cut anywhere: nothing is found before the last byte", function ()
     for _, name in ipairs(probe.sample_names()) do
       local bytes = probe.sample_encode(name)
-      if name ~= "first_entry" then
+      if name ~= "first_entry" and name ~= "record" then
         for size = 0, #bytes - 1 do
           local found, code = scan(bytes:sub(1, size), 1, {})
           assert.same({}, found)
