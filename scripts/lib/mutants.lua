@@ -91,7 +91,7 @@ local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "transfers", "contested_five", "clock_31", "tight",
                 "priorities", "bulk", "rots", "set_backs", "upgrades",
-                "extremes" }
+                "extremes", "balancer" }
 
 -- Maps each hard-to-find bug to the profile that finds it soonest.
 local HINTS = {

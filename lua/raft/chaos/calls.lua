@@ -29,6 +29,8 @@ local chaos_calls = {}
 
 local DEADLINE_US = 3 * 1000 * 1000 -- the default of the simulator
 local RETRY_US = 10 * 1000
+-- A scenario that cuts clients off from the leader expects their calls to fail.
+local NO_FORWARD = true
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
 ---@param given { addresses: string[], now: function, keep: integer,
@@ -74,7 +76,8 @@ function Calls:client(has_session, home, only, caller)
     chaos_process.not_applicable("real members know callers only with --tls")
   end
   local handle, message = self.new_handle(addresses_for(self, home, only),
-    DEADLINE_US, RETRY_US, has_session, home ~= nil, tls)
+    DEADLINE_US, RETRY_US, has_session, home ~= nil, tls, false, nil,
+    NO_FORWARD)
   if not handle then
     error("a client cannot be made: " .. tostring(message), 0)
   end

@@ -104,7 +104,7 @@ function Handle:close()
   self.client:close()
 end
 
---- Takes the arguments of core.client.
+--- Takes the first arguments of core.client. The client is never forwarded.
 ---@param addresses string[]
 ---@param deadline_us integer
 ---@param retry_us integer
@@ -117,7 +117,7 @@ function chaos_plain.new(addresses, deadline_us, retry_us, has_session,
     is_in_order, tls)
   local client, message = plain { timeout = ("%dus"):format(deadline_us),
     retry = ("%dus"):format(retry_us), session = has_session or false,
-    in_order = is_in_order, tls = tls, poll = coroutine.yield,
+    in_order = is_in_order, tls = tls, poll = coroutine.yield, forward = false,
     unpack(addresses) }
   return client and setmetatable({ client = client, running = {}, done = {},
     last = 0 }, Handle), message

@@ -149,6 +149,23 @@ end }
     nothing_is_left()
   end)
 
+  it("forwards no client that is cut off from the leader", function ()
+    local path = runs:scenario("cut", [[
+return raft.scenario { nodes = 3, run = function(cluster)
+  local leader = ready(cluster)
+  local client = client_of(cluster, cluster:others(leader)[1])
+  cluster:cut("clients", leader)
+  await_faults(cluster)
+  assert(not client:try("propose", { "set", "x", 1 }, { deadline = "3s" })
+    or cluster:leader() ~= leader)
+end }
+]])
+    for _, flag in ipairs { "", " --plain" } do
+      local code, said = runs:run(path .. flag)
+      assert.equal(0, code, said)
+    end
+  end)
+
   it("damages only one log, which its member then refuses", function ()
     local code, said = runs:run(runs:scenario("rot", [[
 return raft.scenario { nodes = 3, run = function(cluster)
