@@ -52,6 +52,7 @@ struct replica_options {
   ** required or because the operator says so. A new cluster then enables stored
   ** format 2 without waiting for absent members to announce support for it. */
   bool assumes_format_2;
+  bool has_tls;                 /* only local operators can lack a name */
   bool holds_features;          /* --hold-features (requests/features.c) */
   /* The runtime promises that this is the only member and is never paused, as
   ** only a simulation can. The member then leads as soon as it has started,

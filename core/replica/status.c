@@ -136,6 +136,7 @@ int replica_status_encode (struct replica *replica, struct raft_buffer *out,
   map_raft (replica, &raft, &map);
   map_queues (replica, &raft, &map);
   replica_replies_map (replica, &map);
+  replica_forwarding_map (replica, &map);
   replica_requests_map (replica, &raft, &map);
   replica_log_map (replica, &map);
   replica_snapshots_map (replica, &map);

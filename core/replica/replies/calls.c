@@ -91,6 +91,7 @@ struct replica_connection *replica_connection_make (
   slot->number = number;
   slot->serial = ++calls->serial;
   calls->connection_count++;
+  calls->forwarded_count += (number & REPLICA_FORWARDED) != 0;
   return slot;
 }
 
@@ -104,6 +105,7 @@ void replica_connection_remove (struct replica_calls *calls,
     return;
   }
   calls->connection_count--;
+  calls->forwarded_count -= (number & REPLICA_FORWARDED) != 0;
   hole = (size_t)(slot - table);
   memset (slot, 0, sizeof *slot);
   /* A lookup stops at a free slot, so fill the hole with a following element,

@@ -141,16 +141,26 @@ bool replica_overload_met (const struct replica *replica,
   return since < replica->replies->overload[kind].overloaded_until;
 }
 
-static bool has_met_any (const struct replica *replica, raft_time since) {
+bool replica_overload_met_any (const struct replica *replica, raft_time since) {
   return replica_overload_met (replica, OVERLOAD_COMMANDS, since)
          || replica_overload_met (replica, OVERLOAD_QUERIES, since);
 }
 
+void replica_overload_on_leader (struct replica *replica, bool is_overloaded) {
+  replica->replies->leader_overloaded_until
+    = is_overloaded ? replica->now + OVERLOADED_US : 0;
+}
+
+static bool has_met_or_heard (const struct replica *replica, raft_time since) {
+  return replica_overload_met_any (replica, since)
+         || since < replica->replies->leader_overloaded_until;
+}
+
 /* An idle member's 'now' is old, but reading the clock costs time. */
 bool replica_is_overloaded (const struct replica *replica) {
-  return has_met_any (replica, replica->now)
-         && has_met_any (replica,
-                         replica->options.clock->now (replica->options.clock));
+  struct port_clock *clock = replica->options.clock;
+  return has_met_or_heard (replica, replica->now)
+         && has_met_or_heard (replica, clock->now (clock));
 }
 
 bool replica_overload_is_crowded (const struct replica *replica,

@@ -63,10 +63,13 @@ void replica_overload_on_answer (struct replica *replica,
 void replica_overload_on_give_up (struct replica *replica,
                                   const struct replica_caller *caller,
                                   enum overload_kind kind, uint32_t queued);
+/* Called when the leader says whether callers give up commands there. */
+void replica_overload_on_leader (struct replica *replica, bool is_overloaded);
 
 /* Returns whether the member has been overloaded at 'since' or later. */
 bool replica_overload_met (const struct replica *replica,
                            enum overload_kind kind, raft_time since);
+bool replica_overload_met_any (const struct replica *replica, raft_time since);
 bool replica_overload_is_crowded (const struct replica *replica,
                                   enum overload_kind kind);
 /* Returns whether the newest call of the caller's connection goes first. */

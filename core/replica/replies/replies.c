@@ -33,10 +33,12 @@ void replica_replies_free (struct replica *replica) {
 void replica_replies_map (const struct replica *replica,
                           struct status_map *map) {
   const struct replica_replies *replies = replica->replies;
-  map_number (map, "connections", replies->calls.connection_count);
+  map_number (map, "connections",
+              replies->calls.connection_count - replies->calls.forwarded_count);
   map_number (map, "denied", replies->denials.count);
   if ((replica->options.old_rules & RAFT_OLD_OVERLOAD) == 0) {
-    map_boolean (map, "overloaded", replica_is_overloaded (replica));
+    map_boolean (map, "overloaded",
+                 replica_overload_met_any (replica, replica->now));
   }
   replica_outcomes_map (&replies->proposed, map, "commands",
                         "propose_us", "propose_total_us");
@@ -50,6 +52,16 @@ void replica_replies_map (const struct replica *replica,
 
 /* ---- connections ------------------------------------------------------ */
 
+/* The clients of followers take no place from those of this member. */
+static bool is_at_limit (const struct replica *replica, uint64_t number) {
+  const struct replica_calls *calls = &replica->replies->calls;
+  uint64_t most = replica->options.limits.connections;
+  if ((number & REPLICA_FORWARDED) != 0) {
+    return calls->forwarded_count / RAFT_MEMBERS_MAX >= most;
+  }
+  return calls->connection_count - calls->forwarded_count >= most;
+}
+
 int replica_connection_open (struct replica *replica, uint64_t number,
                              struct replica_connection **connection) {
   struct replica_calls *calls = &replica->replies->calls;
@@ -57,7 +69,7 @@ int replica_connection_open (struct replica *replica, uint64_t number,
   if (*connection != NULL) {
     return RAFT_OK;
   }
-  if (calls->connection_count >= replica->options.limits.connections) {
+  if (is_at_limit (replica, number)) {
     return RAFT_EOVERLOADED;
   }
   *connection = replica_connection_make (calls, number);
@@ -67,6 +79,47 @@ int replica_connection_open (struct replica *replica, uint64_t number,
 struct replica_connection *replica_connection_of (const struct replica *replica,
                                                   uint64_t number) {
   return replica_connection_find (&replica->replies->calls, number);
+}
+
+const struct replica_connection *replica_connection_at (
+  const struct replica *replica, size_t slot) {
+  raft_assert (slot < replica->replies->calls.connection_slots);
+  return &replica->replies->calls.connections[slot];
+}
+
+size_t replica_forwarded_connections (const struct replica *replica) {
+  return replica->replies->calls.forwarded_count;
+}
+
+void replica_connection_adopt (struct replica_connection *connection,
+                               uint32_t keep_alive_ms, uint32_t passing_id) {
+  connection->busy_errors = true; /* the follower knows its client */
+  connection->passing_id = passing_id;
+  replica_keep_alive_set (connection, keep_alive_ms);
+}
+
+void replica_connection_avoid (struct replica_connection *connection,
+                               struct wire_view params) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  uint64_t id = REPLICA_ANY_LEADER;
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) == RAFT_OK
+      && (count == 0
+          || wire_cursor_whole (&cursor, RAFT_INDEX_MAX, &id) == RAFT_OK)) {
+    connection->avoided = id;
+  }
+}
+
+bool replica_connection_avoids (const struct replica_connection *connection,
+                                raft_id leader) {
+  return connection->avoided != RAFT_ID_NONE
+         && (connection->avoided == REPLICA_ANY_LEADER
+             || connection->avoided == leader);
+}
+
+void replica_connection_hide_leader (struct replica_connection *connection,
+                                     bool hides) {
+  connection->hides_leader = hides;
 }
 
 void replica_connection_let_pass (struct replica_connection *connection,

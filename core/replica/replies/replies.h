@@ -70,6 +70,23 @@ int replica_connection_open (struct replica *replica, uint64_t number,
 /* Returns the connection with this 'number', or NULL. */
 struct replica_connection *replica_connection_of (const struct replica *replica,
                                                   uint64_t number);
+/* Returns a slot of the table of connections. A free slot has the number 0. */
+const struct replica_connection *replica_connection_at (
+  const struct replica *replica, size_t slot);
+/* Returns the number of connections whose clients are at followers. */
+size_t replica_forwarded_connections (const struct replica *replica);
+/* Records what a follower states about its client before each request. */
+void replica_connection_adopt (struct replica_connection *connection,
+                               uint32_t keep_alive_ms, uint32_t passing_id);
+/* Handles the notification "forward". Malformed 'params' are ignored. */
+void replica_connection_avoid (struct replica_connection *connection,
+                               struct wire_view params);
+/* Returns whether that notification applies to this leader. */
+bool replica_connection_avoids (const struct replica_connection *connection,
+                                raft_id leader);
+/* Sets whether the error 'not_leader' omits the leader. */
+void replica_connection_hide_leader (struct replica_connection *connection,
+                                     bool hides);
 /* Handles the notification "pass". Malformed 'params' are ignored. */
 void replica_connection_let_pass (struct replica_connection *connection,
                                   struct wire_view params);

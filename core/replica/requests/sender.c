@@ -81,7 +81,7 @@ static int check_key (const struct replica *replica, struct wire_entry entry,
 }
 
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,
-                          struct raft_detail *why) {
+                          raft_id follower, struct raft_detail *why) {
   const struct session_table *sessions = replica_sessions (replica);
   int status = RAFT_OK;
   if (replica_format (replica) == 1) {
@@ -97,6 +97,11 @@ int replica_sender_check (struct replica *replica, struct wire_entry *entry,
   if (replica_session_is_foreign (sessions, entry->session, entry->client)) {
     status = raft_fail (why, RAFT_EDENIED, "session %llu belongs to another "
                         "client", (unsigned long long)entry->session);
+    if (follower != RAFT_ID_NONE) {
+      struct raft_detail cause = *why;
+      (void)raft_fail (why, status, "%s (forwarded by member %llu)", cause.text,
+                       (unsigned long long)follower);
+    }
     replica_deny (replica, why->text);
   } else if (entry->client.size > 0
              && replica_session_owner (sessions, entry->session).size > 0) {

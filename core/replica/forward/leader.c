@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: MIT
+**
+** leader.c - serves the clients of a follower, each on a connection of its own.
+**
+** Rule: such a connection exists only while it has unanswered requests, and it
+**       ends with its channel. So none outlives its client or the follower. */
+
+#include <string.h>
+
+#include "replica/forward/inside.h"
+#include "replica/inside.h"
+#include "replica/replies/calls.h"
+#include "replica/requests/cancel.h"
+#include "replica/upward.h"
+
+/* A larger response waits outside the stream, so that others can pass it. */
+#define SMALL_BYTES (4 * RAFT_KIB)
+
+struct forward_response {
+  struct forward_response *next;
+  uint64_t number; /* of the connection */
+  struct raft_slice bytes;
+};
+
+/* A connection's number has bits of the channel's id above the serial. */
+static uint64_t number_in (const struct forward_channel *channel,
+                           uint64_t serial) {
+  return REPLICA_FORWARDED
+         | (channel->stream.leader_end << 40 & (REPLICA_FORWARDED - 1))
+         | (serial & FORWARD_SERIAL_MASK);
+}
+
+static void close_connection (struct replica *replica,
+                              struct forward_channel *channel,
+                              uint64_t number) {
+  if (replica_connection_of (replica, number) != NULL) {
+    replica_give_up_connection (replica, number, true);
+    replica_connection_close (replica, number);
+    channel->count--;
+  }
+}
+
+void leader_close (struct replica *replica, struct forward_channel *channel) {
+  for (size_t i = 0; channel->count > 0;) {
+    uint64_t number = replica_connection_at (replica, i)->number;
+    if (number == number_in (channel, number)) {
+      close_connection (replica, channel, number); /* another may move here */
+    } else {
+      i++;
+    }
+  }
+}
+
+/* ---- responses ---------------------------------------------------------- */
+
+static void put_response (struct forward_channel *channel, uint64_t number,
+                          const uint8_t *data, size_t size) {
+  forward_put (channel, &(struct wire_record){
+    .kind = WIRE_RECORD_RESPONSE, .connection = number & FORWARD_SERIAL_MASK,
+    .body = { data, size } });
+}
+
+static void free_large (struct replica *replica,
+                        struct forward_channel *channel,
+                        struct forward_response **link) {
+  struct forward_response *large = *link;
+  *link = large->next;
+  if (*link == NULL) {
+    channel->last_large = link;
+  }
+  raft_slice_release (&large->bytes);
+  raft_release (replica->memory, large, sizeof *large);
+}
+
+void leader_refill (struct replica *replica, struct forward_channel *channel) {
+  const struct forward_response *large;
+  while ((large = channel->first_large) != NULL
+         && channel_backlog (&channel->stream) < CHANNEL_WINDOW) {
+    put_response (channel, large->number, large->bytes.data, large->bytes.size);
+    free_large (replica, channel, &channel->first_large);
+  }
+}
+
+void leader_drop_large (struct replica *replica,
+                        struct forward_channel *channel, uint64_t number) {
+  struct forward_response **link = &channel->first_large;
+  while (*link != NULL) {
+    if (number == 0 || (*link)->number == number) {
+      free_large (replica, channel, link);
+    } else {
+      link = &(*link)->next;
+    }
+  }
+}
+
+void replica_reply_to_follower (struct replica *replica, uint64_t number,
+                                int status, struct raft_slice bytes) {
+  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_response *large = NULL;
+  while (!channel->stream.is_at_leader
+         || number != number_in (channel, number)) {
+    channel = channel->next;
+  }
+  if (status != RAFT_OK) {
+    channel->is_broken = true;
+    return;
+  }
+  if (bytes.size > SMALL_BYTES) {
+    large = raft_allocate (replica->memory, sizeof *large);
+  }
+  if (large != NULL) {
+    *large = (struct forward_response){ NULL, number, bytes };
+    *channel->last_large = large;
+    channel->last_large = &large->next;
+  } else {
+    put_response (channel, number, bytes.data, bytes.size);
+    raft_slice_release (&bytes);
+  }
+  if (replica_connection_of (replica, number)->requests == 0) {
+    replica_connection_close (replica, number);
+    channel->count--;
+  }
+}
+
+/* ---- requests ----------------------------------------------------------- */
+
+/* Refuses a request that has got no connection. */
+static void refuse (struct replica *replica, struct forward_channel *channel,
+                    const struct wire_record *record, int error) {
+  struct raft_buffer *out = replica_message_begin (replica);
+  if (wire_rpc_error (out, record->id, error, NULL, (struct wire_view){ 0 })
+      == RAFT_OK) {
+    put_response (channel, record->connection, out->data, out->size);
+  } else {
+    channel->is_broken = true;
+  }
+}
+
+/* The follower has checked the client's role, and states none. */
+static bool on_request (struct replica *replica,
+                        struct forward_channel *channel,
+                        const struct wire_record *record,
+                        replica_serve_function *serve) {
+  uint64_t number = number_in (channel, record->connection);
+  bool is_new = replica_connection_of (replica, number) == NULL;
+  struct raft_client client = { .access = RAFT_ACCESS_WRITE };
+  raft_id follower = channel->stream.peer;
+  struct replica_connection *connection;
+  struct wire_rpc rpc;
+  if (wire_rpc_decode (record->body.data, record->body.size, &rpc) != RAFT_OK
+      || rpc.type != WIRE_REQUEST) {
+    return false;
+  }
+  memcpy (client.name, record->name.data, record->name.size);
+  rpc.id = record->id;
+  if (!forward_is_allowed (replica, follower, record->name)) {
+    /* The follower may not know yet that it has lost its vote. */
+    struct raft_detail why;
+    (void)raft_fail (&why, RAFT_EDENIED, "member %llu has forwarded a request: "
+                     "expected a voter that is no witness",
+                     (unsigned long long)follower);
+    replica_trace_denial (replica, why.text);
+    refuse (replica, channel, record, RAFT_ENOT_LEADER);
+  } else if (replica_connection_open (replica, number, &connection)
+             != RAFT_OK) {
+    refuse (replica, channel, record, RAFT_EOVERLOADED);
+  } else {
+    channel->count += is_new;
+    replica_connection_adopt (connection, record->time_ms,
+                              record->may_pass ? record->id : 0);
+    serve (replica, connection, &client, &rpc, record->body, follower);
+  }
+  return true;
+}
+
+bool leader_on_record (struct replica *replica, struct forward_channel *channel,
+                       const struct wire_record *record,
+                       replica_serve_function *serve) {
+  uint64_t number = number_in (channel, record->connection);
+  const struct replica_connection *connection;
+  switch (record->kind) {
+    case WIRE_RECORD_REQUEST:
+      return on_request (replica, channel, record, serve);
+    case WIRE_RECORD_CANCEL:
+      connection = replica_connection_of (replica, number);
+      if (connection != NULL) {
+        replica_cancel (replica, connection, record->body);
+      }
+      return true;
+    case WIRE_RECORD_CANCEL_AFTER:
+      replica_cancel_commands_at (
+        replica, number,
+        replica->now + (raft_time)record->time_ms * RAFT_MILLISECOND);
+      return true;
+    case WIRE_RECORD_END_OF_FILE:
+      replica_give_up_connection (replica, number, false);
+      return true;
+    case WIRE_RECORD_DISCONNECT:
+      close_connection (replica, channel, number);
+      leader_drop_large (replica, channel, number);
+      return true;
+    case WIRE_RECORD_RESPONSE:
+      break;
+  }
+  return false;
+}
