@@ -47,6 +47,7 @@ struct real_http_options {
   /* additional names allowed in the Host header, separated by commas */
   char hosts[REAL_HTTP_HOSTS_MAX];
   char token[REAL_HTTP_TOKEN_MAX]; /* the secret from --http-token-file */
+  bool forwards;                   /* serve --forward */
   struct real_pages *pages; /* the caller frees it after real_server_free */
 };
 

@@ -41,11 +41,17 @@ void http_queue_end (struct http_queue *queue) {
   uv_mutex_destroy (&queue->mutex);
 }
 
-struct http_message *http_message_new (const uint8_t *data, size_t size) {
-  struct http_message *message = malloc (sizeof *message + size);
+struct http_message *http_message_new (const uint8_t *data, size_t size,
+                                       const char *leader) {
+  size_t more = leader != NULL ? strlen (leader) : 0;
+  struct http_message *message = malloc (sizeof *message + size + more);
   if (message != NULL) {
     *message = (struct http_message){ .size = size };
     message->data = memcpy (message + 1, data, size);
+  }
+  if (message != NULL && leader != NULL) {
+    message->leader.data = memcpy ((char *)(message + 1) + size, leader, more);
+    message->leader.size = more;
   }
   return message;
 }

@@ -82,7 +82,7 @@ function http.options(o)
     end
   end
   return { listen = o.http or "", hosts = with_own_names(hosts, o),
-    token = token or "",
+    token = token or "", forward = o.forward,
     pages = { path = package.path, cpath = package.cpath, tls = o.tls,
       addresses = o.addresses } }
 end

@@ -29,7 +29,7 @@ static const struct {
   KNOWN ("Idempotency-Key", key), KNOWN ("Content-Length", length),
   KNOWN ("Transfer-Encoding", transfer), KNOWN ("Content-Type", type),
   KNOWN ("Content-Encoding", encoding), KNOWN ("Last-Event-ID", last_event),
-  KNOWN ("Luaraft-Cluster", cluster)
+  KNOWN ("Luaraft-Cluster", cluster), KNOWN ("Luaraft-Forward", forward)
 };
 
 struct header_survey {
