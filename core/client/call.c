@@ -77,6 +77,7 @@ static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;
   } while (client->last_id == 0 || client->last_id == CLIENT_TRIAL_ID
+           || client->last_id == CLIENT_CHECK_ID
            || client->slots[client->last_id % client->slot_count] != NULL);
   return client->last_id;
 }

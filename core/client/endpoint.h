@@ -55,6 +55,9 @@ struct client_endpoint {
   char cluster[CLIENT_CLUSTER_SIZE]; /* on this connection; empty: unknown */
   bool has_answered;     /* a call, on this connection */
   raft_time status_due;  /* when a call may bring a status request again */
+  /* On this connection (forward.h): the leader for which a check is pending,
+  ** and the one in whose place the member was asked to serve. */
+  raft_id checked, forwards_to;
 };
 
 /* The search for an endpoint that serves (target.c). */

@@ -29,6 +29,7 @@
 #include "client/client.h"
 #include "client/denied.h"
 #include "client/endpoint.h"
+#include "client/forward.h"
 #include "client/lanes.h"
 #include "client/learned.h"
 #include "client/timeout.h"
@@ -68,6 +69,9 @@ struct client {
   unsigned target;        /* the probable leader, or CLIENT_NO_ENDPOINT */
   struct client_search for_target;
   unsigned hops;          /* redirects followed to reach 'target' */
+  struct client_forward forward;
+  /* Since when no member has served or named a reachable leader, or 0. */
+  raft_time lost_at;
   /* the endpoint for reads that any member can answer */
   unsigned reader;
   struct client_search for_reader;
@@ -200,7 +204,7 @@ void client_endpoint_failed (struct client *client, unsigned endpoint,
 void client_endpoint_succeeded (struct client *client, unsigned endpoint);
 /* Calls port_dial.skip_address, if the runtime has it. */
 bool client_skip_address (struct client *client, unsigned endpoint);
-/* Leaves a member that cannot serve, if its host name has other addresses. */
+/* Leaves a member that cannot serve, if its address may lead to another. */
 void client_maybe_change_address (struct client *client, unsigned endpoint);
 void client_endpoints_on_time (struct client *client);
 raft_time client_endpoints_deadline (const struct client *client);
@@ -211,6 +215,10 @@ raft_time client_pause_hinted (struct client *client, unsigned tries,
 /* ---- send.c ----------------------------------------------------------- */
 /* Sends all waiting requests that can be sent. */
 void client_send_waiting (struct client *client);
+/* Sends a copy of client->envelope. Returns false if memory runs out. */
+bool client_send_envelope (struct client *client, unsigned endpoint);
+/* Sends a follower read without a query. Returns false if memory runs out. */
+bool client_send_check (struct client *client, unsigned endpoint, uint32_t id);
 /* Puts a request back into the waiting list, for at least 'pause'. */
 void client_retry (struct client *client, struct client_call *request,
                    raft_time pause);

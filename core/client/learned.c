@@ -83,14 +83,11 @@ bool client_must_check (const struct client *client, unsigned endpoint) {
 
 void client_ask_status (struct client *client, unsigned endpoint) {
   struct raft_buffer *out = &client->envelope;
-  struct raft_slice bytes;
   client->endpoints[endpoint].status_due = client->now + STATUS_US;
   out->size = 0;
   if (wire_rpc_request_head (out, 0, "status") == RAFT_OK
-      && wire_value_array (out, 0) == RAFT_OK
-      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
-           == RAFT_OK) {
-    client->options.dial->send (client->options.dial, endpoint, bytes);
+      && wire_value_array (out, 0) == RAFT_OK) {
+    (void)client_send_envelope (client, endpoint);
   }
 }
 

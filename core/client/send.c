@@ -58,19 +58,36 @@ static void take_sequence (struct client *client,
   list->previous = &request->ordered;
 }
 
+bool client_send_envelope (struct client *client, unsigned endpoint) {
+  const struct raft_buffer *out = &client->envelope;
+  struct raft_slice bytes;
+  if (raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
+      != RAFT_OK) {
+    return false;
+  }
+  client->options.dial->send (client->options.dial, endpoint, bytes);
+  return true;
+}
+
+bool client_send_check (struct client *client, unsigned endpoint, uint32_t id) {
+  static const uint8_t follower[] = "\x92\xc0\xa8" "follower";
+  struct wire_view params = { follower, sizeof follower - 1 };
+  client->envelope.size = 0;
+  return wire_rpc_request (&client->envelope, id, "check_read", params)
+           == RAFT_OK
+         && client_send_envelope (client, endpoint);
+}
+
 /* Keeps the renewal of a lock from waiting behind the application's commands.
 ** If memory runs out, it waits as it does at an older member. */
 static void ask_to_pass (struct client *client, uint32_t id,
                          unsigned endpoint) {
   struct raft_buffer *out = &client->envelope;
-  struct raft_slice bytes;
   out->size = 0;
   if (wire_rpc_notification (out, WIRE_PASS_METHOD, (struct wire_view){
         (const uint8_t *)"\x91", 1 }) == RAFT_OK /* an array of one value */
-      && wire_value_unsigned (out, id) == RAFT_OK
-      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
-           == RAFT_OK) {
-    client->options.dial->send (client->options.dial, endpoint, bytes);
+      && wire_value_unsigned (out, id) == RAFT_OK) {
+    (void)client_send_envelope (client, endpoint);
   }
 }
 
@@ -209,4 +226,5 @@ void client_send_waiting (struct client *client) {
     pump_one (client, request);
     request = next;
   }
+  client_forward_maybe_check (client);
 }

@@ -88,6 +88,10 @@ static void time_out (struct client *client, struct client_call *request) {
     (void)raft_fail (&request->detail, RAFT_ETIMEOUT,
                      "the cluster is overloaded: %s", why.text);
   }
+  if (request->kind == CLIENT_QUERY && client->target == endpoint
+      && client->endpoints[endpoint].forwards_to != RAFT_ID_NONE) {
+    client->target = CLIENT_NO_ENDPOINT; /* a follower has served this read */
+  }
   if (request->kind == CLIENT_INVOKE || !is_silent (client, endpoint)) {
     return;
   }
@@ -179,6 +183,8 @@ static raft_time waiting_deadline (const struct client *client,
   }
   if (client_first (client, CLIENT_WAITING) != NULL) {
     raft_time due = client_endpoints_deadline (client);
+    deadline = due < deadline ? due : deadline;
+    due = client_forward_deadline (client);
     deadline = due < deadline ? due : deadline;
   }
   deadline = list_deadline (client, CLIENT_WAITING, deadline);

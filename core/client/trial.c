@@ -42,11 +42,7 @@ void client_trial_on_hint (struct client *client, unsigned endpoint) {
 ** with the hint would often seem late. */
 void client_trial_on_read (struct client *client,
                            const struct client_call *read) {
-  static const uint8_t follower[] = "\x92\xc0\xa8" "follower";
-  struct wire_view params = { follower, sizeof follower - 1 };
   struct client_trial *trial = &client->trial;
-  struct raft_buffer *out = &client->envelope;
-  struct raft_slice bytes;
   if (!trial->is_due
       || client->endpoints[trial->endpoint].state != ENDPOINT_CONNECTED) {
     return;
@@ -55,12 +51,7 @@ void client_trial_on_read (struct client *client,
   trial->next_at = client->now + PAUSE_US;
   trial->until = client->now + client_clamp (
     (read->deadline - read->wait_until) / 3, 0, LIMIT_US);
-  out->size = 0;
-  if (wire_rpc_request (out, CLIENT_TRIAL_ID, "check_read", params) == RAFT_OK
-      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
-           == RAFT_OK) {
-    client->options.dial->send (client->options.dial, trial->endpoint, bytes);
-  }
+  (void)client_send_check (client, trial->endpoint, CLIENT_TRIAL_ID);
 }
 
 void client_trial_on_answer (struct client *client, unsigned endpoint,

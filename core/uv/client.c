@@ -529,6 +529,7 @@ int real_client_init (struct real_client *caller,
   inner->deadline_us = options->deadline_us;
   inner->retry_us = options->retry_us;
   inner->no_session = options->no_session;
+  inner->no_forward = options->no_forward;
   inner->starts_at_first = options->starts_at_first;
   inner->cancels_queries = true;
   inner->cancels_commands = true;

@@ -57,6 +57,7 @@ struct real_client_options {
   raft_time retry_us;
   const char *tls;       /* a folder of certificates (tls/files.h), or NULL */
   bool no_session;
+  bool no_forward;
   bool starts_at_first;
   bool is_embedded;      /* as in struct wire_greeting */
   const char *cluster;   /* not NULL: see 'is_own' in struct client_options */

@@ -15,6 +15,8 @@ local address = require "raft.support.address"
 ---@field silent_until number until then, other members are preferred
 ---@field skipped table<string, number> when each IP address of the host failed
 ---@field reason string? why the last attempt failed
+---@field named_by raft.plain.Endpoint? the client returns there if its next
+--- attempt here gets no response
 ---@field is_down boolean? the last attempt could not connect
 ---@field is_denied boolean? one side has refused the other's certificate
 
@@ -40,6 +42,11 @@ local address = require "raft.support.address"
 --- "reader" for queries that any member can answer
 ---@field last table<string, integer> by role: the position that was chosen last
 ---@field hops integer redirects since the last success
+---@field lost_at number? since when no member has served
+---@field unreached raft.plain.Endpoint? the leader that followers stand in for
+---@field forwarders table<raft.plain.Endpoint, integer?> those followers, with
+--- the id of that leader
+---@field probe_at number when that leader is tried again
 ---@field trial_at number no trial read (request.lua) begins before this time
 local Members = {}
 Members.__index = Members
@@ -198,8 +205,29 @@ function Members:redirect(at, named)
     return false
   elseif self.current.leader == at then
     self.current.leader, self.hops = hint, self.hops + 1
+    hint.named_by = hint.cluster and hint.failures == 0 and at or nil
   end
   return true
+end
+
+--- Returns whether a call should wait only briefly for a connection, because
+-- the address may drop packets and a follower can serve instead.
+---@param at raft.plain.Endpoint
+---@return boolean
+function Members:is_doubtful(at)
+  if at.named_by then
+    return at.failures == 0
+  end
+  local search = self.searches.leader or {}
+  return at.cluster ~= nil and self.unreached ~= nil and search.chosen == at
+    and self.list[1].failures == 0
+end
+
+---@param named any an address
+---@return raft.plain.Endpoint? at if it has failed since its last success
+function Members:if_failed(named)
+  local at = self.list[position_of(self, named)]
+  return at and at.failures > 0 and at or nil
 end
 
 ---@param at raft.plain.Endpoint
@@ -214,7 +242,10 @@ function Members:failed(at, reason, how)
   if how == "silent" then
     at.silent_until = now + AVOID_US
   end
-  self:leave("leader", at)
+  if self.current.leader == at then
+    self.current.leader = at.named_by
+  end
+  at.named_by = nil
   self:leave("reader", at)
 end
 
@@ -223,6 +254,10 @@ end
 ---@param reason string? its error
 function Members:answered(at, reason)
   at.reason, at.is_down, at.is_denied, at.silent_until = reason, false, false, 0
+  at.named_by = nil
+  if at == self.unreached then
+    self.unreached, self.forwarders = nil, {}
+  end
   if not reason then
     at.failures, at.pause_until, self.hops = 0, 0, 0
   end
@@ -276,7 +311,7 @@ end
 function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
     chance = 1.0, current = {}, hops = 0, given = #addresses, searches = {},
-    trial_at = 0,
+    trial_at = 0, forwarders = {}, probe_at = 0,
     last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
   for i, text in ipairs(addresses) do
     self.list[i] = endpoint_of(text)
