@@ -8,10 +8,13 @@
 
 #include "base/bytes.h"
 #include "base/panic.h"
+#include "bindings/value/value.h"
 #include "replica/batch.h"
+#include "replica/checks.h"
 #include "replica/requests/requests.h"
 #include "spec/probe/cluster_machine.h"
 #include "wal/snapshot/format.h"
+#include "wire/message.h"
 
 void raft_probe_cluster_damage (lua_State *L);
 
@@ -132,12 +135,21 @@ static int cluster_l_take_forward (lua_State *L) {
   return 3;
 }
 
-/* cluster:post (from, to, bytes) sends a message in the name of a member. */
+/* cluster:post (from, to, bytes) sends a message in the name of a running
+** member, and adds that member's position to it. */
 static int cluster_l_post (lua_State *L) {
-  struct wire_view bytes;
-  bytes.data = (const uint8_t *)luaL_checklstring (L, 4, &bytes.size);
-  cluster_post (cluster_at (L), cluster_member_at (L, 2)->id,
-                cluster_member_at (L, 3)->id, bytes);
+  const struct cluster_member *from = cluster_member_at (L, 2);
+  raft_id to = cluster_member_at (L, 3)->id;
+  size_t size;
+  const char *bytes = luaL_checklstring (L, 4, &size);
+  struct raft_buffer *out = binding_buffer_push (L);
+  luaL_argcheck (L, from->state == CLUSTER_UP, 2, "the member is down");
+  raft_assert (raft_buffer_append (out, bytes, size) == RAFT_OK);
+  raft_assert (wire_message_add_position (
+    out, replica_position (from->replica).start,
+    replica_position (from->replica).batch) == RAFT_OK);
+  cluster_post (from->cluster, from->id, to,
+                (struct wire_view){ out->data, out->size });
   return 0;
 }
 

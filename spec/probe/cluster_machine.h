@@ -32,6 +32,8 @@ void cluster_damage_add_methods (lua_State *L);
 /* Returns the member whose id is the Lua argument 'index', in the cluster that
 ** is argument 1. Raises an error if there is none. Defined in replica.c. */
 struct cluster_member *cluster_member_at (lua_State *L, int index);
+/* Returns the cluster at stack index 1. */
+struct cluster *cluster_at (lua_State *L);
 
 RAFT_HIDDEN_END
 

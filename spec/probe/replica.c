@@ -17,7 +17,7 @@
 
 void raft_probe_replica (lua_State *L);
 
-static struct cluster *cluster_at (lua_State *L) {
+struct cluster *cluster_at (lua_State *L) {
   struct cluster_handle *handle = luaL_checkudata (L, 1, CLUSTER_NAME);
   luaL_argcheck (L, handle->cluster != NULL, 1, "the cluster is freed");
   return handle->cluster;

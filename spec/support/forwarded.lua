@@ -22,6 +22,12 @@ local function binary(bytes)
   return "\198" .. little_endian(#bytes, 4):reverse() .. bytes
 end
 
+local function shortest_binary(bytes)
+  local width = #bytes < 256 and 1 or 2
+  return string.char(0xc3 + width) .. little_endian(#bytes, width):reverse()
+    .. bytes
+end
+
 --- Encodes a table with the fields of struct wire_record.
 function forwarded.record(record)
   return string.char(record.kind, record.may_pass and 1 or 0, #record.name)
@@ -34,7 +40,7 @@ end
 -- of its body, from the kind on, and then the bytes of the stream.
 function forwarded.message(group, from, to, fields)
   local body = string.char(0x90 + #fields)
-    .. table.concat(fields, "", 1, #fields - 1) .. binary(fields[#fields])
+    .. table.concat(fields, "", 1, #fields - 1) .. shortest_binary(fields[#fields])
   local head = { group = group, from = from, to = to }
   return "\147\2\164raft\149\207"
     .. canonical.bytes(probe.message_checksum(head, body))

@@ -131,10 +131,18 @@ static bool holds_closed_connection (const struct sim_client *client) {
   return false;
 }
 
+/* Behind a balancer, a client stays half a second at each member that cannot
+** serve it. A leader of an older version is the only one that can. */
+static bool may_search_long (const struct sim_options *options) {
+  return options->balancer != 0
+         && (options->older != 0 || options->deadline_us < 3 * RAFT_SECOND);
+}
+
 unsigned sim_workload_probe (struct sim_client *client) {
   bool is_hindered = client->sim->partial_heal.members != 0
                      || client_avoids_member (client->client)
-                     || holds_closed_connection (client);
+                     || holds_closed_connection (client)
+                     || may_search_long (&client->sim->options);
   raft_time deadline = is_hindered ? PROBE_US : 0;
   bool may_write = client->has_session;
   client->is_probing = true;
