@@ -117,11 +117,6 @@ bool replica_connection_avoids (const struct replica_connection *connection,
              || connection->avoided == leader);
 }
 
-void replica_connection_hide_leader (struct replica_connection *connection,
-                                     bool hides) {
-  connection->hides_leader = hides;
-}
-
 void replica_connection_let_pass (struct replica_connection *connection,
                                   struct wire_view params) {
   struct wire_cursor cursor = { params.data, params.size, 0 };

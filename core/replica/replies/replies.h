@@ -39,6 +39,7 @@ struct replica_caller {
   bool may_wait; /* a query with a wait, which has limits of its own */
   uint8_t counted; /* enum replica_counted */
   uint16_t work_class; /* under which it counts as pending (work.h), or 0 */
+  bool hides_leader; /* 'not_leader' names no leader, which would mislead */
   struct replica_outcomes *outcomes; /* where the answer is counted, or NULL */
   raft_time arrived;
 };
@@ -84,9 +85,6 @@ void replica_connection_avoid (struct replica_connection *connection,
 /* Returns whether that notification applies to this leader. */
 bool replica_connection_avoids (const struct replica_connection *connection,
                                 raft_id leader);
-/* Sets whether the error 'not_leader' omits the leader. */
-void replica_connection_hide_leader (struct replica_connection *connection,
-                                     bool hides);
 /* Handles the notification "pass". Malformed 'params' are ignored. */
 void replica_connection_let_pass (struct replica_connection *connection,
                                   struct wire_view params);
