@@ -3,6 +3,7 @@
 -- callers.lua - callers that give up, at a member of the harness whose machine
 -- serves 100 calls a second.
 
+local Forwarding = require "spec.support.forwarding"
 local core = require "raft.core"
 local harness = require "spec.support.harness"
 
@@ -11,6 +12,16 @@ local STEP_US = 10000 -- the time of one call
 local Callers = {}
 Callers.__index = Callers
 
+-- The callers use member 'id', and the machine of member 'busy' is slow.
+local function new(made, id, busy)
+  made:set_command_us(busy, STEP_US)
+  made:set_query_us(busy, STEP_US)
+  made:hold_machine(busy, true)
+  return setmetatable({ made = made, id = id, busy = busy, step = 0,
+    busy_until = 0, connections = 0, calls = {}, due = {}, groups = {} },
+    Callers)
+end
+
 --- Starts a cluster. With several members, the callers use a follower.
 ---@param members integer? default: 1
 ---@return table callers
@@ -18,17 +29,24 @@ function Callers.new(members)
   local made = harness.new({ members = members,
     limits = { connections = 50000, key_expire_us = 10e6 } }, 2)
   local id = harness.leader(made, members) % (members or 1) + 1
-  made:set_command_us(id, STEP_US)
-  made:set_query_us(id, STEP_US)
-  made:hold_machine(id, true)
-  return setmetatable({ made = made, id = id, step = 0, busy_until = 0,
-    connections = 0, calls = {}, due = {}, groups = {} }, Callers)
+  return new(made, id, id)
+end
+
+--- Starts a cluster whose follower forwards the callers' commands.
+---@return table callers
+function Callers.through_follower()
+  local cluster = Forwarding.new { connections = 50000 }
+  return new(cluster.made, cluster.follower, cluster.leader)
 end
 
 --- Returns a client on a new connection.
 function Callers:connect()
   self.connections = self.connections + 1
-  return harness.client(self.made, self.id, self.connections)
+  local client = harness.client(self.made, self.id, self.connections)
+  if self.id ~= self.busy then
+    Forwarding.notify(client, "forward", {})
+  end
+  return client
 end
 
 --- Sends the notification "cancel" for one request of 'client'.
@@ -106,7 +124,7 @@ end
 
 -- The machine answers a batch at once, and then rests for the batch's time.
 local function work(self)
-  local made, id = self.made, self.id
+  local made, id = self.made, self.busy
   if self.step >= self.busy_until then
     local applied = made:status(id).applied
     made:step_machine(id)

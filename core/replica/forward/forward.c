@@ -40,6 +40,11 @@ struct forward_channel *forward_find (const struct replica *replica,
 }
 
 /* 'start' is random, so the ids of two processes differ. */
+static uint64_t new_id (struct replica *replica) {
+  return replica_log_position (replica).start / 2
+         + ++replica->forwarding.opened;
+}
+
 struct forward_channel *forward_open (struct replica *replica, raft_id peer,
                                       bool is_at_leader) {
   struct replica_forwarding *state = &replica->forwarding;
@@ -49,8 +54,13 @@ struct forward_channel *forward_open (struct replica *replica, raft_id peer,
     struct channel *stream = &channel->stream;
     channel_init (replica, stream, peer);
     stream->is_at_leader = is_at_leader;
-    *(is_at_leader ? &stream->leader_end : &stream->follower_end)
-      = replica_log_position (replica).start / 2 + ++state->opened;
+    if (is_at_leader) {
+      do {
+        stream->leader_end = new_id (replica);
+      } while (leader_channel_of (replica, leader_number (channel, 0)) != NULL);
+    } else {
+      stream->follower_end = new_id (replica);
+    }
     channel->term = replica->term;
     channel->last_large = &channel->first_large;
     channel->next = state->channels;
@@ -174,12 +184,15 @@ void replica_on_forward (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------- */
 
-/* An idle channel stays for the next request, if it is likely to get one. */
+/* An idle channel stays for the next request. The follower ends it if the
+** leader may have lost it, because that request would get 'unknown'. */
 static bool is_of_use (const struct replica *replica,
                        const struct forward_channel *channel) {
   raft_id peer = channel->stream.peer;
-  return channel_is_linked (replica, peer) && replica_is_member (replica, peer)
-         && (channel->stream.is_at_leader || channel->term == replica->term);
+  if (channel->stream.is_at_leader) {
+    return replica_is_member (replica, peer);
+  }
+  return channel->term == replica->term && channel_is_linked (replica, peer);
 }
 
 /* Returns whether the channel has work. Breaks it if it must end. */

@@ -58,6 +58,12 @@ bool follower_on_record (struct replica *replica,
 bool leader_on_record (struct replica *replica, struct forward_channel *channel,
                        const struct wire_record *record,
                        replica_serve_function *serve);
+/* Returns the number of the leader's connection for a client of the follower.
+** It has bits of the channel's id above the client's serial. */
+uint64_t leader_number (const struct forward_channel *channel, uint64_t serial);
+/* Returns the channel to which such a number belongs, or NULL. */
+struct forward_channel *leader_channel_of (const struct replica *replica,
+                                           uint64_t number);
 /* Returns whether a request has been on its way for too long. */
 bool follower_is_late (const struct replica *replica,
                        struct forward_channel *channel);

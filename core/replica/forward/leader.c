@@ -22,12 +22,22 @@ struct forward_response {
   struct raft_slice bytes;
 };
 
-/* A connection's number has bits of the channel's id above the serial. */
-static uint64_t number_in (const struct forward_channel *channel,
-                           uint64_t serial) {
+uint64_t leader_number (const struct forward_channel *channel,
+                        uint64_t serial) {
   return REPLICA_FORWARDED
          | (channel->stream.leader_end << 40 & (REPLICA_FORWARDED - 1))
          | (serial & FORWARD_SERIAL_MASK);
+}
+
+struct forward_channel *leader_channel_of (const struct replica *replica,
+                                           uint64_t number) {
+  struct forward_channel *channel = replica->forwarding.channels;
+  while (channel != NULL
+         && (!channel->stream.is_at_leader
+             || number != leader_number (channel, number))) {
+    channel = channel->next;
+  }
+  return channel;
 }
 
 static void close_connection (struct replica *replica,
@@ -43,7 +53,7 @@ static void close_connection (struct replica *replica,
 void leader_close (struct replica *replica, struct forward_channel *channel) {
   for (size_t i = 0; channel->count > 0;) {
     uint64_t number = replica_connection_at (replica, i)->number;
-    if (number == number_in (channel, number)) {
+    if (number == leader_number (channel, number)) {
       close_connection (replica, channel, number); /* another may move here */
     } else {
       i++;
@@ -95,12 +105,8 @@ void leader_drop_large (struct replica *replica,
 
 void replica_reply_to_follower (struct replica *replica, uint64_t number,
                                 int status, struct raft_slice bytes) {
-  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_channel *channel = leader_channel_of (replica, number);
   struct forward_response *large = NULL;
-  while (!channel->stream.is_at_leader
-         || number != number_in (channel, number)) {
-    channel = channel->next;
-  }
   if (status != RAFT_OK) {
     channel->is_broken = true;
     return;
@@ -141,7 +147,7 @@ static bool on_request (struct replica *replica,
                         struct forward_channel *channel,
                         const struct wire_record *record,
                         replica_serve_function *serve) {
-  uint64_t number = number_in (channel, record->connection);
+  uint64_t number = leader_number (channel, record->connection);
   bool is_new = replica_connection_of (replica, number) == NULL;
   struct raft_client client = { .access = RAFT_ACCESS_WRITE };
   raft_id follower = channel->stream.peer;
@@ -176,7 +182,7 @@ static bool on_request (struct replica *replica,
 bool leader_on_record (struct replica *replica, struct forward_channel *channel,
                        const struct wire_record *record,
                        replica_serve_function *serve) {
-  uint64_t number = number_in (channel, record->connection);
+  uint64_t number = leader_number (channel, record->connection);
   const struct replica_connection *connection;
   switch (record->kind) {
     case WIRE_RECORD_REQUEST:
