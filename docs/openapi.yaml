@@ -19,6 +19,7 @@ paths:
           description: A repetition with this key returns the first result. A key luaraft-series-NAME.NUMBER replaces the lower numbers of NAME.
           schema: {type: string, minLength: 1, maxLength: 255}
           example: order-4711
+        - $ref: "#/components/parameters/forward"
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -46,6 +47,7 @@ paths:
           required: true
           schema: {type: string, minLength: 1, maxLength: 255}
           example: order-4710
+        - $ref: "#/components/parameters/forward"
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -90,6 +92,7 @@ paths:
             result is {changed, cursor, answer}. Not with read=stale.
           allowEmptyValue: true
           schema: {type: string}
+        - $ref: "#/components/parameters/forward"
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -290,9 +293,16 @@ components:
       description: How long to wait for the member; 5s by default.
       schema: {$ref: "#/components/schemas/duration"}
       example: 60s
+    forward:
+      name: Luaraft-Forward
+      in: header
+      description: With 1, a follower serves the request in the leader's place. With 0, it redirects. By default, serve --forward decides.
+      schema: {type: integer, enum: [0, 1]}
   responses:
     result:
       description: What the machine returned.
+      headers:
+        Luaraft-Leader: {description: "This request's URL at the leader, if a follower has served it.", required: false, schema: {type: string}}
       content:
         application/json:
           schema:

@@ -171,6 +171,26 @@ describe("each client #once", function ()
       and has_left.JavaScript
   end)
 
+  it("returns to a leader that comes into reach #full", function ()
+    begin { to = { "hidden's follower" } }
+    local cluster, count = servers.clusters.hidden, 0
+    local function commands_at_follower()
+      local metrics = web.get(cluster.addresses[2] .. "/metrics").body
+      return table.concat({ metrics:match(
+        '\nraft_commands_total{[^}]*outcome="ok"[^}]*} (%d+)') })
+    end
+    local function is_forwarded()
+      local before, wrong = commands_at_follower(), {}
+      count = count + 1
+      call({ propose = { "add", "$own", 1 }, gives = count }, count, wrong)
+      assert.same({}, wrong)
+      return commands_at_follower() ~= before
+    end
+    assert.is_true(is_forwarded())
+    servers:named_is_leader()
+    cluster:wait_slowly("the return", function () return not is_forwarded() end)
+  end)
+
   -- It is sent only once, and the clients over HTTP have no such call.
   it("in C asks for a status past a name's closed address", function ()
     begin { name = { "closed", "leader" } }

@@ -71,6 +71,21 @@ describe("HTTP", function ()
       outcome(post(follower .. "/query?read=stale&index=99999", '["size"]')))
   end)
 
+  it("serves in the leader's place only if a request asks", function ()
+    local function add(...)
+      return post(follower .. "/propose?timeout=1min", '["add","f",1]', ...)
+    end
+    assert.equal("307 not_leader", outcome(add("-H", "Host: a.example")))
+    assert.equal("400 malformed", outcome(add("-H", "Luaraft-Forward: yes")))
+    local response = add("-H", "Luaraft-Forward: 1")
+    assert.equal(1, response.json.result)
+    assert.same({ "http://" .. leader .. "/propose?timeout=1min",
+      add().headers["luaraft-cluster"] }, { response.headers["luaraft-leader"],
+      response.headers["luaraft-cluster"] })
+    assert.is_nil(post(propose, '["add","f",1]', "-H", "Luaraft-Forward: 1")
+      .headers["luaraft-leader"])
+  end)
+
   it("serves nothing else at its own port", function ()
     local client = assert(raft.client { cluster.host .. ":8081" })
     assert.is_nil((client:status(1, { timeout = "100ms" })))

@@ -40,7 +40,9 @@ local function client_of(hosts, options)
     else
       runtime.client:propose(Runtime.encode "x", 5e6)
     end
-    for tick = 0, math.huge do
+    local ticks = 0
+    while true do
+      local is_busy = false
       for _, row in ipairs(runtime:did()) do
         local what, endpoint = row[1], row[2]
         if what == "connect" then
@@ -55,13 +57,16 @@ local function client_of(hosts, options)
         elseif host and what == "send" then
           serve(endpoint, row[3], host)
         end
+        is_busy = true
       end
       local call = runtime:completed()[1]
       if call then
         return call.code == "ok" and call.result or call.code,
-          tick / 200, dialled
+          ticks / 200, dialled
+      elseif not is_busy then -- no deadline passes while a request travels
+        runtime.client:advance(5000)
+        ticks = ticks + 1
       end
-      runtime.client:advance(5000)
     end
   end
 end

@@ -57,6 +57,7 @@ local INTERN = { "old/client-intern", ca = "old/ca" }
 local BOTH = "old/ca new/ca"
 local NEW_MEMBER = { "new/member-1", ca = BOTH, lists = "old/intern" }
 local PKI_MEMBER = { "issuer-member", ca = "root old/ca" }
+local HIDDEN = { "hidden's follower" }
 local DENIED = add "denied"
 -- Over HTTP, a silent member costs a third of the timeout.
 local SHORT = 4
@@ -91,6 +92,21 @@ local list = {
   { "avoids another cluster at a former leader's address", to = { "host" },
     "guest_leads", add(1), "guest_leaves", "stranger_moves_in",
     get(1), add(2) },
+
+  -- ---- a leader out of reach ----
+  { "is served by a follower if the leader refuses connections", to = HIDDEN,
+    add(1), get(1), get(1, "lease"), get(1, "follower"), add_with_key(2),
+    add_with_key(2), set("hidden", 1), follow(1),
+    changes_to(2, set("hidden", 2)) },
+  { "is served by a follower if the leader drops packets", to = HIDDEN,
+    timeout = SHORT, "named_drops_packets", add(1), get(1) },
+  { "is served by a follower if another cluster is at the leader's address",
+    to = HIDDEN, "named_is_stranger", add(1), { at = "hidden",
+      command = { "set", "whose", "ours" } },
+    { query = { "get", "whose" }, gives = "ours" } },
+  { "leaves a balancer's member without a leader", to = { "balancer" },
+    timeout = SHORT, { propose = { "add", "$own", 1 }, gives = 1,
+      meanwhile = { "outlast_expiry", "balance" } } },
 
   -- ---- sessions, keys, restore ----
   { "applies a key once, also at the next leader", to = { "leader" },

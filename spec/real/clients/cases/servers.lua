@@ -8,6 +8,8 @@ local earlier = require "spec.support.earlier"
 local probe = require "raft.probe"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
+local socket = require "socket"
+local web = require "spec.real.http.web"
 
 local Servers = {}
 Servers.__index = Servers
@@ -20,13 +22,23 @@ local CLUSTERS = {
   trio = { count = 3 },
   guarded = { machine = "spec/real/clients/cases/guarded.lua" },
   older = { commit = "6fdb346d" }, -- 1.1.0
+  hidden = { count = 2 }, -- see hide_leader
   secure = {}, -- see Servers:restart_secure
 }
 
 --- The server "front" shows the certificate in DIR/front.
 function Servers.new(dir)
   return setmetatable({ dir = dir, clusters = {}, listeners = {}, keys = 0,
-    nodes = {} }, Servers)
+    nodes = {}, transient = {} }, Servers)
+end
+
+-- Member 1 listens at another address than the one that redirects name.
+local function hide_leader(self, cluster)
+  self.named_host = cluster.host
+  cluster.addresses[1] = Cluster.host() .. ":7101"
+  cluster.member.addresses = cluster.addresses
+  cluster.watcher:close()
+  cluster.watcher = cluster:client { timeout = "1s", session = false }
 end
 
 local function cluster_of(self, name)
@@ -36,6 +48,9 @@ local function cluster_of(self, name)
         machine = CLUSTERS[name].machine or "raft.kv",
         http_hosts = "raft.test", limits = CLUSTERS[name].limits } }
     self.clusters[name] = cluster
+    if name == "hidden" then
+      hide_leader(self, cluster)
+    end
     if name == "leaderless" then
       cluster:start(1)
       cluster:wait("the member", function () return cluster:status(1) end)
@@ -63,6 +78,18 @@ local function front_of(self)
   return self.front
 end
 
+local function start_balancer(self, host, server)
+  self:balance(server)
+  local pipe = assert(io.popen(("%s spec/real/clients/cases/balancer.mjs"
+    .. " %s/balanced %s"):format(rig.LANGUAGES[2].command, self.dir, host), "w"))
+  table.insert(self.transient, pipe)
+  self.clusters[server]:wait("the balancer", function ()
+    local connection = socket.connect(host, 7101)
+    return connection and connection:close()
+  end)
+  return host .. ":7101"
+end
+
 -- Runs a member in this process, until it votes. It joins, or founds a cluster.
 local function start_node(self, name, listen, join)
   local dir = self.dir .. "/" .. name
@@ -80,13 +107,17 @@ local function start_node(self, name, listen, join)
   return node
 end
 
---- Returns HOST:PORT. All servers but the follower, "trio 2" and "trio 3" have
--- the port 7101.
+--- Returns HOST:PORT. All servers but the followers, "trio 2" and "trio 3" have
+-- the port 7101. "balancer" leads to the server "leaderless" at first.
 function Servers:address(name)
   if name:find "^trio %d" then
     return cluster_of(self, "trio").addresses[tonumber(name:sub(-1))]
   elseif name == "follower" then
     return cluster_of(self, "leader").addresses[2]
+  elseif name == "hidden's follower" then
+    return cluster_of(self, "hidden").addresses[2]
+  elseif name == "balancer" then
+    return start_balancer(self, Cluster.host(), "leaderless")
   elseif name == "host" then
     return start_node(self, "host"):address()
   elseif name == "front" then
@@ -149,6 +180,26 @@ function Servers:stranger_moves_in()
   client:close()
 end
 
+--- Makes new connections to a balancer lead to this server, or to "leader".
+function Servers:balance(name)
+  web.write(self.dir .. "/balanced", self:address(name or "leader"))
+end
+
+--- The next three put something at the address that "hidden" names as its
+-- leader's. A listener whose queue is full drops packets.
+function Servers:named_drops_packets()
+  table.insert(self.transient, assert(socket.bind(self.named_host, 7101, 0)))
+  table.insert(self.transient, assert(socket.connect(self.named_host, 7101)))
+end
+
+function Servers:named_is_stranger()
+  start_balancer(self, self.named_host, "single")
+end
+
+function Servers:named_is_leader()
+  start_balancer(self, self.named_host, "hidden")
+end
+
 --- Sends a command with another client than those under test.
 function Servers:propose(name, command)
   self.keys = self.keys + 1
@@ -200,8 +251,15 @@ function Servers:restore()
   cluster:ready()
 end
 
---- Undoes 'freeze' and 'transfer'.
+local function close_transient(self)
+  while self.transient[1] do
+    table.remove(self.transient):close()
+  end
+end
+
+--- Undoes 'freeze' and 'transfer', and ends the balancers.
 function Servers:reset()
+  close_transient(self)
   local single, pair = self.clusters.single, self.clusters.leader
   if single and single.signals[1] == "STOP" then
     single:kill(1, "CONT")
@@ -212,6 +270,7 @@ function Servers:reset()
 end
 
 function Servers:close()
+  close_transient(self)
   for _, node in pairs(self.nodes) do
     node:close()
   end

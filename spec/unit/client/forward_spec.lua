@@ -1,0 +1,134 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests how a client lets a follower serve in the place of its leader.
+
+local Runtime = require "spec.support.client_runtime"
+
+local STATUS = { cluster = ("a"):rep(16) }
+local REDIRECT = { leader = 7, address = "x:1" }
+local FOLLOWER, LEADER = 0, 1
+
+describe("client: a leader out of reach", function()
+  local runtime, last
+
+  -- Returns what the client has done, such as "propose 0, connect 1".
+  local function did()
+    local words = {}
+    for i, row in ipairs(runtime:did()) do
+      words[i] = ("%s %d"):format(row[1] == "send" and row[3].method or row[1],
+        row[2])
+      last = row[1] == "send" and row[3] or last
+    end
+    return table.concat(words, ", ")
+  end
+
+  local function propose()
+    runtime.client:propose(Runtime.encode "x", 60e6)
+    return did()
+  end
+
+  local function after(us)
+    runtime.client:advance(us)
+    return did()
+  end
+
+  -- The follower has redirected a command, and the leader's dial is pending.
+  local function redirect(hosts_change)
+    runtime = Runtime.new { addresses = { "a:1" }, no_session = true,
+      hosts_change = hosts_change }
+    propose()
+    runtime.client:connected(FOLLOWER)
+    did()
+    runtime:answer(FOLLOWER, 0, STATUS)
+    runtime:refuse(FOLLOWER, last.id, "not_leader", REDIRECT)
+    assert.equal("connect 1", did())
+  end
+
+  -- The follower has got that command again.
+  local function forward()
+    redirect(true)
+    assert.equal("", after(99e3))
+    assert.equal("check_read 0", after(1e3))
+    runtime:answer(FOLLOWER, last.id, true)
+    assert.equal("forward 0, propose 0", did())
+  end
+
+  local function accept_at_leader()
+    runtime.client:connected(LEADER)
+    assert.equal("status 1", did())
+    runtime:answer(LEADER, 0, STATUS)
+  end
+
+  it("costs nothing if it is in reach after all", function()
+    redirect(true)
+    accept_at_leader()
+    assert.equal("propose 1", did())
+    runtime:answer(LEADER, last.id, "done")
+    assert.equal("", after(10e6))
+    assert.equal("propose 1", propose())
+  end)
+
+  it("changes nothing for a client with fixed hosts", function()
+    redirect(false)
+    assert.equal("", after(900e3))
+  end)
+
+  it("gets no forwarded command unless it lives", function()
+    redirect(true)
+    assert.equal("check_read 0", after(100e3))
+    runtime:refuse(FOLLOWER, last.id, "not_leader")
+    assert.equal("", after(800e3))
+  end)
+
+  it("is awaited as before if the follower is too old", function()
+    forward()
+    runtime:refuse(FOLLOWER, last.id, "not_leader", REDIRECT)
+    assert.equal("", after(800e3))
+    accept_at_leader()
+    assert.equal("propose 1", did())
+  end)
+
+  it("is dialled again now and then, beside a call", function()
+    forward()
+    runtime:answer(FOLLOWER, last.id, "done")
+    runtime.client:disconnected(LEADER)
+    after(4e6)
+    assert.equal("propose 0", propose())
+    after(1e6)
+    assert.equal("connect 1, propose 0", propose())
+    assert.equal("propose 0", propose())
+  end)
+
+  it("gets the commands again, once the earlier ones are answered", function()
+    forward()
+    local earlier = last.id
+    accept_at_leader()
+    assert.equal("", propose())
+    runtime:answer(FOLLOWER, earlier, "done")
+    assert.equal("propose 1", did())
+    runtime:answer(LEADER, last.id, "done")
+    assert.equal("forward 0", did())
+    assert.same({ 0 }, last.params)
+  end)
+end)
+
+describe("client: a member without a leader", function()
+  it("loses its connection after half a second, yet counts", function()
+    local runtime = Runtime.new { addresses = { "a:1" }, hosts_change = true,
+      no_session = true }
+    runtime.client:propose(Runtime.encode "x", 2e6)
+    runtime.client:connected((runtime:did_one "connect"))
+    runtime:answer(0, 0, STATUS)
+    local id = runtime:did()[2][3].id
+    runtime.client:pass(1e6)
+    for _ = 1, 5 do
+      runtime:refuse(0, id, "not_leader")
+      runtime.client:advance(100e3)
+      id = select(2, runtime:did_one "send").id
+    end
+    runtime:refuse(0, id, "not_leader")
+    runtime:did_one "disconnect"
+    runtime.client:advance(500e3)
+    assert.equal("not_leader", runtime:completed_one().code)
+  end)
+end)
