@@ -135,19 +135,26 @@ static int cluster_l_take_forward (lua_State *L) {
   return 3;
 }
 
-/* cluster:post (from, to, bytes) sends a message in the name of a running
-** member, and adds that member's position to it. */
+/* cluster:post (from, to, bytes) sends a message in the name of a member. A
+** message without a position gets that of the member, which must be up. */
 static int cluster_l_post (lua_State *L) {
   const struct cluster_member *from = cluster_member_at (L, 2);
   raft_id to = cluster_member_at (L, 3)->id;
   size_t size;
   const char *bytes = luaL_checklstring (L, 4, &size);
   struct raft_buffer *out = binding_buffer_push (L);
-  luaL_argcheck (L, from->state == CLUSTER_UP, 2, "the member is down");
-  raft_assert (raft_buffer_append (out, bytes, size) == RAFT_OK);
-  raft_assert (wire_message_add_position (
-    out, replica_position (from->replica).start,
-    replica_position (from->replica).batch) == RAFT_OK);
+  struct wire_envelope envelope;
+  struct wire_view params;
+  int status = raft_buffer_append (out, bytes, size);
+  if (wire_envelope_find (out->data, out->size, &params) == RAFT_OK
+      && wire_envelope_decode (params, &envelope) == RAFT_OK
+      && envelope.start == 0) {
+    luaL_argcheck (L, from->state == CLUSTER_UP, 2, "the member is down");
+    status = wire_message_add_position (
+      out, replica_position (from->replica).start,
+      replica_position (from->replica).batch);
+  }
+  raft_assert (status == RAFT_OK);
   cluster_post (from->cluster, from->id, to,
                 (struct wire_view){ out->data, out->size });
   return 0;

@@ -3,6 +3,7 @@
 -- Changes the messages FORWARD at random, while clients write through a
 -- follower. The checksums stay valid, as those of a member with a bug would.
 
+local Forwarding = require "spec.support.forwarding"
 local canonical = require "spec.support.canonical"
 local forwarded = require "spec.support.forwarded"
 local harness = require "spec.support.harness"
@@ -10,7 +11,6 @@ local helper = require "spec.support.helper"
 local probe = require "raft.probe"
 
 local pack = canonical.encode
-local FEATURES = harness.FORMAT_2 + 8192 -- FORWARD in core/wire/version.h
 local MS = 1000
 
 -- Positions in the body of a message (core/wire/forward.h).
@@ -113,24 +113,6 @@ end
 
 -- ---- a run ------------------------------------------------------------------
 
-local function open()
-  local made = probe.cluster { members = 3 }
-  assert(made:init())
-  for id = 1, 3 do
-    made:set_version(id, 1, 1, FEATURES)
-    made:start(id)
-  end
-  made:run(2000 * MS)
-  return made, harness.leader(made, 3)
-end
-
-local function connect(made, id, connection)
-  local client = harness.client(made, id, connection, "ann")
-  client:greet()
-  made:send(id, connection, pack { 2, "forward", {} })
-  return client
-end
-
 local function count_answers(made, answered, totals)
   for _, answer in ipairs(harness.answers(made)) do
     if answer.id then
@@ -142,17 +124,13 @@ local function count_answers(made, answered, totals)
   end
 end
 
-local function run(random, totals)
-  local made, leader = open()
-  local follower, term = leader % 3 + 1, made:status(leader).term
-  local clients, connections, seen, answered = {}, 0, {}, {}
+local function run(cluster, random, totals)
+  local made, leader, follower = cluster.made, cluster.leader, cluster.follower
+  local clients, seen, answered = {}, {}, {}
   made:hold_forwards(true)
   for _ = 1, 40 do
     local at = random:integer(1, 3)
-    if not clients[at] then
-      connections = connections + 1
-      clients[at] = connect(made, follower, connections)
-    end
+    clients[at] = clients[at] or cluster:connect "ann"
     clients[at]:send("propose", { random:pick { "real", "big one" } })
     if random:one_in(8) then
       made:hang_up(follower, clients[at].connection)
@@ -170,17 +148,19 @@ local function run(random, totals)
   made:kill(follower)
   made:start(follower)
   made:run(2000 * MS)
-  return made, leader, follower, term
 end
 
 describe("replica: random messages FORWARD", function ()
   it("stop no member, reach no admin method, and leak nothing", function ()
     local totals = {}
     helper.check(40, function (random)
-      local made, leader, follower, term = run(random, totals)
+      local cluster = Forwarding.new()
+      local made, leader = cluster.made, cluster.leader
+      local term = made:status(leader).term
+      run(cluster, random, totals)
       assert.equal(term, made:status(leader).term)
       assert.same({}, harness.snapshots(made, leader))
-      assert.is_number(connect(made, follower, 99):apply "last".result)
+      assert.is_number(cluster:connect():apply "last".result)
       for _, command in ipairs(made:applied(leader)) do
         totals[command.command] = true
       end
