@@ -113,6 +113,7 @@ local HINTS = {
   learner_refuses = "members", transfer_refused = "everything",
   time_32_bit = "clock_31",
   refused_in_doubt = "disks",
+  forwarded_refused = "balancer", forwarded_twice = "balancer",
   position_of_requests = "set_backs", position_of_earlier_start = "set_backs",
   position_without_start = "set_backs",
   expire_by_clock = "tight", priority_ignores_log = "priorities",
