@@ -12,6 +12,7 @@
 #include "replica/batch.h"
 #include "replica/checks.h"
 #include "replica/requests/requests.h"
+#include "replica/host.h"
 #include "spec/probe/cluster_machine.h"
 #include "wal/snapshot/format.h"
 #include "wire/message.h"
@@ -160,6 +161,25 @@ static int cluster_l_post (lua_State *L) {
   return 0;
 }
 
+/* cluster:report_pause (id): the runtime has noticed a long pause. */
+static int cluster_l_report_pause (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  struct raft_guard guard;
+  CLUSTER_CALL (member->cluster, guard, replica_on_paused (member->replica));
+  return 0;
+}
+
+/* cluster:cancel_after (id, connection, us) */
+static int cluster_l_cancel_after (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
+  raft_time after_us = (raft_time)luaL_checknumber (L, 4);
+  struct raft_guard guard;
+  CLUSTER_CALL (member->cluster, guard,
+                replica_cancel_after (member->replica, connection, after_us));
+  return 0;
+}
+
 void cluster_damage_add_methods (lua_State *L) {
   static const luaL_Reg methods[] = {
     { "files", cluster_l_files },
@@ -172,6 +192,8 @@ void cluster_damage_add_methods (lua_State *L) {
     { "hold_forwards", cluster_l_hold_forwards },
     { "take_forward", cluster_l_take_forward },
     { "post", cluster_l_post },
+    { "report_pause", cluster_l_report_pause },
+    { "cancel_after", cluster_l_cancel_after },
     { NULL, NULL }
   };
   luaL_setfuncs (L, methods, 0);
