@@ -1,13 +1,36 @@
 /* SPDX-License-Identifier: MIT
 **
-** forward.c - the records that a follower and a leader exchange for clients. */
+** forward.c - the message FORWARD, and the records that it carries. */
 
 #include "wire/forward.h"
 
 #include "base/access.h"
 #include "base/bytes.h"
+#include "wire/message.h"
+#include "wire/value.h"
 
 #define RECORD_HEAD 23
+
+int wire_forward_read (struct wire_cursor *cursor, struct wire_message *message,
+                       struct raft_detail *detail) {
+  struct wire_forward *forward = &message->forward;
+  const struct { uint64_t *field, most; } numbers[] = {
+    { &forward->flags, UINT32_MAX }, { &forward->follower_end, UINT64_MAX },
+    { &forward->leader_end, UINT64_MAX }, { &forward->offset, RAFT_INDEX_MAX },
+    { &forward->received, RAFT_INDEX_MAX } };
+  int status = RAFT_OK;
+  for (size_t i = 0; i < 5 && status == RAFT_OK; i++) {
+    status = wire_cursor_unsigned (cursor, numbers[i].most, numbers[i].field);
+  }
+  if (status != RAFT_OK
+      || wire_cursor_string (cursor, &forward->bytes) != RAFT_OK) {
+    return raft_fail (detail, RAFT_EMALFORMED, "message: expected five numbers "
+                      "and a string to forward");
+  }
+  forward->term = message->message.term;
+  message->is_forward = true;
+  return RAFT_OK;
+}
 
 int wire_record_encode (struct raft_buffer *out,
                         const struct wire_record *record) {

@@ -13,6 +13,9 @@
 
 #include "wire/rpc.h"
 
+struct wire_cursor;
+struct wire_message;
+
 enum wire_forward_flag {
   WIRE_FORWARD_FROM_LEADER = 1, /* the sender has not opened the channel */
   WIRE_FORWARD_PING = 2,        /* the receiver shall send a message at once */
@@ -52,6 +55,10 @@ struct wire_record {
 };
 
 RAFT_HIDDEN_BEGIN
+
+/* For wire_message_decode: reads the fields of the message after its term. */
+int wire_forward_read (struct wire_cursor *cursor, struct wire_message *message,
+                       struct raft_detail *detail);
 
 /* Appends the whole record, or nothing. Errors: RAFT_ENOMEM. */
 int wire_record_encode (struct raft_buffer *out,

@@ -91,12 +91,12 @@ static int enqueue (struct replica *replica, struct service_request *request,
 void replica_forward (struct replica *replica, struct service_request *request,
                       struct wire_view bytes) {
   int status = RAFT_ENOT_LEADER;
-  if (replica->now >= replica->forwarding.drains_until
+  if (replica->now >= replica->forwarding->drains_until
       && channel_is_linked (replica, replica->leader)) {
     status = enqueue (replica, request, bytes);
   }
   if (status == RAFT_OK) {
-    replica->forwarding.requests++;
+    replica->forwarding->requests++;
     replica_wake_soon (replica);
   } else {
     replica_answer_error (replica, &request->caller, status, NULL);
@@ -170,7 +170,7 @@ void follower_close (struct replica *replica, struct forward_channel *channel,
     if (channel->slots[i].caller.connection != 0) {
       bool was_sent = channel->slots[i].end <= channel->stream.sent;
       struct replica_caller caller = take_slot (channel, i);
-      replica->forwarding.unanswered++;
+      replica->forwarding->unanswered++;
       if (was_sent) {
         replica_answer_error (replica, &caller, RAFT_EUNKNOWN,
                               "this member has passed the request to the "
@@ -232,7 +232,7 @@ void replica_forward_give_up (struct replica *replica, uint64_t number,
                               struct wire_record event) {
   const struct replica_connection *connection
     = replica_connection_of (replica, number);
-  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_channel *channel = replica->forwarding->channels;
   if (connection == NULL || connection->requests == 0) {
     return;
   }

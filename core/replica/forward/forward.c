@@ -30,7 +30,7 @@ bool forward_is_allowed (const struct replica *replica, raft_id member,
 
 struct forward_channel *forward_find (const struct replica *replica,
                                       raft_id peer, bool is_at_leader) {
-  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_channel *channel = replica->forwarding->channels;
   while (channel != NULL
          && (channel->stream.peer != peer || channel->is_broken
              || channel->stream.is_at_leader != is_at_leader)) {
@@ -42,12 +42,12 @@ struct forward_channel *forward_find (const struct replica *replica,
 /* 'start' is random, so the ids of two processes differ. */
 static uint64_t new_id (struct replica *replica) {
   return replica_log_position (replica).start / 2
-         + ++replica->forwarding.opened;
+         + ++replica->forwarding->opened;
 }
 
 struct forward_channel *forward_open (struct replica *replica, raft_id peer,
                                       bool is_at_leader) {
-  struct replica_forwarding *state = &replica->forwarding;
+  struct replica_forwarding *state = replica->forwarding;
   struct forward_channel *channel
     = raft_allocate_zeroed (replica->memory, sizeof *channel);
   if (channel != NULL) {
@@ -210,7 +210,7 @@ static bool watch (struct replica *replica, struct forward_channel *channel) {
 }
 
 static void end_drain (struct replica *replica) {
-  struct replica_caller *drainer = &replica->forwarding.drainer;
+  struct replica_caller *drainer = &replica->forwarding->drainer;
   if (drainer->connection != 0) {
     replica_answer_number (replica, drainer, 0);
     drainer->connection = 0;
@@ -218,7 +218,7 @@ static void end_drain (struct replica *replica) {
 }
 
 void replica_process_forwarding (struct replica *replica) {
-  struct forward_channel **link = &replica->forwarding.channels;
+  struct forward_channel **link = &replica->forwarding->channels;
   bool is_busy = false;
   while (*link != NULL) {
     is_busy |= watch (replica, *link);
@@ -236,7 +236,7 @@ void replica_process_forwarding (struct replica *replica) {
 
 /* Pending work also runs after the flush, and so needs another iteration. */
 raft_time replica_forwarding_deadline (const struct replica *replica) {
-  const struct forward_channel *channel = replica->forwarding.channels;
+  const struct forward_channel *channel = replica->forwarding->channels;
   raft_time deadline = RAFT_TIME_MAX;
   for (; channel != NULL; channel = channel->next) {
     const struct channel *stream = &channel->stream;
@@ -247,7 +247,7 @@ raft_time replica_forwarding_deadline (const struct replica *replica) {
 }
 
 bool replica_forwarding_has_output (const struct replica *replica) {
-  const struct forward_channel *channel = replica->forwarding.channels;
+  const struct forward_channel *channel = replica->forwarding->channels;
   while (channel != NULL && !channel_has_output (&channel->stream)) {
     channel = channel->next;
   }
@@ -255,7 +255,7 @@ bool replica_forwarding_has_output (const struct replica *replica) {
 }
 
 void replica_forwarding_flush (struct replica *replica) {
-  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_channel *channel = replica->forwarding->channels;
   for (; channel != NULL; channel = channel->next) {
     (void)watch (replica, channel);
     if (!channel->is_broken) {
@@ -264,7 +264,7 @@ void replica_forwarding_flush (struct replica *replica) {
   }
 }
 
-/* ---- stopping, status --------------------------------------------------- */
+/* ---- life cycle, status ------------------------------------------------- */
 
 void replica_admin_drain (struct replica *replica,
                           const struct replica_caller *caller,
@@ -272,34 +272,43 @@ void replica_admin_drain (struct replica *replica,
   if (params.size != 1) {
     replica_answer_error (replica, caller, RAFT_EMALFORMED,
                           "drain: expected []");
-  } else if (replica_is_connected (replica, &replica->forwarding.drainer)) {
+  } else if (replica_is_connected (replica, &replica->forwarding->drainer)) {
     replica_answer_error (replica, caller, RAFT_EBUSY, NULL);
   } else {
-    replica->forwarding.drains_until = replica->now + DRAIN_US;
-    replica->forwarding.drainer = *caller;
+    replica->forwarding->drains_until = replica->now + DRAIN_US;
+    replica->forwarding->drainer = *caller;
   }
 }
 
 /* The channels are freed later, because a caller may be reading one. */
 void replica_forwarding_fail (struct replica *replica, int status) {
-  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_channel *channel = replica->forwarding->channels;
   for (; channel != NULL; channel = channel->next) {
     close_channel (replica, channel, status);
   }
   end_drain (replica);
 }
 
+struct replica_forwarding *replica_forwarding_new (
+  const struct replica *replica) {
+  return raft_allocate_zeroed (replica->memory,
+                               sizeof (struct replica_forwarding));
+}
+
 void replica_forwarding_free (struct replica *replica) {
-  while (replica->forwarding.channels != NULL) {
-    free_channel (replica, &replica->forwarding.channels);
+  while (replica->forwarding->channels != NULL) {
+    free_channel (replica, &replica->forwarding->channels);
   }
+  raft_release (replica->memory, replica->forwarding,
+                sizeof *replica->forwarding);
 }
 
 void replica_forwarding_map (const struct replica *replica,
                              struct status_map *map) {
   if ((replica->version.features & WIRE_FEATURE_FORWARD) != 0) {
-    map_number (map, "forwarded", replica->forwarding.requests);
-    map_number (map, "forwarded_unanswered", replica->forwarding.unanswered);
+    map_number (map, "forwarded", replica->forwarding->requests);
+    map_number (map, "forwarded_unanswered",
+                replica->forwarding->unanswered);
     map_number (map, "forwarded_connections",
                 replica_forwarded_connections (replica));
   }

@@ -23,16 +23,8 @@
 #include "replica/replies/replies.h"
 #include "wire/forward.h"
 
+struct replica_forwarding;
 struct service_request;
-
-/* All zeros at first. Only this directory changes it. */
-struct replica_forwarding {
-  struct forward_channel *channels;
-  uint64_t opened;               /* channels since the process started */
-  uint64_t requests, unanswered; /* for the status */
-  raft_time drains_until;        /* until then, no request is forwarded */
-  struct replica_caller drainer; /* who waits for the answer to "drain" */
-};
 
 /* Serves a request that 'follower' has forwarded. */
 typedef void replica_serve_function (struct replica *replica,
@@ -45,6 +37,9 @@ RAFT_HIDDEN_BEGIN
 
 /* ---- forward.c -------------------------------------------------------- */
 
+/* Returns NULL if memory runs out. */
+struct replica_forwarding *replica_forwarding_new (
+  const struct replica *replica);
 void replica_on_forward (struct replica *replica, raft_id from,
                          const struct wire_forward *message,
                          replica_serve_function *serve);

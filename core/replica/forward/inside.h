@@ -37,6 +37,14 @@ struct forward_channel {
   struct forward_response *first_large, **last_large;
 };
 
+struct replica_forwarding {
+  struct forward_channel *channels;
+  uint64_t opened;               /* channels since the process started */
+  uint64_t requests, unanswered; /* for the status */
+  raft_time drains_until;        /* until then, no request is forwarded */
+  struct replica_caller drainer; /* who waits for the answer to "drain" */
+};
+
 RAFT_HIDDEN_BEGIN
 
 /* Adds an end, and gives it an id. Returns NULL if memory runs out. */

@@ -31,7 +31,7 @@ uint64_t leader_number (const struct forward_channel *channel,
 
 struct forward_channel *leader_channel_of (const struct replica *replica,
                                            uint64_t number) {
-  struct forward_channel *channel = replica->forwarding.channels;
+  struct forward_channel *channel = replica->forwarding->channels;
   while (channel != NULL
          && (!channel->stream.is_at_leader
              || number != leader_number (channel, number))) {

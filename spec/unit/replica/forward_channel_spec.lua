@@ -160,10 +160,12 @@ describe("replica: a channel for forwarded requests", function ()
     for _ = 1, 5 do
       client:propose("big" .. ("x"):rep(500))
     end
+    cluster:post(cluster:take())
+    local window = cluster:take()
     local small = client:propose "small"
     cluster:post(cluster:take())
     made:hold_forwards(false)
-    cluster:post(cluster:take())
+    cluster:post(window)
     local answers = cluster:answers(client)
     assert.same({ 6, small }, { #answers, answers[2].id })
   end)
@@ -187,7 +189,9 @@ describe("replica: a channel for forwarded requests", function ()
       made:hang_up(follower, client.connection)
     end,
     ["follower dies"] = function () made:kill(follower) end,
-    ["follower falls silent"] = function () made:cut(leader, follower, true) end,
+    ["follower falls silent"] = function ()
+      made:cut(leader, follower, true)
+    end,
     ["follower is removed"] = function ()
       cluster:order("set_members", { { voters = { leader, cluster.other } } })
     end,

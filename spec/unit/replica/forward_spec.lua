@@ -40,12 +40,14 @@ describe("replica: a follower that forwards", function ()
     local ann = cluster:connect "ann"
     assert.equal("ann", ann:ask("propose", { "who" }).result)
     local session = ann:open_session()
-    for _, params in ipairs { { "a", session, 1, 1 }, { "b", { key = "k" } } } do
+    for _, params in ipairs { { "a", session, 1, 1 },
+      { "b", { key = "k" } } } do
       assert.equal(assert(ann:ask("propose", params).result),
         ann:ask("propose", params).result)
     end
     local failed = ann:ask("propose", { "fail here" })
-    assert.same({ "apply_failed", "fail here" }, { failed.code, failed.message })
+    assert.same({ "apply_failed", "fail here" },
+      { failed.code, failed.message })
     local denied = cluster:connect "bob":ask("propose", { "c", session, 2, 1 })
     assert.equal("denied", denied.code)
     assert.matches(("forwarded by member %d"):format(follower), denied.message)
