@@ -24,7 +24,8 @@ local SUBJECTS = {
     note = "Only the leader has these metrics, with one series for each other"
       .. " member." },
   { title = "Commands and their latency",
-    prefixes = "commands propose pending_proposals unapplied overloaded" },
+    prefixes = "commands propose pending_proposals unapplied overloaded"
+      .. " forwarded" },
   { title = "Queries and their latency",
     prefixes = "queries query reads pending_reads waiting_reads",
     note = "`raft_waiting_reads` is absent until the first query has waited." },
