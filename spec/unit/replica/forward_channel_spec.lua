@@ -161,6 +161,7 @@ describe("replica: a channel for forwarded requests", function ()
       client:propose("big" .. ("x"):rep(500))
     end
     cluster:post(cluster:take())
+    made:run(1000) -- large results take several loop iterations
     local window = cluster:take()
     local small = client:propose "small"
     cluster:post(cluster:take())
