@@ -11,6 +11,7 @@ local encode = require "raft.plain.encode"
 local errors = require "raft.plain.errors"
 local exchange = require "raft.plain.exchange"
 local failure = require "raft.plain.failure"
+local forward = require "raft.plain.forward"
 local sessions = require "raft.plain.session"
 
 local request = {}
@@ -31,8 +32,7 @@ local request = {}
 ---@field is_heard boolean? a member has sent a keep-alive
 ---@field is_slow boolean? the member of the last attempt says that it is slow
 ---@field is_overloaded boolean? or that it is overloaded
----@field forwards_to integer? the leader that the last attempt was to be
---- forwarded to
+---@field forwards_to integer? the leader that the last attempt has bypassed
 ---@field refusal raft.plain.Response? the latest
 ---@field due number the next attempt does not begin earlier
 
@@ -41,7 +41,6 @@ local SILENCE_MIN_US, SILENCE_MAX_US = 250 * 1000, 400 * 1000
 local CLOSE_US, LEAVE_US = 200 * 1000, 1000 * 1000
 local TRIAL_US, TRIAL_PAUSE_US = 200 * 1000, 1000 * 1000
 local TRIAL_SHARE = 20 -- trials take at most one such part of the time
-local CHECK_US, PROBE_US = 1000 * 1000, 5 * 1000 * 1000
 
 -- After these errors a later attempt may succeed.
 local PASSING = { busy = true, closed = true, no_memory = true,
@@ -67,48 +66,6 @@ local function is_worth_another_try(call, code)
     and (call.may_resend or call.unresolved == 0)
 end
 
-local run
-
--- Returns whether a follower answers a follower read without a query.
-local function can_read(check)
-  local response = check.client.sockets.isolate(run, check, "check_read",
-    function() return encode { false, "follower" } end)
-  return response and not response.code
-end
-
--- Returns whether the member 'at' has become a forwarder, in the place of the
--- leader that 'detail' names. The rules are those of core/client/forward.h.
-local function maybe_ask_to_forward(call, at, detail)
-  local members = call.client.members
-  local leader = call.client.may_forward and members:if_failed(detail.address)
-  if not leader or leader == at or call.forwards_to == detail.leader
-     or not can_read(new(call.task,
-       math.min(CHECK_US, (call.deadline - members.now()) / 2),
-       { only = at, may_resend = false })) then
-    return false
-  end
-  members.unreached, members.forwarders[at] = leader, detail.leader
-  members.probe_at, members.searches.leader = 0, nil
-  members:leave("leader", at) -- another given address may be the leader's
-  return true
-end
-
--- Lets the next attempt try the leader, once its address accepts a connection.
--- Such attempts get rarer if they fail, and so do probes that resolve slowly.
-local function maybe_return(client)
-  local members, leader = client.members, client.members.unreached
-  local follower, began = members.current.leader, members.now()
-  if not members.forwarders[follower] then
-    return
-  elseif client.sockets:is_reachable(leader) then
-    members.current.leader, leader.named_by = leader, follower
-  elseif began >= members.probe_at then
-    client.sockets:probe(leader)
-    members.probe_at = began + PROBE_US * math.min(leader.failures, 12)
-      + TRIAL_SHARE * (members.now() - began)
-  end
-end
-
 -- Prepares the next attempt after an error, and returns the pause before it.
 local function move_on(call, at, response)
   local members, code = call.client.members, response.code
@@ -118,8 +75,8 @@ local function move_on(call, at, response)
   elseif code == "not_leader" and call.role == "reader" then
     members:leave(call.role, at)
     return members:pause(1)
-  elseif code == "not_leader" and maybe_ask_to_forward(call, at,
-      response.detail) then
+  elseif code == "not_leader"
+     and forward.maybe_begin(call, at, response.detail) then
     return 0
   elseif code == "not_leader" then
     return members:redirect(at, response.detail.address) and call.tries <= 3
@@ -150,9 +107,8 @@ local function advance(call, method, params_of)
   local now = sockets.now()
   if now >= call.deadline or call.task:is_over() then
     return false, failure.why_unanswered(call)
-  end
-  if members.unreached and call.role == "leader" and not call.only then
-    maybe_return(call.client)
+  elseif call.role == "leader" and not call.only then
+    forward.maybe_return(call.client)
   end
   local at = call.only or members:choose(call.role)
   local due = math.max(call.due, call.only and 0 or at.pause_until)
@@ -190,7 +146,7 @@ local function advance(call, method, params_of)
 end
 
 ---@return any response, any message, any code
-function run(call, method, params_of)
+local function run(call, method, params_of)
   while true do
     local response, message, code = advance(call, method, params_of)
     if response ~= nil then
@@ -226,9 +182,10 @@ local function maybe_leave_slow(read, timeout)
   local trial = new(read.task,
     math.min(TRIAL_US, timeout / 3, (read.deadline - began) / 2),
     { only = other, may_resend = false })
-  local has_passed = can_read(trial)
+  local response = read.client.sockets.isolate(run, trial, "check_read",
+    function() return encode { false, "follower" } end)
   members.trial_at = members.trial_at + TRIAL_SHARE * (now() - began)
-  if has_passed and not trial.is_slow then
+  if response and not response.code and not trial.is_slow then
     members.current.reader = other
   end
 end

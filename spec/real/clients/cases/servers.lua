@@ -80,9 +80,9 @@ end
 
 local function start_balancer(self, host, server)
   self:balance(server)
-  local pipe = assert(io.popen(("%s spec/real/clients/cases/balancer.mjs"
-    .. " %s/balanced %s"):format(rig.LANGUAGES[2].command, self.dir, host), "w"))
-  table.insert(self.transient, pipe)
+  local command = ("%s spec/real/clients/cases/balancer.mjs %s/balanced %s")
+    :format(rig.LANGUAGES[2].command, self.dir, host)
+  table.insert(self.transient, assert(io.popen(command, "w")))
   self.clusters[server]:wait("the balancer", function ()
     local connection = socket.connect(host, 7101)
     return connection and connection:close()
