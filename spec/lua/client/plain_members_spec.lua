@@ -57,3 +57,17 @@ describe("raft.plain: learned addresses", function()
     assert.equal("b a b a b a b a b a", attempts(members, {}))
   end)
 end)
+
+describe("raft.plain: a leader's address", function()
+  it("gets little time at first, and then the follower is next", function()
+    local members = aged(0)
+    local follower = members:choose "leader"
+    members:redirect(follower, "x:1")
+    local leader = members:choose "leader"
+    assert.is_true(members:is_doubtful(leader))
+    members:failed(leader, "no response", "down")
+    assert.equal(follower, members:choose "leader")
+    members:redirect(follower, "x:1")
+    assert.is_false(members:is_doubtful(members:choose "leader"))
+  end)
+end)
