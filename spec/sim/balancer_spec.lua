@@ -11,8 +11,9 @@ local sim = require "raft.sim"
 local TALLY = "spec/fixture/tally.lua"
 
 local function run(options, story, machine)
-  local result = raft.scenario { members = 3, machine = machine, run = story,
-    timeout = "5min", sim_options = options }:run { seed = 1 }
+  local result = raft.scenario { members = options.members or 3, run = story,
+    machine = machine, timeout = "5min", sim_options = options }
+    :run { seed = 1 }
   assert(result.ok,
     result.traceback or (result.failure or result.violation or {}).text)
   return result
@@ -61,20 +62,29 @@ describe("sim: a client behind a balancer", function ()
     ["a member of an older version"] = { older = 8 },
     ["a member without a leader"] = { members = 2, spares = 1 },
   } do
-    it("leaves " .. what, function ()
-      local result = raft.scenario { members = options.members or 3,
-        sim_options = sim.mix(options, { balancer = true }),
-        run = function (cluster)
+    for _, count in ipairs { 1, 50 } do
+      it(("leaves %s, with %d calls"):format(what, count), function ()
+        run(sim.mix(options, { balancer = true }), function (cluster)
           if cluster:await_leader() == 3 then
             cluster:pause(3)
             cluster:sleep "3s"
             cluster:resume(3)
           end
           cluster:sleep "1s"
-          write_and_read(cluster:client(3), 1)
-        end }:run { seed = 1 }
-      assert(result.ok, tostring(result))
-    end)
+          cluster:slow_link("clients", 3, "40ms")
+          local client, answers = cluster:client(3), 0
+          for _ = 1, count do
+            cluster:spawn(function ()
+              client:query { "get", "x" }
+              answers = answers + 1
+            end)
+            cluster:sleep "7ms"
+          end
+          assert(cluster:wait_until(function () return answers == count end))
+          write_and_read(client, 1)
+        end)
+      end)
+    end
   end
 
   it("gets large results, and the leader stays", function ()
