@@ -58,6 +58,7 @@ struct client_endpoint {
   /* On this connection (forward.h): the leader for which a check is pending,
   ** and the one in whose place the member was asked to serve. */
   raft_id checked, forwards_to;
+  bool is_leaving; /* the connection gets no more calls, and is then closed */
 };
 
 /* The search for an endpoint that serves (target.c). */

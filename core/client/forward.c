@@ -78,12 +78,16 @@ void client_forward_on_check (struct client *client, unsigned endpoint,
       && leader != CLIENT_NO_ENDPOINT && !is_responsive (client, leader)) {
     set_forwarding (client, endpoint, at->checked);
     client->lost_at = 0;
+    at->is_leaving = false;
     if (client->target == leader) { /* the round begins again */
       client->target = CLIENT_NO_ENDPOINT;
     }
     client->for_target.tries = 0;
   }
   at->checked = RAFT_ID_NONE;
+  if (rpc->error != RAFT_OK && at->state == ENDPOINT_CONNECTED) {
+    client_maybe_change_address (client, endpoint);
+  }
 }
 
 static bool is_forwarding (const struct client *client, unsigned endpoint) {

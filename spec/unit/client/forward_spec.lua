@@ -131,4 +131,24 @@ describe("client: a member without a leader", function()
     runtime.client:advance(500e3)
     assert.equal("not_leader", runtime:completed_one().code)
   end)
+
+  it("gets no retries then, so that a busy connection ends too", function()
+    local runtime = Runtime.new { addresses = { "a:1" }, hosts_change = true,
+      no_session = true }
+    for _ = 1, 2 do
+      runtime.client:propose(Runtime.encode "x", 60e6)
+    end
+    runtime.client:connected((runtime:did_one "connect"))
+    local sent = runtime:did()
+    runtime:answer(0, 0, STATUS)
+    runtime:refuse(0, sent[2][3].id, "not_leader")
+    runtime.client:advance(100e3)
+    runtime:did_one "send"
+    runtime.client:pass(400e3)
+    runtime:refuse(0, sent[2][3].id, "not_leader")
+    runtime:keep_alive(0, 200e3)
+    assert.same({}, runtime:did())
+    runtime:refuse(0, sent[3][3].id, "not_leader")
+    assert.equal("disconnect", runtime:did()[1][1])
+  end)
 end)
