@@ -21,6 +21,11 @@
 ---@field close fun(self)
 ---@field is_closed fun(self): boolean
 
+--- See request.c.
+---@class raft.core.Connection
+---@field is_lost fun(self): boolean
+---@field close fun(self)
+
 --- See system/bell.h.
 ---@class raft.core.Bell
 ---@field fd fun(self): integer?

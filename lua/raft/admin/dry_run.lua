@@ -42,14 +42,20 @@ function dry_run.run(member, given)
   if member.dir then
     return rehearsal.run(member.dir, given)
   end
+  local connection, message
+  connection, message, code = request.find(member)
+  if not connection then
+    return nil, message, code
+  end
   local is_made, folder = shell.finish "mktemp -d"
   if not is_made then
     return nil, folder, "io"
   end
   local has_run, result, report, why = pcall(function()
-    return rehearsal.run_on(remote_log.copy(member, folder,
+    return rehearsal.run_on(remote_log.copy(connection, folder,
       given.commands or rehearsal.COMMANDS), given)
   end)
+  connection:close()
   shell.run("rm -r -- %s", folder)
   if not has_run and type(result) == "table" then
     return nil, result.message, result.code

@@ -5,9 +5,11 @@
 --
 -- Rule: only a member's own answer counts as its confirmation.
 
+local connection = require "raft.admin.connection"
 local core = require "raft.core"
 local ordered = require "raft.ordered"
 local request = require "raft.admin.request"
+local search = require "raft.admin.search"
 
 local erase = {}
 
@@ -34,11 +36,10 @@ local TOO_OLD = "runs a release before 1.3, which cannot erase"
 ---@field reason string? why it is not clean
 ---@field results_until_us integer?
 
----@param address string
----@param tls string?
+---@param made raft.admin.Connection
 ---@return string reason why the member there has not finished
-local function obstacle(address, tls)
-  local ok, status = request.at(address, tls, "status", {}, ANSWER_US)
+local function obstacle(made)
+  local ok, status = made:ask("status", {}, ANSWER_US)
   if ok and status.snapshot_error then
     return status.snapshot_error
   elseif ok and status.troubles[1] then
@@ -50,10 +51,10 @@ end
 ---@param member raft.admin.erase.Member is updated from its answer
 ---@param id integer the member's id
 ---@param erasure integer
----@param tls string?
-local function look(member, id, erasure, tls)
-  local ok, done, code = request.at(member.address, tls, "erasure", {},
-    ANSWER_US)
+---@param made raft.admin.Connection is closed
+---@return boolean has_answered
+local function look(member, id, erasure, made)
+  local ok, done, code = made:ask("erasure", {}, ANSWER_US)
   if code == "no_method" then
     member.is_settled, member.reason = true, TOO_OLD
   elseif not ok then
@@ -61,11 +62,13 @@ local function look(member, id, erasure, tls)
   elseif done.member ~= id then
     member.reason = "does not answer: another member is at " .. member.address
   elseif done.id ~= erasure then
-    member.reason = "has not finished: " .. obstacle(member.address, tls)
+    member.reason = "has not finished: " .. obstacle(made)
   else
     member.is_settled, member.results_until_us = true, done.results_until_us
     member.reason = done.left ~= "" and "still has " .. done.left or nil
   end
+  made:close()
+  return member.is_settled or ok and done.member == id or false
 end
 
 --- Adds the current members. One that is removed meanwhile still has its files.
@@ -156,16 +159,22 @@ function erase.run(target, timeout_us, tls)
   repeat
     core.poll({}, {}, pause_us)
     pause_us = math.min(2 * pause_us, LAST_PAUSE_US)
-    ok, now = request.send(target, "members", {}, ANSWER_US)
+    ok, answer = request.send(target, "members", {}, ANSWER_US)
     if ok then
+      now = answer
       add_members(members, now)
     end
     local is_settled = true
     for id, member in pairs(members) do
-      if not member.is_settled then
-        look(member, id, erasure, tls)
-        is_settled = is_settled and member.is_settled or false
+      if not member.is_settled
+         and not look(member, id, erasure, connection.new(member.address, tls))
+         and target.to then
+        local behind = search.behind(target, now, id)
+        if behind then
+          look(member, id, erasure, behind)
+        end
       end
+      is_settled = is_settled and member.is_settled or false
     end
     if is_settled then
       break

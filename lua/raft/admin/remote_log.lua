@@ -11,7 +11,6 @@ local core = require "raft.core"
 local input = require "raft.support.input"
 local output = require "raft.support.output"
 local player = require "raft.upgrade.player"
-local request = require "raft.admin.request"
 local version = require "raft.upgrade.version"
 
 local remote_log = {}
@@ -25,8 +24,7 @@ local PAUSE_US = 20 * 1000
 local PAST_THE_END = math.floor(2 ^ 50)
 
 ---@class raft.admin.RemoteLog: raft.inspect.Directory
----@field address string the member's address
----@field tls string?
+---@field connection raft.admin.Connection
 ---@field parts { first: integer, last: integer, path: string }[] files with
 --- entries, in the order of the log
 ---@field on_copy fun(piece: string)? gets each piece of a snapshot
@@ -34,15 +32,14 @@ local Log = {}
 Log.__index = Log
 
 -- Sends a request, and retries while the member answers "overloaded".
----@param self { address: string, tls: string? }
+---@param self { connection: raft.admin.Connection }
 ---@param method string
 ---@param params table
 ---@return any answer nil: the member does not have the snapshot or entry
 local function ask(self, method, params)
   local ends = core.now() + ANSWER_US
   while true do
-    local ok, answer, code = request.at(self.address, self.tls, method, params,
-      ANSWER_US)
+    local ok, answer, code = self.connection:ask(method, params, ANSWER_US)
     if ok or code == "not_found" then
       return ok and answer
     end
@@ -198,29 +195,27 @@ function Log:copy_from(start)
 end
 
 --- Begins a copy, which ends at the last entry that the member has applied.
----@param address string the member's address
----@param tls string?
+---@param connection raft.admin.Connection
 ---@param folder string an empty directory for the files
 ---@param status table the member's status
 ---@return raft.admin.RemoteLog
-function remote_log.open(address, tls, folder, status)
+function remote_log.open(connection, folder, status)
   local last = math.max(math.min(status.applied, status.stable),
     status.snapshot_index)
-  return setmetatable({ address = address, tls = tls, dir = folder,
+  return setmetatable({ connection = connection, dir = folder,
     snapshots = {}, parts = {}, survey = need(core.survey(folder)),
     log = { cluster = status.cluster_id, base = last, last = last } }, Log)
 end
 
 --- Copies the member's newest snapshot and the entries after it into 'folder'.
 --- If these have too few commands, the copy begins at the previous snapshot.
----@param member raft.admin.Target
+---@param connection raft.admin.Connection
 ---@param folder string an empty directory for the files
 ---@param commands integer how many of the latest commands are wanted
 ---@return raft.admin.RemoteLog
-function remote_log.copy(member, folder, commands)
-  local at = { address = need(request.find(member)), tls = member.tls }
-  local self = remote_log.open(at.address, at.tls, folder,
-    ask(at, "status", {}))
+function remote_log.copy(connection, folder, commands)
+  local self = remote_log.open(connection, folder,
+    ask({ connection = connection }, "status", {}))
   local newest = still_there(copy_snapshot(self, self.log.last))
   if copy_entries(self, newest) < commands then
     self:copy_earlier()

@@ -10,21 +10,26 @@ local version = require "raft.upgrade.version"
 
 local upgrade = {}
 
--- Returns a function that sends all its requests to one member, even if the
--- leader changes.
+-- All requests of a backup go to one member, even if the leader changes.
 ---@param member raft.Admin
----@return raft.upgrade.Ask
-local function pinned(member)
-  local at = member.dir
-  return function(method, params, timeout_us)
-    if not at then
-      local message, code
-      at, message, code = request.find(member)
-      if not at then
-        return nil, message, code
-      end
+---@param copy raft.upgrade.Keep
+---@param now raft.upgrade.InForce
+---@param code string
+local function save(member, copy, now, code)
+  local made, message
+  if not member.dir then
+    made, message = request.find(member)
+  end
+  copy:save(function(...)
+    if made then
+      return made:ask(...)
+    elseif member.dir then
+      return request.at(member.dir, nil, ...)
     end
-    return request.at(at, member.tls, method, params, timeout_us)
+    return nil, message
+  end, now, code)
+  if made then
+    made:close()
   end
 end
 
@@ -44,8 +49,11 @@ function upgrade.run(member, given)
   local function before(now, code)
     codes = now.code and { old = now.code, new = code }
     if given.backup ~= false then
-      copy:save(pinned(member), now, code)
+      save(member, copy, now, code)
     end
+  end
+  if given.backup ~= false then -- stays if 'before' is never called
+    copy.problem = "the member had not applied the version that was replaced"
   end
   given.forward = member.dir ~= nil
   local ok, result, code, detail = version.upgrade(ask, given, before)

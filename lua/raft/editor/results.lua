@@ -79,6 +79,7 @@
 ---@field voter boolean whether it votes
 ---@field learner boolean whether it gets the log without a vote
 ---@field spare boolean? true if it waits for a seat
+---@field witness boolean? true if it stores no state
 ---@field outgoing boolean whether it is an old voter in joint consensus
 ---@field match integer? leader only: the last index that it has replicated
 ---@field lag integer? leader only: how many entries it is behind

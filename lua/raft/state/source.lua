@@ -6,6 +6,7 @@
 -- A failure raises a raft.upgrade.Failure.
 
 local backup = require "raft.backup"
+local connection = require "raft.admin.connection"
 local core = require "raft.core"
 local inspect = require "raft.inspect"
 local output = require "raft.support.output"
@@ -28,6 +29,7 @@ local PART_BYTES = 1024 * 1024
 ---@field directory raft.inspect.Directory
 ---@field copy_from fun(start: integer)? fetches the files that a replay needs
 ---@field folder string? temporary
+---@field connection raft.admin.Connection?
 ---@field member integer
 ---@field starts integer[] ascending indexes of the snapshots from which the log
 --- is whole; 0 stands for the state before entry 1
@@ -51,17 +53,15 @@ end
 -- Returns the status of a member once its disk has every command that was
 -- acknowledged before this call, or else after a short time.
 ---@param self raft.state.Source gets 'is_stale' and 'differs_from'
----@param at string as for request.at
----@param tls string?
+---@param ask raft.admin.Ask
 ---@return table? status
 ---@return string? message
 ---@return string? code
-local function current_status(self, at, tls)
-  local is_confirmed = request.at(at, tls, "check_read", { false, "follower" },
-    CONFIRM_US)
+local function current_status(self, ask)
+  local is_confirmed = ask("check_read", { false, "follower" }, CONFIRM_US)
   local ends, wanted = core.now() + CONFIRM_US, nil
   while true do
-    local ok, status, code = request.at(at, tls, "status", {}, ANSWER_US)
+    local ok, status, code = ask("status", {}, ANSWER_US)
     if not ok then
       return nil, status, code
     end
@@ -77,25 +77,30 @@ end
 
 -- ---- a cluster --------------------------------------------------------------
 
--- Returns the address of the wanted member. That is the leader by default, but
--- a cluster without a leader has a state too.
+-- Connects to the wanted member. That is the leader by default, but a
+-- cluster without a leader has a state too.
 local function find_member(o)
-  local at, message, code = request.find { to = o.to, tls = o.tls,
+  local made, message, code = request.find { to = o.to, tls = o.tls,
     member = o.member }
   if code == "not_leader" then
     for _, address in ipairs(o.to) do
-      if request.at(address, o.tls, "members", {}, CONFIRM_US) then
-        return address
+      local any = connection.new(address, o.tls)
+      local ok, now = any:ask("members", {}, CONFIRM_US)
+      if ok then
+        any.id = now.id
+        return any
       end
     end
   end
-  return need(at, message, code)
+  return need(made, message, code)
 end
 
 local function open_cluster(self, o)
-  local at = find_member(o)
-  local status = need(current_status(self, at, o.tls))
-  local log = remote_log.open(at, o.tls, make_folder(self), status)
+  self.connection = find_member(o)
+  local status = need(current_status(self, function(...)
+    return self.connection:ask(...)
+  end))
+  local log = remote_log.open(self.connection, make_folder(self), status)
   log.on_copy = progress.counter(o.on_step, "copied")
   self.directory, self.member, self.starts = log, status.id, log:starts(status)
   self.present, self.last = log.log.last, log.log.last
@@ -132,8 +137,10 @@ end
 
 local function open_directory(self, o)
   -- The status comes first: what is committed then is in the files later on.
-  local status = current_status(self,
-    o.dir:find("/", 1, true) and o.dir or "./" .. o.dir)
+  local status = current_status(self, function(...)
+    return request.at(o.dir:find("/", 1, true) and o.dir or "./" .. o.dir, nil,
+      ...)
+  end)
   local ok, directory, code = inspect.open(o.dir)
   need(ok, directory, code)
   ---@cast directory raft.inspect.Directory
@@ -236,6 +243,9 @@ end
 function source.close(self)
   if self.directory and self.directory.survey then
     self.directory.survey:close()
+  end
+  if self.connection then
+    self.connection:close()
   end
   if self.folder then
     shell.finish("rm -r -- %s", self.folder)

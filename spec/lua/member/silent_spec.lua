@@ -5,17 +5,16 @@
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
 local raft = require "raft"
-local request = require "raft.admin.request"
 
 describe("an admin command", function ()
-  local real = { at = request.at, now = core.now, poll = core.poll }
+  local real = { ask = core.ask, now = core.now, poll = core.poll }
   local seconds, changes
 
   before_each(function ()
     seconds, changes = 0, 0
     core.now = function () return seconds * 1e6 end
     core.poll = function () seconds = seconds + 0.25 end
-    request.at = function (at, _, method, _, timeout_us)
+    core.ask = function (at, method, _, timeout_us)
       if at == "refused:1" then
         return nil, "connection refused", "unreachable"
       elseif at == "denied:1" then
@@ -24,15 +23,15 @@ describe("an admin command", function ()
         seconds = seconds + timeout_us / 1e6
         return nil, "no response", "unreachable"
       elseif method == "members" then
-        return true, { id = 1, leader = seconds < 22 and 0 or 1, members = {} }
+        return { id = 1, leader = seconds < 22 and 0 or 1, members = {} }
       end
       changes = changes + 1
-      return true, {}
+      return {}
     end
   end)
 
   after_each(function ()
-    request.at, core.now, core.poll = real.at, real.now, real.poll
+    core.ask, core.now, core.poll = real.ask, real.now, real.poll
   end)
 
   for line, expected in pairs {

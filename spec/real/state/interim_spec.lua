@@ -4,6 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
+local connection = require "raft.admin.connection"
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
 local raft = require "raft"
@@ -103,7 +104,7 @@ describe("a member with interim snapshots #slow", function ()
     work()
     assert.equal(40, need(raft.state.read { dir = dir, at = regular }).value)
     assert.equal(count, need(raft.state.read { dir = dir }).value)
-    local copy = remote_log.open(dir, nil, folder, status())
+    local copy = remote_log.open(connection.new(dir), folder, status())
     assert.equal(regular, copy:starts(status())[1])
     copy.survey:close()
   end)
