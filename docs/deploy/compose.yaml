@@ -9,7 +9,7 @@ x-member: &member
   image: luaraft
   # podman restarts without a pause, so a member that refuses to start would keep a core busy.
   entrypoint: ["sh", "-c", '[ ! -e /tmp/ran ] || sleep 2; touch /tmp/ran; exec luaraft "$$@"', "sh"]
-  command: ["serve", "${LUARAFT_MACHINE:-raft.kv}", "--dir", "/data/member", "--tls", "/etc/luaraft/tls", "--log", "json"]
+  command: ["serve", "${LUARAFT_MACHINE:-raft.kv}", "--dir", "/data/member", "--tls", "/etc/luaraft/tls", "--forward", "--log", "json"]
   working_dir: /machine
   depends_on:
     setup: {condition: service_completed_successfully}

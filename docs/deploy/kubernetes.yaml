@@ -101,6 +101,7 @@ spec:
             - --tls=/tls
             - --http-token-file=/tls/token
             - --http-hosts=luaraft,luaraft.$(NAMESPACE),luaraft.$(NAMESPACE).svc,luaraft.$(NAMESPACE).svc.cluster.local
+            - --forward
             - --log=json
           env:
             - name: NAMESPACE

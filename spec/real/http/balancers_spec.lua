@@ -1,14 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the configurations of haproxy and nginx that docs/reference/http.md
--- shows.
+-- Runs the configurations of haproxy and nginx that
+-- docs/reference/balancers.md shows.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
 
 local NGINX = [[
+load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 daemon off; master_process off; pid nginx.pid;
 events {}
+]]
+
+local NGINX_HTTP = [[
 http {
   access_log off;
   client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .;
@@ -23,29 +27,40 @@ local START = {
   end,
   nginx = function (path, text)
     return ("nginx -e stderr -p %s -c %s"):format(path:match "^.*/",
-      web.write(path, NGINX:format(text)))
+      web.write(path, NGINX .. text))
   end,
 }
 
-describe("the configuration in docs/reference/http.md #once #all", function ()
+local PAGE = web.read "docs/reference/balancers.md"
+
+local TO_ANY = { haproxy = PAGE:match "```haproxy\n(.-)```",
+  nginx = PAGE:match "```nginx\n(.-)```" }
+
+local TO_LEADER = {
+  haproxy = TO_ANY.haproxy:gsub("option httpchk %S+",
+    PAGE:match "`(option httpchk .-)`"),
+  nginx = NGINX_HTTP:format(PAGE:match ".*```nginx\n(.-)```"),
+}
+
+-- A status, and how often its command may have been applied.
+local IS_TRUE = { ["200 1"] = true, ["503 0"] = true, ["504 0"] = true,
+  ["504 1"] = true, ["lost 0"] = true, ["lost 1"] = true }
+
+describe("docs/reference/balancers.md #once #all", function ()
   local cluster, balancer
 
-  -- Starts three members, of which member 1 leads, and the balancer.
-  local function start(name, tls)
-    cluster = Cluster.new { tls = tls, steady = true,
-      member = { machine = "raft.kv", http_hosts = "shop.example" } }
+  -- Starts three members and the balancer. Returns the balancer's address.
+  local function start(name, text, given)
+    cluster = Cluster.new(given)
     for id = 3, 1, -1 do
       cluster:start(id)
     end
     cluster:ready()
-    local text = web.read "docs/reference/http.md"
-      :match("```" .. name .. "\n(.-)```")
-      :gsub("127[%d.]+", cluster.host)
-      :gsub("mode http", tls and "mode tcp" or "%0")
     balancer = select(2, Cluster.sh(("PATH=$PATH:/usr/sbin timeout 300 %s"
       .. " > %s/balancer.log 2>&1 & echo $!"):format(
-      START[name](cluster.dir .. "/balancer", text), cluster.dir)))
-    return (tls and "https://" or "") .. cluster.host .. ":8080"
+      START[name](cluster.dir .. "/balancer",
+        (text:gsub("127[%d.]+", cluster.host))), cluster.dir)))
+    return cluster.host .. ":8080"
   end
 
   after_each(function ()
@@ -73,8 +88,33 @@ describe("the configuration in docs/reference/http.md #once #all", function ()
   end
 
   for _, name in ipairs { "haproxy", "nginx" } do
+    it("lets " .. name .. " serve with TLS while leaders die", function ()
+      local at = start(name, TO_ANY[name], { tls = true,
+        member = { machine = "raft.kv", forward = true } })
+      local statuses = {}
+      for round = 1, 2 do
+        local id = cluster:ready()
+        for key, status in pairs(web.python("balanced", at, cluster.member.tls,
+          tostring(round), cluster.pids[id])) do
+          statuses[key] = status
+        end
+        cluster:wait_end(id)
+        cluster:start(id)
+      end
+      local client, acknowledged = cluster:client(), 0
+      for key, status in pairs(statuses) do
+        local count = select(2, assert(client:query { "get", key })) or 0
+        assert(IS_TRUE[status .. " " .. count],
+          ("%s got %s, and was applied %d times"):format(key, status, count))
+        acknowledged = acknowledged + (status == "200" and 1 or 0)
+      end
+      client:close()
+      assert.is_true(acknowledged >= 120)
+    end)
+
     it("lets " .. name .. " follow the leader, without redirects", function ()
-      local url = start(name)
+      local url = start(name, TO_LEADER[name], { steady = true,
+        member = { machine = "raft.kv", http_hosts = "shop.example" } })
       local site = { "-H", "Host: shop.example:8080",
         "-H", "Origin: http://shop.example:8080" }
       expect_leader(1, url, site)
@@ -89,11 +129,4 @@ describe("the configuration in docs/reference/http.md #once #all", function ()
       expect_leader(2, url, site)
     end)
   end
-
-  it("lets haproxy pass TLS through", function ()
-    local url = start("haproxy", true)
-    local tls = cluster.member.tls
-    expect_leader(1, url, { "--cacert", tls .. "/ca.crt", "--cert",
-      tls .. "/client-spec.crt", "--key", tls .. "/client-spec.key" })
-  end)
 end)
