@@ -40,9 +40,9 @@ local function measure(offset, in_flight, count)
   return (load.processor_time(cluster) - before) / count * 1e6
 end
 
-turns.ROUNDS = 7
+turns.ROUNDS = 5
 print(("%-48s%10s%10s%7s"):format("CPU us", "forwarded", "direct", "ratio"))
-for _, case in ipairs { { 1, 1000 }, { 64, 30000 } } do
+for _, case in ipairs { { 64, 15000 }, { 1, 500 } } do
   turns.compare(case[1] .. " in flight",
     function () return measure(1, case[1], case[2]) end,
     function () return measure(0, case[1], case[2]) end)

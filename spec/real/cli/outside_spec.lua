@@ -106,6 +106,19 @@ describe("an operator outside the cluster's network", function ()
       assert.matches("had not applied", upgraded.backup_error)
     end)
 
+  it("does not upgrade through a witness, which has no backup", function ()
+    local routed = core.ask
+    core.ask = function (at, method, ...)
+      local answer, message, code, detail = routed(at, method, ...)
+      if method == "forward" then
+        answer.members[2].witness = true
+      end
+      return answer, message, code, detail
+    end
+    assert.matches("member 2 cannot take its place",
+      (select(2, request.send(open "tunnel:2", "version", {}, 1e5))))
+  end)
+
   it("reaches the member that is meant through a balancer", function ()
     assert.same({ 1, 2, 3 }, result(open "balancer:1":erase_history()).erased)
     for id = 1, 3 do
