@@ -183,7 +183,9 @@ describe("docs/deploy.md #once", function ()
   end)
 
   it("starts a container as the compose file does", function ()
-    assert.matches("\nCMD [" .. arguments_of(3) .. "]\n",
+    -- Users of the bare image may rely on redirects.
+    local arguments = arguments_of(3):gsub('"%-%-forward", ', "")
+    assert.matches("\nCMD [" .. arguments .. "]\n",
       read "docs/deploy/Containerfile", 1, true)
     assert.matches('\nENTRYPOINT ["lua5.4", "/usr/local/bin/luaraft"]\n',
       read "docs/deploy/Containerfile", 1, true)
