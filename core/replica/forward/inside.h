@@ -35,6 +35,7 @@ struct forward_channel {
   raft_time marked_at;
   /* At the leader: the large responses that wait for room in the stream. */
   struct forward_response *first_large, **last_large;
+  uint64_t large_bytes;
 };
 
 struct replica_forwarding {

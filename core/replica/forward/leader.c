@@ -70,6 +70,17 @@ static void put_response (struct forward_channel *channel, uint64_t number,
     .body = { data, size } });
 }
 
+static void put_error (struct replica *replica, struct forward_channel *channel,
+                       uint64_t number, uint32_t id, int error) {
+  struct raft_buffer *out = replica_message_begin (replica);
+  if (wire_rpc_error (out, id, error, NULL, (struct wire_view){ 0 })
+      == RAFT_OK) {
+    put_response (channel, number, out->data, out->size);
+  } else {
+    channel->is_broken = true;
+  }
+}
+
 static void free_large (struct replica *replica,
                         struct forward_channel *channel,
                         struct forward_response **link) {
@@ -78,6 +89,7 @@ static void free_large (struct replica *replica,
   if (*link == NULL) {
     channel->last_large = link;
   }
+  channel->large_bytes -= large->bytes.size;
   raft_slice_release (&large->bytes);
   raft_release (replica->memory, large, sizeof *large);
 }
@@ -103,21 +115,40 @@ void leader_drop_large (struct replica *replica,
   }
 }
 
+/* Results can arise faster than the link carries them. Beyond the limit, each
+** client may have only one waiting, so that a bulk load locks nobody out. */
+static bool may_wait (const struct replica *replica,
+                      const struct forward_channel *channel, uint64_t number) {
+  const struct forward_response *large = channel->first_large;
+  if (channel->large_bytes <= replica->options.limits.unapplied_bytes) {
+    return true;
+  }
+  while (large != NULL && large->number != number) {
+    large = large->next;
+  }
+  return large == NULL;
+}
+
 void replica_reply_to_follower (struct replica *replica, uint64_t number,
                                 int status, struct raft_slice bytes) {
   struct forward_channel *channel = leader_channel_of (replica, number);
-  struct forward_response *large = NULL;
+  struct forward_response *large;
+  struct wire_rpc rpc;
   if (status != RAFT_OK) {
     channel->is_broken = true;
     return;
   }
-  if (bytes.size > SMALL_BYTES) {
-    large = raft_allocate (replica->memory, sizeof *large);
-  }
-  if (large != NULL) {
+  if (bytes.size > SMALL_BYTES && !may_wait (replica, channel, number)
+      && wire_rpc_decode (bytes.data, bytes.size, &rpc) == RAFT_OK) {
+    put_error (replica, channel, number, rpc.id, RAFT_EUNKNOWN);
+    raft_slice_release (&bytes);
+  } else if (bytes.size > SMALL_BYTES
+             && (large = raft_allocate (replica->memory, sizeof *large))
+                  != NULL) {
     *large = (struct forward_response){ NULL, number, bytes };
     *channel->last_large = large;
     channel->last_large = &large->next;
+    channel->large_bytes += bytes.size;
   } else {
     put_response (channel, number, bytes.data, bytes.size);
     raft_slice_release (&bytes);
@@ -129,18 +160,6 @@ void replica_reply_to_follower (struct replica *replica, uint64_t number,
 }
 
 /* ---- requests ----------------------------------------------------------- */
-
-/* Refuses a request that has got no connection. */
-static void refuse (struct replica *replica, struct forward_channel *channel,
-                    const struct wire_record *record, int error) {
-  struct raft_buffer *out = replica_message_begin (replica);
-  if (wire_rpc_error (out, record->id, error, NULL, (struct wire_view){ 0 })
-      == RAFT_OK) {
-    put_response (channel, record->connection, out->data, out->size);
-  } else {
-    channel->is_broken = true;
-  }
-}
 
 /* The follower has checked the client's role, and states none. */
 static bool on_request (struct replica *replica,
@@ -166,10 +185,10 @@ static bool on_request (struct replica *replica,
                      "expected a voter that is no witness",
                      (unsigned long long)follower);
     replica_trace_denial (replica, why.text);
-    refuse (replica, channel, record, RAFT_ENOT_LEADER);
+    put_error (replica, channel, number, record->id, RAFT_ENOT_LEADER);
   } else if (replica_connection_open (replica, number, &connection)
              != RAFT_OK) {
-    refuse (replica, channel, record, RAFT_EOVERLOADED);
+    put_error (replica, channel, number, record->id, RAFT_EOVERLOADED);
   } else {
     channel->count += is_new;
     replica_connection_adopt (connection, record->time_ms,

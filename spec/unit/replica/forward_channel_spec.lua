@@ -4,6 +4,7 @@
 -- flow control, and its end.
 
 local Forwarding = require "spec.support.forwarding"
+local harness = require "spec.support.harness"
 
 local SECOND = 1e6
 local WINDOW = 256 * 1024 -- CHANNEL_WINDOW in core/replica/forward/channel.h
@@ -169,6 +170,31 @@ describe("replica: a channel for forwarded requests", function ()
     cluster:post(window)
     local answers = cluster:answers(client)
     assert.same({ 6, small }, { #answers, answers[2].id })
+  end)
+
+  it("limits the results that wait, and keeps one for each client", function ()
+    open { unapplied_bytes = 600000 }
+    local other, big = cluster:connect(), "big" .. ("x"):rep(500)
+    made:hold_forwards(true)
+    for _ = 1, 5 do
+      client:propose(big)
+    end
+    other:propose(big)
+    cluster:post(cluster:take())
+    made:run(1000)
+    made:hold_forwards(false)
+    cluster:post(cluster:take())
+    local codes = { [client.connection] = {}, [other.connection] = {} }
+    for _, answer in ipairs(harness.answers(made)) do
+      table.insert(codes[answer.connection], answer.code or "ok")
+    end
+    assert.same({ "ok", "unknown", "unknown", "ok", "ok" },
+      codes[client.connection])
+    assert.same({ "ok" }, codes[other.connection])
+    client:propose(big)
+    client:propose(big)
+    client:propose(big)
+    assert.same({ "ok", "ok", "ok" }, cluster:outcomes(client, SECOND))
   end)
 
   it("gives no client the result of one that has left", function ()
