@@ -40,7 +40,8 @@ end
 -- of its body, from the kind on, and then the bytes of the stream.
 function forwarded.message(group, from, to, fields)
   local body = string.char(0x90 + #fields)
-    .. table.concat(fields, "", 1, #fields - 1) .. shortest_binary(fields[#fields])
+    .. table.concat(fields, "", 1, #fields - 1)
+    .. shortest_binary(fields[#fields])
   local head = { group = group, from = from, to = to }
   return "\147\2\164raft\149\207"
     .. canonical.bytes(probe.message_checksum(head, body))
