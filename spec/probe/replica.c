@@ -68,7 +68,8 @@ static void set_limits (lua_State *L, struct cluster *cluster) {
 
 static int cluster_make (lua_State *L) {
   struct field_table options = field_open (
-    L, 1, "cluster", "members voters seed hash_interval traces limits ");
+    L, 1, "cluster",
+    "members voters seed hash_interval traces limits tls witness ");
   raft_id count = (raft_id)field_number (&options, "members", 1,
                                          CLUSTER_MEMBERS_MAX);
   struct cluster_handle *handle = lua_newuserdata (L, sizeof *handle);
@@ -87,6 +88,8 @@ static int cluster_make (lua_State *L) {
   handle->cluster->random = field_number (&options, "seed", 1, RAFT_INDEX_MAX);
   handle->cluster->hash_interval
     = field_number (&options, "hash_interval", 0, RAFT_INDEX_MAX);
+  handle->cluster->has_tls = field_boolean (&options, "tls");
+  handle->cluster->witness = field_number (&options, "witness", 0, count);
   if (field_boolean (&options, "traces")) {
     handle->cluster->tracer.levels = RAFT_TRACE_ALL
       & ~(unsigned)RAFT_TRACE_WIRE;

@@ -10,6 +10,25 @@ local forwarded = {}
 
 local pack = canonical.encode
 
+local WIDTHS = { [0xcc] = 1, [0xcd] = 2, [0xce] = 4, [0xcf] = 8,
+                 [0xc4] = 1, [0xc5] = 2, [0xc6] = 4 }
+
+--- Splits a short array into encoded integers and the contents of its bins.
+function forwarded.split(array)
+  local fields, at = {}, 2
+  for i = 1, array:byte() - 0x90 do
+    local head = array:byte(at)
+    local last = at + (WIDTHS[head] or 0)
+    if head >= 0xc4 and head <= 0xc6 then
+      at = last + 1
+      last = last + tonumber(canonical.hex(array:sub(at - WIDTHS[head], last)),
+        16)
+    end
+    fields[i], at = array:sub(at, last), last + 1
+  end
+  return fields
+end
+
 local function little_endian(number, width)
   local bytes = {}
   for i = 1, width do

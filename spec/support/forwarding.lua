@@ -16,12 +16,15 @@ Forwarding.FEATURES = harness.FORMAT_2 + 8192
 --- Starts the members. The result has the cluster as 'made', and the ids
 --- 'leader', 'follower' and 'other'.
 ---@param limits table?
+---@param more { tls: boolean?, witness: integer?, features: integer? }?
 ---@return table cluster
-function Forwarding.new(limits)
-  local made = probe.cluster { members = 3, limits = limits, traces = true }
+function Forwarding.new(limits, more)
+  more = more or {}
+  local made = probe.cluster { members = 3, limits = limits, traces = true,
+    tls = more.tls, witness = more.witness }
   assert(made:init())
   for id = 1, 3 do
-    made:set_version(id, 1, 1, Forwarding.FEATURES)
+    made:set_version(id, 1, 1, Forwarding.FEATURES + (more.features or 0))
     made:start(id)
   end
   made:run(2e6)

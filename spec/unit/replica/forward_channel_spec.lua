@@ -96,6 +96,14 @@ describe("replica: a channel for forwarded requests", function ()
     assert.same({ "first" }, cluster:applied())
   end)
 
+  it("answers its clients when the follower closes", function ()
+    made:hold_machine(leader, true)
+    client:apply "a"
+    made:close(follower)
+    assert.same({ "unknown" }, cluster:outcomes(client))
+    assert.equal(0, cluster:status(leader).forwarded_connections)
+  end)
+
   it("ends soon after the leader's process", function ()
     made:hold_machine(leader, true)
     client:apply "a"
@@ -118,6 +126,18 @@ describe("replica: a channel for forwarded requests", function ()
     client:propose "a"
     made:report_pause(follower)
     assert.same({ "overloaded" }, cluster:outcomes(client, SECOND))
+    assert.same({ "first" }, cluster:applied())
+  end)
+
+  it("applies nothing that has waited through the leader's pause", function ()
+    made:hold_forwards(true)
+    client:propose "a"
+    local request = cluster:take()
+    made:report_pause(leader)
+    cluster:take() -- the news of the end is lost
+    made:hold_forwards(false)
+    cluster:post(request)
+    assert.same({ "unknown" }, cluster:outcomes(client))
     assert.same({ "first" }, cluster:applied())
   end)
 
@@ -195,6 +215,23 @@ describe("replica: a channel for forwarded requests", function ()
     client:propose(big)
     client:propose(big)
     assert.same({ "ok", "ok", "ok" }, cluster:outcomes(client, SECOND))
+  end)
+
+  it("sends no more results to a client that has left", function ()
+    made:hold_forwards(true)
+    for _ = 1, 5 do
+      client:propose(("big"):rep(200))
+    end
+    cluster:post(cluster:take())
+    made:run(1000)
+    made:hang_up(follower, client.connection)
+    local size = 0
+    repeat
+      local messages = cluster:take()
+      size = size + size_of(messages)
+      cluster:post(messages)
+    until #messages == 0
+    assert.is_true(size < 2 * 600000)
   end)
 
   it("gives no client the result of one that has left", function ()

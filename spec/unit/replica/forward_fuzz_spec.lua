@@ -10,29 +10,11 @@ local harness = require "spec.support.harness"
 local helper = require "spec.support.helper"
 local probe = require "raft.probe"
 
-local pack = canonical.encode
+local pack, split = canonical.encode, forwarded.split
 local MS = 1000
 
 -- Positions in the body of a message (core/wire/forward.h).
 local TERM, FLAGS, OFFSET, RECEIVED, BYTES = 2, 3, 6, 7, 8
-local WIDTHS = { [0xcc] = 1, [0xcd] = 2, [0xce] = 4, [0xcf] = 8,
-                 [0xc4] = 1, [0xc5] = 2, [0xc6] = 4 }
-
--- Splits a short array into encoded integers and the contents of its bins.
-local function split(array)
-  local fields, at = {}, 2
-  for i = 1, array:byte() - 0x90 do
-    local head = array:byte(at)
-    local last = at + (WIDTHS[head] or 0)
-    if head >= 0xc4 and head <= 0xc6 then
-      at = last + 1
-      last = last + tonumber(canonical.hex(array:sub(at - WIDTHS[head], last)),
-        16)
-    end
-    fields[i], at = array:sub(at, last), last + 1
-  end
-  return fields
-end
 
 local function post(made, group, from, to, fields)
   made:post(from, to, forwarded.message(group, from, to, fields))

@@ -130,6 +130,15 @@ describe("replica: a follower that forwards", function ()
     assert.equal(0, cluster:status(leader).forwarded_connections)
   end)
 
+  it("sends a client on if the leader resigns with its command", function ()
+    local client = cluster:connect(nil, { keep_alive_ms = 50 })
+    made:hold_machine(leader, true)
+    client:send("propose", { "a", { key = "k" } })
+    made:run(SECOND / 5)
+    cluster:order("transfer", { cluster.other })
+    assert.same({ "unknown" }, cluster:outcomes(client, SECOND / 5))
+  end)
+
   it("gives each client its own share and lane", function ()
     open { connection_requests = 200 }
     local bulk, client = cluster:connect(), cluster:connect()
