@@ -74,7 +74,9 @@ static void answer_one (struct cluster_member *member,
   uint64_t count = member->applied_count;
   result->status = RAFT_OK;
   result->offset = out->size;
-  if (begins_with (entry->payload, entry->payload_size, "fail", &value)) {
+  if (begins_with (entry->payload, entry->payload_size, "fail", &value)
+      || begins_with (entry->payload, entry->payload_size, "refused(",
+                      &value)) {
     result->status = RAFT_EAPPLY_FAILED;
     (void)wire_value_string (out, value.data, value.count);
   } else if (is_apply

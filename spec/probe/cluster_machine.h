@@ -5,7 +5,7 @@
 **
 ** The result of a command is the number of commands applied so far. A command
 ** that is a string with one of these prefixes has a special result:
-**   "fail…"   an error with the command as its message
+**   "fail…"   an error with the command as its message; so is "refused(…"
 **   "who…"    the name of the client that sent the command
 **   "big…"    a string of 1,000 bytes for each byte of the command
 ** The answer to a query is the count; "fail…" is an error here too. */

@@ -130,6 +130,25 @@ describe("replica: a follower that forwards", function ()
     assert.equal(0, cluster:status(leader).forwarded_connections)
   end)
 
+  it("sends the keep-alives itself", function ()
+    local client = cluster:connect(nil, { keep_alive_ms = 50 })
+    made:hold_machine(leader, true)
+    client:propose "a"
+    made:run(SECOND / 5)
+    local receivers = {}
+    for _, answer in ipairs(harness.answers(made)) do
+      receivers[answer.connection] = answer.method
+    end
+    assert.same({ [client.connection] = "alive" }, receivers)
+  end)
+
+  it("passes on when a refused command may be tried again", function ()
+    local refused
+      = cluster:connect():apply "refused(not_ready): soon [retry_ms=3000]"
+    assert.equal("refused(not_ready): soon", refused.message)
+    assert.same({ retry_ms = 3000 }, refused.detail)
+  end)
+
   it("sends a client on if the leader resigns with its command", function ()
     local client = cluster:connect(nil, { keep_alive_ms = 50 })
     made:hold_machine(leader, true)
