@@ -176,8 +176,7 @@ describe("each client #once", function ()
     local cluster, count = servers.clusters.hidden, 0
     local function commands_at_follower()
       local metrics = web.get(cluster.addresses[2] .. "/metrics").body
-      return table.concat({ metrics:match(
-        '\nraft_commands_total{[^}]*outcome="ok"[^}]*} (%d+)') })
+      return assert(metrics:match "\nraft_forwarded_total{[^}]*} (%d+)")
     end
     local function is_forwarded()
       local before, wrong = commands_at_follower(), {}
