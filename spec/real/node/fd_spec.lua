@@ -47,6 +47,17 @@ describe("node:fd", function ()
       assert.equal(before, told)
     end)
 
+  it("is not closed by node:stop before the member has drained", function ()
+    local methods, orders = getmetatable(node.handle).__index, {}
+    local order = methods.order
+    finally(function () methods.order = order end)
+    function methods.order(handle, method, ...)
+      orders[method] = order(handle, method, ...) ~= nil
+    end
+    assert(node:stop())
+    assert.is_true(orders.drain)
+  end)
+
   it("#tsan is readable for ever when the member has ended", function ()
     node.handle:stop()
     repeat
