@@ -120,18 +120,19 @@ static void accept_channel (struct replica *replica, raft_id from,
   }
 }
 
-static void read_records (struct replica *replica,
+/* Returns false if a record is malformed. */
+static bool read_records (struct replica *replica,
                           struct forward_channel *channel,
                           replica_serve_function *serve) {
   const struct raft_buffer *in = &channel->stream.in;
   size_t body_max = ENVELOPE_MAX + MACHINE_RESULT_MAX
                     + (size_t)replica->options.limits.entry_bytes;
   size_t at = 0, size = 1;
+  bool is_sound = true;
   while (at < in->size && size > 0 && !channel->is_broken) {
     struct wire_view rest = { in->data + at, in->size - at };
     struct wire_record record;
-    bool is_sound
-      = wire_record_decode (rest, body_max, &record, &size) == RAFT_OK;
+    is_sound = wire_record_decode (rest, body_max, &record, &size) == RAFT_OK;
     if (size > 0) {
       is_sound = channel->stream.is_at_leader
                    ? leader_on_record (replica, channel, &record, serve)
@@ -139,14 +140,14 @@ static void read_records (struct replica *replica,
     }
     if (!is_sound) {
       channel->is_broken = true;
-      replica_on_malformed (replica, channel->stream.peer);
     }
     at += size;
   }
   channel_consume (&channel->stream, at);
+  return is_sound;
 }
 
-void replica_on_forward (struct replica *replica, raft_id from,
+bool replica_on_forward (struct replica *replica, raft_id from,
                          const struct wire_forward *message,
                          replica_serve_function *serve) {
   bool is_at_leader = (message->flags & WIRE_FORWARD_FROM_LEADER) == 0;
@@ -158,7 +159,7 @@ void replica_on_forward (struct replica *replica, raft_id from,
     if (is_at_leader && !is_reset) {
       accept_channel (replica, from, message->follower_end);
     }
-    return;
+    return true;
   }
   if (is_known && channel->stream.leader_end == 0 && !is_reset) {
     channel->stream.leader_end = message->leader_end;
@@ -178,8 +179,9 @@ void replica_on_forward (struct replica *replica, raft_id from,
         replica, (message->flags & WIRE_FORWARD_OVERLOADED) != 0);
     }
     channel_receive (replica, &channel->stream, message);
-    read_records (replica, channel, serve);
+    return read_records (replica, channel, serve);
   }
+  return true;
 }
 
 /* ---- pending work ------------------------------------------------------- */

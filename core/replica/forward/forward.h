@@ -40,7 +40,8 @@ RAFT_HIDDEN_BEGIN
 /* Returns NULL if memory runs out. */
 struct replica_forwarding *replica_forwarding_new (
   const struct replica *replica);
-void replica_on_forward (struct replica *replica, raft_id from,
+/* Returns false if the message has completed a malformed record. */
+bool replica_on_forward (struct replica *replica, raft_id from,
                          const struct wire_forward *message,
                          replica_serve_function *serve);
 void replica_process_forwarding (struct replica *replica);
