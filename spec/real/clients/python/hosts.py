@@ -29,8 +29,8 @@ post = luaraft_client._Link.post
 
 def after_responses(hook):
     """Calls hook(call) between each response and its caller."""
-    def hooked(link, call, query, cluster):
-        response = post(link, call, query, cluster)
+    def hooked(link, call, *more):
+        response = post(link, call, *more)
         hook(call)
         return response
     luaraft_client._Link.post = hooked
@@ -130,7 +130,7 @@ def failed_forget():
 
 
 def crowded():
-    def refuse(_link, _call, query, _cluster):
+    def refuse(_link, _call, query, *_):
         if "wait=" not in query:
             return 200, {"result": None}
         waits.append(query)
@@ -148,7 +148,7 @@ def skip(seconds):
 
 
 def busy_leader():
-    def expire(_link, _call, query, _cluster):
+    def expire(_link, _call, query, *_):
         timeouts.append(int(query.split("=")[1][:-2]))
         skip(timeouts[-1] / 1000)
         status, error, is_overloaded = ends.pop(0)
@@ -608,7 +608,7 @@ async def awaited_contact(other):
 def prompt_contact():
     waits = []
 
-    def fail(_address, _call, _timeout, wait, _stop):
+    def fail(_address, _call, _timeout, wait, *_):
         waits.append(wait)
         return 503, {"error": "closed"}
 
