@@ -20,7 +20,7 @@ end
 ---@param loader raft.machine.Loader
 ---@param class table what the machine's file has returned
 ---@param meta table? the metatable of its instance
----@return { name: string, check: function }[]
+---@return table[] invariants each has a 'name' and a function 'check'
 ---@return table? library has 'running', and may have 'call_invariant'
 function invariants.of(loader, class, meta)
   local library = is_service(meta) and meta and rawget(meta, "service.library")
@@ -45,7 +45,7 @@ end
 
 --- The same for the machine that is running.
 ---@param instance table
----@return { name: string, check: function }[]
+---@return table[] invariants each has a 'name' and a function 'check'
 ---@return table? library
 function invariants.of_instance(instance)
   local links = debug.getregistry()["raft.links"]

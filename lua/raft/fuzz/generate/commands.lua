@@ -119,6 +119,7 @@ function Commands.new(name, options)
     if options.retypes then
       limits.uncounted(function()
         retype.correct(self, options, latest.key, Commands.new)
+        return true
       end)
     end
   end

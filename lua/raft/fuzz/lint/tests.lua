@@ -170,7 +170,7 @@ local function run_tests(runner, commands, seen)
   return test_cluster(runner, commands, has_time, seen)
 end
 
----@param given raft.lint.Options
+---@param given raft.lint.Options|raft.fuzz.SearchOptions
 ---@return any is_asked
 function tests.has_search(given)
   return given.search or given.search_steps or given.search_calls

@@ -298,7 +298,7 @@ function Runner:reach_code()
 end
 
 --- Returns whether anything new was reached since the last call.
----@return boolean
+---@return boolean?
 function Runner:take_is_new()
   local is_new = self.is_new
   self.is_new = false
