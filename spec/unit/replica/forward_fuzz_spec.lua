@@ -85,9 +85,9 @@ local function relay(made, random, follower, seen)
     post(made, group, from, to, fields)
     table.insert(seen, fields)
     if random:one_in(10) then
-      from = random:integer(1, 3)
-      to = (from + random:integer(0, 1)) % 3 + 1
-      post(made, group, from, to, random:pick(seen))
+      local sender = random:integer(1, 3)
+      local receiver = (sender + random:integer(0, 1)) % 3 + 1
+      post(made, group, sender, receiver, random:pick(seen))
     end
   end
   made:settle()
