@@ -53,6 +53,23 @@ History.__index = History
 ---@class raft.history
 local history = { History = History }
 
+local GENERATION = 100 -- exceeds the number of clients, so numbers stay unique
+
+--- Not public. An operation with an unknown outcome stays open, and a process
+--- has one operation at a time. So its client goes on under this new number.
+---@param process integer
+---@return integer
+function history.next_process(process)
+  return process + GENERATION
+end
+
+--- Not public. Returns the first process number of the same client.
+---@param process integer
+---@return integer
+function history.client_of(process)
+  return process % GENERATION
+end
+
 ---@class HistoryOptions
 ---@field model string|table|nil the [model](docs/reference/histories.md#models)
 --- that history:check uses

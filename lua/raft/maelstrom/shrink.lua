@@ -6,6 +6,7 @@
 -- faults and waits before its last reads, so a correct program passes it.
 
 local chunks = require "raft.support.chunks"
+local history = require "raft.history"
 local processes = require "raft.scenario.processes"
 local source = require "raft.schedule.source"
 local tables = require "raft.support.tables"
@@ -14,7 +15,6 @@ local shrink = {}
 
 local EVENTS = 500000 -- of the simulator, in all runs together
 local START_US = require("raft.scenario.result.subject").START_US
-local GENERATION = 100 -- see workload/clients.lua
 local FAULTS = { cut = true, mend = true, crash = true, kill = true,
   start = true, pause = true, resume = true }
 
@@ -33,7 +33,7 @@ local function steps_of(given, result, duration_us)
   for _, op in ipairs(result.history.operations) do
     if op.f == "add" then
       table.insert(steps, { at = source.time_text(op.call_time - began),
-        client = op.process % GENERATION, value = op.input })
+        client = history.client_of(op.process), value = op.input })
     end
   end
   return steps

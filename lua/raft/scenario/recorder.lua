@@ -273,11 +273,6 @@ local function finish(record, moment, workload)
   end
 end
 
--- A history allows one open operation per process number. If a client's number
--- still has an open operation, GENERATION is added until the number is free, as
--- in workload/clients.lua.
-local GENERATION = 100
-
 --- Makes the history of a replay.
 ---@param rows table[] rows of the schedule, with 'op' in them
 ---@param operations table[] the simulator's client operations, see
@@ -293,7 +288,7 @@ function recorder.of(rows, operations, workload)
       local op = operation.op
       local process = op.process or operation.client
       while record.running[process] do
-        process = op.process and process .. "'" or process + GENERATION
+        process = op.process and process .. "'" or history.next_process(process)
       end
       operation.recorded = record:invoke(process, op.f, op.key, op.value,
         moment.time)

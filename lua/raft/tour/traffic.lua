@@ -7,6 +7,7 @@
 
 local check_once = require "raft.check.once"
 local cycle = require "raft.nemesis.cycle"
+local history = require "raft.history"
 
 ---@class Traffic
 ---@field cluster Cluster
@@ -25,7 +26,6 @@ Traffic.__index = Traffic
 local traffic = {}
 
 local SENDERS_MAX = 60 -- as for the option 'concurrency'
-local GENERATION = 100 -- see workload/clients.lua
 local PACE_US, POLL_US = 300 * 1000, 30 * 1000
 
 -- After its last effect, a worker needs a moment until it waits for a job. An
@@ -60,7 +60,7 @@ function Traffic:send(count)
       sender.call = self.cluster:spawn(function()
         if self.workload:send(self.cluster, sender.client, sender.process)
            == nil then
-          sender.process = sender.process + GENERATION
+          sender.process = history.next_process(sender.process)
         end
         sender.call = nil
       end)

@@ -6,6 +6,7 @@
 -- An application that refuses, as a shop that is sold out does, may be correct.
 -- It gets a remark, which fails no test. Any other gets a warning.
 
+local history = require "raft.history"
 local printable = require "raft.support.printable"
 
 local recovery = {}
@@ -23,7 +24,6 @@ local recovery = {}
 ---@field place string "file.lua:1: ", of the user's function
 
 local FIRST_PROCESS = 99 -- above the numbers of all clients
-local GENERATION = 100 -- see workload/clients.lua
 
 -- A broken application may still refuse some calls, such as invalid ones. So
 -- this many calls at the end must be refused, or else all calls.
@@ -48,7 +48,7 @@ local function send_until_acknowledged(cluster, calls, seen)
       seen.refusals = 0
     end
     seen.error = errors.last_outage or errors.last_refusal or message or code
-    process = process + GENERATION
+    process = history.next_process(process)
     calls.pause()
   end
 end

@@ -5,6 +5,7 @@
 -- Each call is one operation of the history, with the machine's result as its
 -- output, so that workload/promises.lua can also judge a replay.
 
+local history = require "raft.history"
 local line = require "raft.client.line"
 local refusal = require "raft.support.refusal"
 
@@ -20,7 +21,6 @@ local refusal = require "raft.support.refusal"
 local User = {}
 User.__index = User
 
-local GENERATION = 100 -- see workload/clients.lua
 local CLAIM_US = 1000 * 1000 -- what a dead waiter costs by default
 local FOR_EVER_US = 2 ^ 50
 local CHURN_ODDS = 8 -- one wait in so many ends in death, and one is given up
@@ -58,7 +58,7 @@ function User:call(op, verb, value, given)
       :format(op[1], code), 0)
   else
     record:info(number, cluster:now(), code)
-    self.process = self.process + GENERATION
+    self.process = history.next_process(self.process)
   end
   return ok, result, code, detail
 end
@@ -139,7 +139,7 @@ end
 --- Stays away for a while, and comes back under a new name.
 function User:restart()
   self:pause(self.options.ttl)
-  self.process = self.process + GENERATION
+  self.process = history.next_process(self.process)
 end
 
 --- Gets a lock or a job, unless the client dies or gives up first. One that
