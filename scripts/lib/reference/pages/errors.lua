@@ -74,14 +74,14 @@ function errors.pages()
   for code, row in pairs(raft.errors) do
     facts[code] = facts_of(row, statuses[code])
     rows[row.number] = { ("%d"):format(row.number),
-      ("[`%s`](#%s)"):format(code, code), row.text }
+      ("[`%s`](#%s)"):format(code, code) }
   end
   facts[NO_ANSWER] = facts_of { number = raft.errors[NO_ANSWER].number }
   facts.incomplete = "Only an erasure of the history has this code."
   local text = assert(input.read "scripts/lib/reference/texts/errors.md")
   return { ["docs/reference/errors.md"] = sections.fill(text, facts)
     .. "\n## Error numbers\n\n"
-    .. markdown.table({ "number", "code", "default message" }, rows) }
+    .. markdown.table({ "number", "code" }, rows) }
 end
 
 return errors
