@@ -22,11 +22,10 @@ Source.__index = Source
 local LISTED_MAX = 2000 -- names, in a search for Lua files
 local QUIET_US = 100 * 1000 -- files that stay the same so long are complete
 
---- Returns the machine of the current directory: the Lua file that loads as
---- one, and that no other requires.
----@return string? file
----@return string? message
-function Source.find()
+--- Lists the Lua files of the current directory that no machine requires.
+---@return string[] machines those that load as one
+---@return { file: string, message: string }[] others
+function Source.list()
   local names, loaded, is_part, problems = core.file_list "." or {}, {}, {}, {}
   table.sort(names)
   for _, name in ipairs(names) do
@@ -38,7 +37,7 @@ function Source.find()
           is_part[module .. ".lua"] = true
         end
       else
-        problems[#problems + 1] = "\n  " .. message
+        problems[#problems + 1] = { file = name, message = message }
       end
     end
   end
@@ -47,6 +46,23 @@ function Source.find()
     if not is_part[name] then
       found[#found + 1] = name
     end
+  end
+  for at = #problems, 1, -1 do
+    if is_part[problems[at].file] then
+      table.remove(problems, at)
+    end
+  end
+  return found, problems
+end
+
+--- Returns the only machine of the current directory.
+---@return string? file
+---@return string? message
+function Source.find()
+  local found, others = Source.list()
+  local problems = {}
+  for at, other in ipairs(others) do
+    problems[at] = "\n  " .. other.message
   end
   if #found == 1 then
     return found[1]

@@ -1,0 +1,161 @@
+-- SPDX-License-Identifier: MIT
+--
+-- project.lua - finds the files of luaraft test, and keeps new failures where
+-- it will find them.
+
+local Source = require "raft.cli.begin.dev.source"
+local core = require "raft.core"
+local input = require "raft.support.input"
+local kind = require "raft.scenario.kind"
+local output = require "raft.support.output"
+local scenario = require "raft.scenario"
+local scenario_file = require "raft.scenario.file"
+local shell = require "raft.support.shell"
+local subject = require "raft.machine.subject"
+
+local project = {}
+
+---@class raft.cli.test.File
+---@field path string
+---@field is_spec boolean?
+---@field options table? of a scenario that loads
+---@field machine string? of a kept failure: the name of its machine's file
+---@field verdict string? it cannot run: "skipped" or "error"
+---@field text string? why
+
+---@alias raft.cli.test.Project table<"kept"|"specs"|"machines"|"scenarios",
+--- raft.cli.test.File[]>
+
+local DEPTH_MAX = 8 -- of directories; a link may lead upwards
+
+local function list_lua(folder, depth, paths)
+  local names = core.file_list(folder .. ".") or {}
+  table.sort(names)
+  for _, name in ipairs(names) do
+    if name:find "^[^.].*%.lua$" then
+      table.insert(paths, folder .. name)
+    elseif name:find "^[^.]" and depth > 0 then
+      list_lua(folder .. name .. "/", depth - 1, paths)
+    end
+  end
+  return paths
+end
+
+--- Returns "shop" for "src/shop.lua". Saved files begin with that name.
+---@param path string
+---@return string
+function project.name(path)
+  return (path:match "[^/]*$":gsub("%.lua$", ""))
+end
+
+-- Returns false if the file is neither a spec nor a scenario.
+local function add_test(found, path)
+  local name = project.name(path)
+  if name:find "_spec[-%d]*$" then
+    local machine = name:match "^(.*)_found_spec"
+    table.insert(machine and found.kept or found.specs,
+      { path = path, is_spec = true, machine = machine })
+    return true
+  end
+  local loaded = scenario_file.load(path)
+  if not scenario.is(loaded) then
+    return false, loaded
+  end
+  ---@cast loaded any
+  local own = loaded.options
+  local is_kept = loaded.is_partial or own.schedule or own.of
+  table.insert(is_kept and found.kept or found.scenarios, { path = path,
+    options = own, machine = loaded.is_partial and project.name(own.machine) })
+  return true
+end
+
+-- Only its text tells a broken machine from a script, which must not be run.
+local function looks_like_machine(path)
+  local text = input.read(path) or ""
+  return text:find "raft%.service%f[%W]" or text:find "function %S+:apply%("
+end
+
+local function find_all()
+  local machines, others = Source.list()
+  local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
+  for at, path in ipairs(machines) do
+    found.machines[at] = { path = path }
+  end
+  for _, other in ipairs(others) do
+    table.insert(found.machines, { path = other.file,
+      verdict = looks_like_machine(other.file) and "error" or "skipped",
+      text = "it does not load as a machine: " .. other.message })
+  end
+  return found
+end
+
+local function add_tests(found)
+  for _, path in ipairs(list_lua("", 0, {})) do
+    if path:find "_spec%.lua$" then
+      add_test(found, path)
+    end
+  end
+  for _, path in ipairs(list_lua("spec/", DEPTH_MAX, {})) do
+    add_test(found, path)
+  end
+  for _, path in ipairs(list_lua("scenarios/", DEPTH_MAX, {})) do
+    local is_test, module = add_test(found, path)
+    if not is_test then -- sim says why a file does not load
+      table.insert(found.scenarios, { path = path, text = "it is no scenario",
+        verdict = (module or kind.of(path)) and "skipped" or nil })
+    end
+  end
+  return found
+end
+
+--- Sorts files into the parts of the test. A machine brings its kept failures.
+---@param paths string[] none: all of the current directory
+---@return raft.cli.test.Project
+function project.find(paths)
+  if not paths[1] then
+    return add_tests(find_all())
+  end
+  local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
+  local is_named, has_machine = {}, {}
+  for _, path in ipairs(paths) do
+    is_named[path] = true
+    if not add_test(found, path) then
+      local machine, file = subject.find(path)
+      local what, message = kind.of(machine and file or path, true, machine)
+      has_machine[project.name(path)] = true
+      table.insert(what == "options" and found.scenarios or found.machines,
+        { path = path, verdict = not what and "error" or nil, text = message })
+    end
+  end
+  local all = add_tests { kept = {}, specs = {}, scenarios = {} }
+  for _, file in ipairs(all.kept) do
+    if has_machine[file.machine] and not is_named[file.path] then
+      table.insert(found.kept, file)
+    end
+  end
+  return found
+end
+
+--- Moves a failure that sim or lint has saved to scenarios/ or spec/.
+---@param path string
+---@return string? kept its new path
+---@return string? message
+function project.keep(path)
+  local folder = path:find "%-small[-%d]*%.lua$" and "scenarios" or "spec"
+  local text, message = input.read(path)
+  if not text or path:find "^spec/" then
+    return text and path, message
+  end
+  -- A scenario names other files relative to its own directory.
+  for _, key in ipairs { "machine", "of" } do
+    text = text:gsub("(\n  " .. key .. ' = ")([^/"][^"]*%.lua",)', "%1../%2")
+  end
+  shell.finish("mkdir -p -- %s", folder) -- writing reports a failure
+  local kept, why = output.create(folder .. "/" .. path, text)
+  if kept then
+    os.remove(path)
+  end
+  return kept, why
+end
+
+return project
