@@ -34,12 +34,11 @@ describe("luaraft new", function ()
     local dir = top .. "/my project"
     assert.equal(0, (command_line.run { "new", dir }))
     local readme = assert(input.read(dir .. "/README.md"))
-    assert.equal(11, select(2, readme:gsub("\n", "")))
+    assert.equal(8, select(2, readme:gsub("\n", "")))
     local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
       :gsub("chaos seats.lua", "%0 scenarios/failover.lua --time 1ms")
     if not helper.full then
-      commands = commands:gsub("1%.%.20", "1..2")
-        :gsub("sim seats.lua", "%0 --seed 1")
+      commands = commands:gsub("luaraft test", "%0 --time 50ms")
     end
     local rocks = dir .. "/lua_modules/share/lua/" .. _VERSION:match "%d%.%d"
     assert(shell.run("mkdir -p %s", rocks))
@@ -49,7 +48,7 @@ describe("luaraft new", function ()
       false))
     local ok, out = run_in(dir, commands)
     assert.is_true(ok, out)
-    assert.matches("4 successes / 0 failures", out)
+    assert.matches("4 of 4 tests passed", out)
     assert.not_matches("warning", out)
     assert.not_matches('"/[%w_]+/', input.read(dir .. "/.busted"))
     local _, editor = assert(json.decode(input.read(dir .. "/.luarc.json")))

@@ -37,8 +37,8 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
     local code, out, err = project:shell(PATH .. "( set -e\n"
       .. job:gsub("1min", "50ms") .. ")")
     assert.equal(0, code, out .. err)
-    assert.matches("5 successes / 0 failures", out)
-    assert.matches('tests="2" failures="0" errors="0"', project:read "sim.xml")
+    assert.matches("5 of 5 tests passed", out)
+    assert.matches('tests="6" failures="0" errors="0"', project:read "test.xml")
   end)
 
   it("names the artifact of each job of a matrix differently", function()

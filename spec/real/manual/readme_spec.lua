@@ -46,10 +46,10 @@ describe("the README's first service #once", function()
     assert.equal(11, select(2, source:gsub("\n", "")))
     folder:write("seats.lua", source)
     check "luaraft dev"
-    local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`"
-      .. (helper.full and "" or " --seeds 1..2"))
+    local code, out, err = folder:shell(page:match "`(luaraft test)`"
+      .. (helper.full and "" or " --time 50ms"))
     assert.equal(0, code, out .. err)
-    assert.matches(" min simulated in ", out)
+    assert.matches("\nseeds +passed.*\nsearch +passed", out)
   end)
 
   it("refuses a booking without a name, and rolls a failure back", function()
