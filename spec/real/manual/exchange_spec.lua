@@ -37,9 +37,10 @@ describe("the exchange #once #slow:", function()
     local command = sim_command.open()
     finally(function() command:close() end)
     local code, out, err = command:shell(
-      "(set -e\n" .. page.blocks "docs/records.md"[1] .. ")")
+      "(set -e\n" .. page.blocks "docs/records.md"[1]:gsub("luaraft test",
+        "%0 exchange.lua --time 1s") .. ")")
     assert.equal(0, code, out .. err)
-    assert.matches("place %d%d", out)
+    assert.matches("\nlint +passed.*\nseeds +passed", out)
   end)
 
   it("a member takes an order from Python that has nulls", function()

@@ -6,6 +6,7 @@
 local core = require "raft.core"
 local files = require "raft.machine.files"
 local input = require "raft.support.input"
+local ordered = require "raft.ordered"
 local rocks = require "raft.machine.rocks"
 local version = require "raft.upgrade.version"
 
@@ -24,7 +25,7 @@ local QUIET_US = 100 * 1000 -- files that stay the same so long are complete
 
 --- Lists the Lua files of the current directory that no machine requires.
 ---@return string[] machines those that load as one
----@return { file: string, message: string }[] others
+---@return table<string, string> problems why each other does not, by file
 function Source.list()
   local names, loaded, is_part, problems = core.file_list "." or {}, {}, {}, {}
   table.sort(names)
@@ -37,7 +38,7 @@ function Source.list()
           is_part[module .. ".lua"] = true
         end
       else
-        problems[#problems + 1] = { file = name, message = message }
+        problems[name] = message
       end
     end
   end
@@ -47,10 +48,8 @@ function Source.list()
       found[#found + 1] = name
     end
   end
-  for at = #problems, 1, -1 do
-    if is_part[problems[at].file] then
-      table.remove(problems, at)
-    end
+  for name in pairs(is_part) do
+    problems[name] = nil
   end
   return found, problems
 end
@@ -59,10 +58,10 @@ end
 ---@return string? file
 ---@return string? message
 function Source.find()
-  local found, others = Source.list()
-  local problems = {}
-  for at, other in ipairs(others) do
-    problems[at] = "\n  " .. other.message
+  local found, problems = Source.list()
+  local text = ""
+  for _, message in ordered.pairs(problems) do
+    text = text .. "\n  " .. message
   end
   if #found == 1 then
     return found[1]
@@ -71,7 +70,7 @@ function Source.find()
       .. " FILE"):format(table.concat(found, ", "))
   end
   return nil, "found no machine in this directory; name its file, or make a"
-    .. " project: luaraft new DIR" .. table.concat(problems)
+    .. " project: luaraft new DIR" .. text
 end
 
 ---@param machine string

@@ -7,6 +7,7 @@ local Source = require "raft.cli.begin.dev.source"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local kind = require "raft.scenario.kind"
+local ordered = require "raft.ordered"
 local output = require "raft.support.output"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
@@ -22,9 +23,6 @@ local project = {}
 ---@field machine string? of a kept failure: the name of its machine's file
 ---@field verdict string? it cannot run: "skipped" or "error"
 ---@field text string? why
-
----@alias raft.cli.test.Project table<"kept"|"specs"|"machines"|"scenarios",
---- raft.cli.test.File[]>
 
 local DEPTH_MAX = 8 -- of directories; a link may lead upwards
 
@@ -48,7 +46,7 @@ function project.name(path)
   return (path:match "[^/]*$":gsub("%.lua$", ""))
 end
 
--- Returns false if the file is neither a spec nor a scenario.
+-- Adds a spec or a scenario. Otherwise returns false, and any module it is.
 local function add_test(found, path)
   local name = project.name(path)
   if name:find "_spec[-%d]*$" then
@@ -70,67 +68,57 @@ local function add_test(found, path)
 end
 
 -- Only its text tells a broken machine from a script, which must not be run.
-local function looks_like_machine(path)
-  local text = input.read(path) or ""
-  return text:find "raft%.service%f[%W]" or text:find "function %S+:apply%("
-end
-
-local function find_all()
-  local machines, others = Source.list()
-  local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
+local function add_machines(found)
+  local machines, problems = Source.list()
   for at, path in ipairs(machines) do
     found.machines[at] = { path = path }
   end
-  for _, other in ipairs(others) do
-    table.insert(found.machines, { path = other.file,
-      verdict = looks_like_machine(other.file) and "error" or "skipped",
-      text = "it does not load as a machine: " .. other.message })
+  for path, message in ordered.pairs(problems) do
+    local text = input.read(path) or ""
+    local is_broken = text:find "raft%.service%f[%W]" or text:find ":apply%("
+    table.insert(found.machines, { path = path, verdict = is_broken and "error"
+      or "skipped", text = "it does not load as a machine: " .. message })
   end
-  return found
 end
 
-local function add_tests(found)
-  for _, path in ipairs(list_lua("", 0, {})) do
-    if path:find "_spec%.lua$" then
-      add_test(found, path)
-    end
-  end
-  for _, path in ipairs(list_lua("spec/", DEPTH_MAX, {})) do
-    add_test(found, path)
-  end
-  for _, path in ipairs(list_lua("scenarios/", DEPTH_MAX, {})) do
-    local is_test, module = add_test(found, path)
-    if not is_test then -- sim says why a file does not load
-      table.insert(found.scenarios, { path = path, text = "it is no scenario",
-        verdict = (module or kind.of(path)) and "skipped" or nil })
-    end
-  end
-  return found
+local function add_named(found, path)
+  local machine, file = subject.find(path)
+  local what, message = kind.of(machine and file or path, true, machine)
+  table.insert(what == "options" and found.scenarios or found.machines,
+    { path = path, verdict = not what and "error" or nil,
+      text = not what and message or nil })
 end
 
 --- Sorts files into the parts of the test. A machine brings its kept failures.
 ---@param paths string[] none: all of the current directory
----@return raft.cli.test.Project
+---@return table<"kept"|"specs"|"machines"|"scenarios", raft.cli.test.File[]>
 function project.find(paths)
-  if not paths[1] then
-    return add_tests(find_all())
-  end
-  local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
-  local is_named, has_machine = {}, {}
-  for _, path in ipairs(paths) do
-    is_named[path] = true
-    if not add_test(found, path) then
-      local machine, file = subject.find(path)
-      local what, message = kind.of(machine and file or path, true, machine)
-      has_machine[project.name(path)] = true
-      table.insert(what == "options" and found.scenarios or found.machines,
-        { path = path, verdict = not what and "error" or nil, text = message })
+  local all = { kept = {}, specs = {}, machines = {}, scenarios = {} }
+  for _, path in ipairs(list_lua("spec/", DEPTH_MAX, list_lua("", 0, {}))) do
+    if path:find "^spec/" or path:find "_spec%.lua$" then
+      add_test(all, path)
     end
   end
-  local all = add_tests { kept = {}, specs = {}, scenarios = {} }
-  for _, file in ipairs(all.kept) do
-    if has_machine[file.machine] and not is_named[file.path] then
-      table.insert(found.kept, file)
+  for _, path in ipairs(list_lua("scenarios/", DEPTH_MAX, {})) do
+    local is_test, module = add_test(all, path)
+    if not is_test then -- sim says why a file does not load
+      table.insert(all.scenarios, { path = path, text = "it is no scenario",
+        verdict = (module or kind.of(path)) and "skipped" or nil })
+    end
+  end
+  if not paths[1] then
+    add_machines(all)
+    return all
+  end
+  local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
+  for _, path in ipairs(paths) do
+    if not add_test(found, path) then
+      add_named(found, path)
+      for _, file in ipairs(all.kept) do
+        if file.machine == project.name(path) then
+          table.insert(found.kept, file)
+        end
+      end
     end
   end
   return found

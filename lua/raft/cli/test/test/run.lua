@@ -7,7 +7,6 @@ local json = require "raft.support.json"
 local printable = require "raft.support.printable"
 local prints = require "raft.support.user_code.prints"
 local project = require "raft.cli.test.test.project"
-local shell = require "raft.support.shell"
 local suite = require "raft.cli.test.sim.suite"
 local tools = require "raft.cli.test.test.tools"
 
@@ -39,7 +38,7 @@ local function keep(case, path)
     local kept, why = project.keep(path)
     case.saved = kept
     case.output = case.output .. (kept and "kept as " .. kept
-      .. ", which fails until the bug is fixed\n" or "not kept: " .. why)
+      .. "; the next run tests it first" or "not kept: " .. why) .. "\n"
   end
 end
 
@@ -64,7 +63,7 @@ local function waits_for_fix(self, file)
 end
 
 local function test_kept(self, file, show)
-  local case = file.is_spec and tools.busted({ file.path }, show)
+  local case = file.is_spec and tools.busted({ "--", file.path }, show)
     or simulate(self, file, { "--no-shrink" }, show)
   if case.verdict == "failed" then
     self.failing[file.machine or ""] = file.path
@@ -102,7 +101,7 @@ local function test_seeds(self, file, show)
   end
   if case.verdict == "passed" then
     case.text = ("%d run; %d of %d commands succeeded"):format(result.seeds,
-      result.driven.counts.succeeded, result.driven.counts.commands)
+      result.commands - result.commands_failed, result.commands)
   end
   return case
 end
@@ -130,7 +129,7 @@ end
 -- Of a test that has passed, only remarks and kept files are worth reading.
 local function details(case)
   local lines = {}
-  for line in printable.text(case.output or ""):gmatch "[^\n]+" do
+  for line in (case.output or ""):gmatch "[^\n]+" do
     if case.verdict ~= "passed" or line:find "^remark: " or line:find "^kept as"
     then
       table.insert(lines, "    " .. line .. "\n")
@@ -183,10 +182,11 @@ local function as_one(specs, is_named)
     words[at], is_usual = file.path, is_usual and file.path:find "^spec/"
   end
   if is_usual then
-    words = { "--exclude-pattern=_found_spec" }
+    return { specs[1] and { path = "spec/",
+      words = { "--exclude-pattern=_found_spec" } } }
   end
-  return { specs[1] and { words = words, path = is_usual and "spec/"
-    or shell.line("%s", words).text } }
+  return { specs[1] and { path = table.concat(words, " "),
+    words = { "--", words } } }
 end
 
 local function run_parts(self, found)
@@ -212,7 +212,8 @@ local function draw(self, verdict)
   end
   local view = self.given.view
   local case, result = tools.sim(run.file, { run.words or {}, "--no-shrink",
-    "--no-search", view == "" and "--view" or "--view=" .. view }, os.clock)
+    "--no-search", view == "" and "--view" or "--view=" .. view },
+    function() end)
   local page = (result.files or {}).page
   self.print(page and "page: " .. page .. "\n" or case.output or "")
   return page

@@ -8,6 +8,7 @@ local defaults = require "raft.support.defaults"
 local input = require "raft.support.input"
 local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
+local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
 
 local tools = {}
@@ -19,8 +20,6 @@ local tools = {}
 ---@field part string?
 ---@field file string?
 ---@field saved string? the file that keeps its failure
-
----@alias raft.cli.test.Show fun() shows the progress
 
 local BUSTED_CONFIG = input.here() .. "../../begin/template/busted.txt"
 local VERDICTS = { [0] = "passed", [1] = "failed", [3] = "inconclusive" }
@@ -65,7 +64,7 @@ end
 -- A tool has failed a test only if it also says so on stdout.
 local function case_of(code, has_result, output)
   local case = { verdict = has_result and VERDICTS[code] or "error",
-    output = output }
+    output = printable.text(output) }
   if core.sim_interrupted() and case.verdict ~= "failed" then
     case.verdict, case.text = "inconclusive", "interrupted"
   end
@@ -77,12 +76,12 @@ local function luaraft(words, show)
 end
 
 local function last_object(out)
-  local ok, value = json.decode(out:match "\n?([^\n]*)\n?$")
+  local ok, value = json.decode(("\n" .. out):match "^.*\n(.+)\n$" or "")
   return ok and type(value) == "table" and value or nil
 end
 
 ---@param words table the arguments of busted
----@param show raft.cli.test.Show
+---@param show fun() shows the progress
 ---@return raft.cli.test.Case
 function tools.busted(words, show)
   if not shell.finish "command -v busted" then
@@ -108,7 +107,7 @@ function tools.busted(words, show)
 end
 
 ---@param path string
----@param show raft.cli.test.Show
+---@param show fun() shows the progress
 ---@return raft.cli.test.Case
 function tools.lint(path, show)
   local code, out, err = luaraft({ "lint", "--strict", "--", path }, show)
@@ -117,7 +116,7 @@ end
 
 --- Repeats a run of lint that has failed, and returns the spec that it saves.
 ---@param path string
----@param show raft.cli.test.Show
+---@param show fun() shows the progress
 ---@return string?
 function tools.save_lint(path, show)
   local _, out = luaraft({ "lint", "--strict", "--save", "--json", "--", path },
@@ -127,7 +126,7 @@ end
 
 ---@param file raft.cli.test.File
 ---@param words table further arguments
----@param show raft.cli.test.Show
+---@param show fun() shows the progress
 ---@return raft.cli.test.Case
 ---@return table result the line of --json; empty if there is none
 function tools.sim(file, words, show)
