@@ -3,7 +3,9 @@
 -- The search of luaraft sim MACHINE: when it runs, and what it reports.
 
 local command_line = require "spec.support.command_line"
+local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
+local shell = require "raft.support.shell"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"
 
@@ -78,11 +80,21 @@ describe("the search of luaraft sim #once", function()
 
   for flags, tag in pairs { ["--seed 1"] = "", ["--time 1ms"] = "",
     ["--no-search"] = "", ["--seeds 1..2 --jobs 2"] = " #full",
-    ["--record a.lua"] = " #full", ["--upgrade-from door.lua"] = " #full" } do
+    ["--upgrade-from door.lua"] = " #full" } do
     it("is omitted with " .. flags .. tag, function()
-      local code, line = report(BREAKS, flags)
+      local code, line, err = report(BREAKS, flags)
       assert.is_nil(line.search)
       assert.not_equal(1, code)
+      assert.equal(flags ~= "--no-search",
+        err:find "\n  search: not run; add %-%-search 10s\n" ~= nil)
+    end)
+  end
+
+  for flags, tag in pairs { ["--view"] = "", ["--no-shrink --view"] = "",
+    ["--record"] = " #full", ["--trace text >"] = " #full" } do
+    it("fails, and shows that failure, with " .. flags .. tag, function()
+      assert.equal(1, (sim(BREAKS, "--defaults 1.6 " .. flags .. " a.html")))
+      assert.matches("4854347", command:read "a.html")
     end)
   end
 
@@ -123,17 +135,54 @@ describe("the search of luaraft sim #once", function()
     assert.equal(1000, line.search.calls)
   end)
 
+  -- Runs a command in this process, with Ctrl-C once it shows some progress.
+  local function interrupted(words, progress)
+    local pid, is_sent = whole_file.read "/proc/self/stat":match "%d+", false
+    local code, out, err = command_line.run(words, nil, function(text)
+      if text and text:find(progress) and not is_sent then
+        is_sent = io.popen("kill -INT " .. pid):close() or true
+      end
+    end)
+    assert.is_true(is_sent)
+    return code, out, err
+  end
+
   it("shows its progress, and is inconclusive after Ctrl-C", function()
     local path = command:write("door.lua", DOOR:format(WORKS))
-    local pid, is_sent = whole_file.read "/proc/self/stat":match "%d+", false
-    local code, _, err = command_line.run({ "sim", path, "--members", "1",
-      "--search", "1h" }, nil, function(text)
-        if text and text:find "door.lua: searching" and not is_sent then
-          is_sent = io.popen("kill -INT " .. pid):close() or true
-        end
-      end)
+    local code, _, err = interrupted({ "sim", path, "--members", "1",
+      "--search", "1h" }, "door.lua: searching")
     assert.equal(3, code)
     assert.matches("interrupted; 1 of 5 seeds ran", err)
+  end)
+
+  it("keeps its failure if Ctrl-C ends the shrinking", function()
+    local path = command:write("door.lua", DOOR:format(BREAKS))
+    local code, out, err = interrupted({ "sim", path, "--members", "1",
+      "--search", "1h", "--json", "--junit", command.folder .. "/a.xml" },
+      "shrinking")
+    assert.equal(1, code)
+    assert.matches('"verdict":"failed"', out)
+    assert.matches("is broken.*search%-seed 1.*failures: invariant 1\n$", err)
+    assert.matches('failures="1"', command:read "a.xml")
+  end)
+
+  it("keeps the finding of lint if Ctrl-C ends the shrinking", function()
+    local path = command:write("door.lua",
+      (DOOR:format(""):gsub("knock%(%)", "%0 " .. BREAKS)))
+    local code, out = interrupted({ "lint", path }, "shrinking")
+    assert.equal(1, code)
+    assert.matches("is broken", out)
+  end)
+
+  it("keeps one worker's failure if another one dies", function()
+    local open, run = stub(shell, "open"), stub(shell, "run")
+    finally(function() open:revert(); run:revert() end)
+    open.invokes(function(_, line)
+      return io.popen(line.text:find "1%.%.1" and "echo $$"
+        or [[echo $$; echo '{"failure":{"seed":2}}']])
+    end)
+    assert.same({ seed = 2 }, jobs.sweep({ words = { "a.lua" } },
+      { first = 1, last = 2 }, {}, { jobs = 2 }, function() end))
   end)
 
   it("refuses options that would search nothing", function()

@@ -170,9 +170,7 @@ local function run_tests(runner, commands, seen)
   return test_cluster(runner, commands, has_time, seen)
 end
 
----@param given raft.lint.Options|raft.fuzz.SearchOptions
----@return any is_asked
-function tests.has_search(given)
+local function has_search(given)
   return given.search or given.search_steps or given.search_calls
 end
 
@@ -187,14 +185,17 @@ function tests.run(runner, commands, seen)
     return findings.of_saved(runner, commands.handlers)
   end
   local finding = run_tests(runner, commands, seen)
-    or findings.shrunk(runner, commands.handlers)
+  if finding or runner.failure or has_search(given) then
+    core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
+    seen.catches_interrupt = true
+  end
+  finding = finding or findings.shrunk(runner, commands.handlers)
   if given.sandbox and runner.handle then
     seen.slips = slips.find(runner.handle, given.machine)
   end
   runner:close()
   local has_succeeded = runner.has_succeeded
-  if tests.has_search(given) and (not finding or IS_SEARCHED[finding.kind]) then
-    core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
+  if has_search(given) and (not finding or IS_SEARCHED[finding.kind]) then
     local searched
     seen.search, searched = search.run(tables.copy(given,
       { checks = "all", stops_at = "error", retypes = not given.search_calls }),

@@ -198,7 +198,8 @@ end
 ---@class DriveSaved
 ---@field finding table see raft.lint.Report
 ---@field story raft.Story?
----@field result SimResult? nil: a cluster does not repeat the failure
+---@field scenario Scenario? nil: a cluster does not repeat the failure
+---@field result SimResult? of that scenario
 ---@field kind "small"|"spec" the kind of file: a scenario, or else a spec
 ---@field path string?
 ---@field message string? about the file
@@ -229,7 +230,7 @@ function failure.of_search(subject, runner, given, progress)
   local path, listed = base:gsub("%-%d+$", "") .. "_found_spec.lua", ""
   if found.is_confirmed and runner.failure.key ~= kind
      and confirm_bare(case, played) then
-    saved.result, saved.kind = case.result, "small"
+    saved.scenario, saved.result, saved.kind = case.made, case.result, "small"
     path, text = base .. "-small.lua", text_of(case)
     listed = found.story and "" or steps_text(case.result.driven)
   end

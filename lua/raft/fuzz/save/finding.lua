@@ -58,6 +58,16 @@ function finding.of_saved(runner, handlers)
   return runner.failure and finding.at(runner, runner.failure)
 end
 
+--- Plays a runner's steps again, on a machine that was never restored.
+---@param runner raft.fuzz.Runner
+---@return raft.fuzz.Failure?
+function finding.repeated(runner)
+  local other = Runner.new(runner.path, runner.options, runner.mode)
+  other:replay(runner.steps)
+  other:close()
+  return other.failure
+end
+
 ---@param runner raft.fuzz.Runner
 ---@return raft.fuzz.Handlers
 ---@return boolean? has_generator

@@ -21,9 +21,10 @@ local totals = require "raft.cli.test.sim.totals"
 
 local sim_search = {}
 
--- These options ask for certain runs, and so omit the default search.
-local OF_RUNS = { "seed", "seeds", "time", "shard", "upgrade_from", "trace",
-  "view", "record", "history", "twice", "bug" }
+-- These options ask for certain runs, and so omit the default search. An option
+-- that only shows a run must not be here, since it would change the verdict.
+local OF_RUNS = { "seed", "seeds", "time", "shard", "upgrade_from", "twice",
+  "bug" }
 local SEED_DISTANCE = 999983 -- between the searches of two processes
 
 local function is_strict(given)
@@ -109,7 +110,8 @@ local function search_all(subject, given, seed, progress)
   local lines, reports, began = {}, {}, core.now()
   for i = 1, count do
     lines[i] = { subject.words, "--search", ("%.0fus"):format(given.search),
-      flags_of(seed + (i - 1) * SEED_DISTANCE, given.search_steps) }
+      flags_of(seed + (i - 1) * SEED_DISTANCE, given.search_steps),
+      given.defaults and { "--defaults", given.defaults } or {} }
   end
   jobs.race(lines, function(text)
     reports[#reports + 1] = totals.from_hex(text)
@@ -141,16 +143,14 @@ local function add_report(total, report)
   end
 end
 
-local function failure_of(subject, total, report, given, progress)
-  local saved = require("raft.fuzz.save.failure").of_search(subject,
-    report.runner, given, progress)
-  local found = saved.finding
-  if found.is_confirmed == false and not is_strict(given) then
+local function failure_of(subject, total, report, given)
+  local repeated = require("raft.fuzz.save.finding").repeated(report.runner)
+  local found = repeated or report.runner.failure
+  if not repeated and not is_strict(given) then
     table.insert(total.found, { key = "unconfirmed", calls = report.calls,
       text = found.text .. ", but only after a restore from a snapshot" })
     return nil
   end
-  local violation = saved.result and saved.result.violation
   local flags = flags_of(report.seed, is_strict(given) and report.calls)
   local first = seed_ranges.of(subject, given).first
   if first ~= subject.seeds.first then -- which has not run, and might fail
@@ -158,15 +158,15 @@ local function failure_of(subject, total, report, given, progress)
   end
   return { code = exit_code.FAILED, name = found.kind, seed = report.seed,
     text = printable.line(found.text), machine_traceback = found.traceback,
-    time = violation and violation.time, saved = saved, search = flags }
+    runner = report.runner, search = flags }
 end
 
---- Searches, and shrinks and saves a failure.
+--- Searches. A failure is printed first, and views.lua shrinks it afterwards.
 ---@param subject table
 ---@param total table gets 'search', 'search_us', and the remarks as 'found'
 ---@param given table the parsed command line
 ---@param show fun(text: string?) shows the progress
----@return table? failure a RunFailure with 'saved' (fuzz/save/failure.lua), and
+---@return table? failure a RunFailure with the 'runner' that has failed, and
 --- the options that repeat it as 'search'
 function sim_search.run(subject, total, given, show)
   local function progress(text)
@@ -188,7 +188,7 @@ function sim_search.run(subject, total, given, show)
   for _, report in ipairs(search_all(subject, given, seed, progress)) do
     add_report(total, report)
     if report.runner then
-      failure = failure_of(subject, total, report, given, progress)
+      failure = failure_of(subject, total, report, given)
     end
   end
   prints.mute(false)
