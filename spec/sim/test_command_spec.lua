@@ -68,20 +68,21 @@ describe("luaraft test #once", function()
       listed "*.lua scenarios/*")
 
     project:write("limit.lua", "return { n = 3 }")
-    code, verdicts, err = test "--time 1us"
+    code, verdicts, err = test "--time 200ms"
     assert.equal(0, code, err)
     assert.equal("passed", verdicts["search a b.lua"])
     assert.equal(0, (project:shell "cd scenarios && luaraft sim *.lua"))
   end)
 
   it("keeps a failure that only lint finds, once", function()
-    project:write("s.lua", (BROKEN:gsub("function S.command.-\n", [[
-      function S.command:add() self[#self + 1] = "grows" end
-    ]])))
-    project:write("limit.lua", "return {}")
-    for _, part in ipairs { "lint s.lua", "kept failures spec/s_found_spec.lua" }
-    do
-      local code, verdicts, err = test "--time 1us"
+    project:write("s.lua", [[
+      local S = require("raft.service").new()
+      function S.command:flip() self.on = not self.on end -- it lacks wake
+      function S.question:is_on() return self.on or self:wait "switch" end
+      return S]])
+    local parts = { "lint s.lua", "kept failures spec/s_found_spec.lua" }
+    for _, part in ipairs(parts) do
+      local code, verdicts, err = test "--time 200ms"
       assert.same({ 1, "failed" }, { code, verdicts[part] }, err)
       assert.equal("spec/s_found_spec.lua\n", listed "spec/*")
     end
@@ -121,6 +122,8 @@ describe("luaraft test #once", function()
   it("does not pass if nothing was tested", function()
     assert.equal(2, (test()))
     assert.equal(2, (test "missing.lua"))
+    project:write("scenarios/ok.lua", PASSES)
+    assert.equal(3, (test "--time 1us"))
   end)
 
   it("gives a scenario the newest defaults, unless it has its own", function()

@@ -38,7 +38,7 @@ describe("luaraft new", function ()
     local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
       :gsub("chaos seats.lua", "%0 scenarios/failover.lua --time 1ms")
     if not helper.full then
-      commands = commands:gsub("luaraft test", "%0 --time 50ms")
+      commands = commands:gsub("luaraft test", "%0 --time 200ms")
     end
     local rocks = dir .. "/lua_modules/share/lua/" .. _VERSION:match "%d%.%d"
     assert(shell.run("mkdir -p %s", rocks))

@@ -35,7 +35,7 @@ describe("the manual's project with CI #once", function()
 steps = yaml.safe_load(open("test.yml"))["jobs"]["test"]["steps"]
 print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
     local code, out, err = project:shell(PATH .. "( set -e\n"
-      .. job:gsub("1min", "50ms") .. ")")
+      .. job:gsub("1min", "200ms") .. ")")
     assert.equal(0, code, out .. err)
     assert.matches("5 of 5 tests passed", out)
     assert.matches('tests="6" failures="0" errors="0"', project:read "test.xml")

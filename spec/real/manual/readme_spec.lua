@@ -47,7 +47,7 @@ describe("the README's first service #once", function()
     folder:write("seats.lua", source)
     check "luaraft dev"
     local code, out, err = folder:shell(page:match "`(luaraft test)`"
-      .. (helper.full and "" or " --time 50ms"))
+      .. (helper.full and "" or " --time 200ms"))
     assert.equal(0, code, out .. err)
     assert.matches("\nseeds +passed.*\nsearch +passed", out)
   end)

@@ -138,6 +138,8 @@ function tools.sim(file, words, show)
   local case = case_of(code, result, err)
   if result and result.verdict == "not_applicable" and file.options then
     case = { verdict = "skipped", text = result.failure.text }
+  elseif result and result.seeds == 0 and case.verdict == "passed" then
+    case.verdict, case.text = "inconclusive", "--time allowed no seed"
   end
   return case, result or {}
 end
