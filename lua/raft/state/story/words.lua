@@ -87,8 +87,12 @@ function words.call(call)
     return words.value(call)
   end
   local parts = {}
-  for i, argument in ipairs(call) do
-    parts[i] = words.word(argument)
+  for key in pairs(call) do -- a nil among the arguments leaves a hole
+    if type(key) == "number" and key <= MESSAGE_BYTES then
+      for at = #parts + 1, key do
+        parts[at] = words.word(call[at])
+      end
+    end
   end
   return cut(table.concat(parts, " "), MESSAGE_BYTES)
 end
