@@ -91,7 +91,7 @@ function sim_search.here(subject, given, seed, progress)
   report.seed, options.progress = seed, nil
   report.runner = result.ended == "failure" and { path = runner.path,
     options = options, mode = runner.mode, steps = runner.steps, log = {},
-    failure = runner.failure } or nil
+    failure = runner.failure, has_memory = runner.has_memory } or nil
   return report
 end
 
@@ -114,7 +114,7 @@ local function search_all(subject, given, seed, progress)
       given.defaults and { "--defaults", given.defaults } or {} }
   end
   jobs.race(lines, function(text)
-    reports[#reports + 1] = totals.from_hex(text)
+    reports[#reports + 1] = totals.decode(text)
     return reports[#reports].runner ~= nil
   end, function()
     progress(("searching for %.0f s in %d processes"):format(
