@@ -245,7 +245,8 @@ describe("the shrinker #slow", function()
     assert.equal("invariant", runner.failure and runner.failure.kind)
   end)
 
-  for name, is_open in pairs { earlier = 'earlier "open"', plan = "n > 1" } do
+  for name, is_open in pairs { earlier = 'earlier "open"', plan = "n > 1",
+    ["a short plan"] = "n % 53 ~= 1" } do
     it("saves only what a generator can send: #once " .. name, function()
       local path = machine([[
         local n = 0
@@ -381,6 +382,84 @@ describe("a saved failure #slow #once", function()
     both("is broken", text, spec)
   end)
 
+  local HOLD = [[
+    function S.command:hold() self:after("15min", "expire") end
+    function S.timer:expire() self.is_over = true end
+    function S.command:pay() self.bad = self.is_over end
+    service.every(S, "10min", "sweep")
+    function S.timer:sweep() end]]
+
+  it("waits for a longer timer before a later call", function()
+    local path = machine(HOLD)
+    local text, spec = save(path, { { "hold" }, 1200, { "pay" } })
+    edit(path, "15min", "9h")
+    both("is broken", text, spec)
+    assert.is_false(require("raft.lint").run { machine = path, steps = {
+      { verb = "propose", value = { "hold" }, seed = 1 },
+      { verb = "advance", value = 1e6, seed = 1, fired = { expire = 1 } },
+      { verb = "propose", value = { "pay" }, seed = 1 } } }.ok)
+    edit(path, "9h", "200d")
+    both("out of date.*the timer expire", text, spec)
+    edit(path, '"expire")', '"expire"); self:cancel "expire"')
+    both("passes", text, spec)
+  end)
+
+  it("waits for a last timer beside one that repeats", function()
+    local path = machine((HOLD:gsub("self.is_over = true", "self.bad = true")))
+    local text, spec = save(path, { { "hold" }, 1200 })
+    edit(path, "15min", "9h")
+    both("is broken", text, spec)
+  end)
+
+  it("waits for the longer timer of a plain machine", function()
+    local path = machine ""
+    whole_file.write(path, [[
+      local M = {}
+      M.__index = M
+      function M.new() return setmetatable({ s = {} }, M) end
+      function M:apply(call)
+        if call == "hold" then self.s.left = 900e6 end
+        self.s.bad = call == "pay" and self.s.is_over
+      end
+      function M:on_tick(entry)
+        local s = self.s
+        s.left = s.left and s.left - entry.elapsed
+        if s.left and s.left <= 0 then s.left, s.is_over = nil, true end
+      end
+      function M:next_tick() return self.s.left end
+      function M:snapshot() return self.s end
+      function M:restore(s) self.s = s end
+      require("raft.service").invariant(M, "good",
+        function(self) return not self.s.bad end)
+      return M]])
+    local text, spec = save(path, { "hold", 1200, "pay" })
+    edit(path, "900e6", "9000e6")
+    both("is broken", text, spec)
+  end)
+
+  it("refers to what a generator takes from 'earlier', and no more", function()
+    local path = machine [[
+      function S.commands(random, earlier)
+        return { "add", { parent = earlier "add", size = random(2) } }
+      end
+      function S.command:add(job)
+        self.last = (self.last or 0) + 1
+        self.bad = job.parent == self.last - 1
+        return self.last
+      end]]
+    local text, spec = save(path, { { "add", { size = 1 } },
+      { "add", { parent = 1, size = 1 } } })
+    assert.matches('{ parent = saved.answer { "add_1" }, size = 1 }', text, 1,
+      true)
+    edit(path, "or 0", "or 100")
+    both("is broken", text, spec)
+  end)
+
+  it("tells the arguments that follow a nil", function()
+    assert.equal("give null 7",
+      require("raft.state.story.words").call { "give", nil, 7 })
+  end)
+
   it("writes any string as a string", function()
     assert.equal('{ "reference1", saved.answer { "a" } }',
       require("raft.fuzz.save.text").value { "reference1",
@@ -399,7 +478,10 @@ describe("a saved failure #slow #once", function()
   end)
 
   it("runs as in the manual", function()
-    local text = whole_file.read "docs/reference/saved.md":match "```lua(.-)```"
-    assert.equal("passes", verdict((text:gsub("shop", "docs/examples/shop"))))
+    local page = whole_file.read "docs/reference/saved.md"
+      :gsub("shop", "docs/examples/shop")
+    for text in page:gmatch "```lua(.-)```" do
+      assert.equal("passes", verdict(text, true))
+    end
   end)
 end)

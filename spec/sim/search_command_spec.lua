@@ -3,6 +3,7 @@
 -- The search of luaraft sim MACHINE: when it runs, and what it reports.
 
 local command_line = require "spec.support.command_line"
+local finding = require "raft.fuzz.save.finding"
 local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
 local shell = require "raft.support.shell"
@@ -183,6 +184,44 @@ describe("the search of luaraft sim #once", function()
     end)
     assert.same({ seed = 2 }, jobs.sweep({ words = { "a.lua" } },
       { first = 1, last = 2 }, {}, { jobs = 2 }, function() end))
+  end)
+
+  -- The generator rarely changes its variable, and ships what it has delivered.
+  local STOCK = [[
+    local service = require "raft.service"
+    local S, has = service.new(), false
+    function S:init() self.stock, self.shipped = 0, 0 end
+    function S.command:view() end
+    function S.command:deliver() self.stock = self.stock + 1 end
+    function S.command:ship()
+      self.stock, self.shipped = self.stock - 1, self.shipped + 1
+    end
+    service.invariant(S, "good", function(self) return %s end)
+    function S.commands(random)
+      if random(25) > 1 then return { "view" } end
+      has = not has
+      return { has and "deliver" or "ship" }
+    end
+    return S]]
+
+  it("reports and saves only calls that the generator can make", function()
+    local flags = "a.lua --members 1 --seed 1 --search-steps 200 --search-seed "
+    command:write("a.lua", STOCK:format "self.stock >= 0")
+    assert.equal(0, (command:sim(flags .. 2)))
+    command:write("a.lua", STOCK:format "self.shipped == 0")
+    local _, searched = require("raft.fuzz.search").run { seed = 2,
+      machine = command.folder .. "/a.lua", sandbox = true, checks = "cheap",
+      stops_at = "invariant" }
+    local _, steps = finding.shrunk(searched.runner,
+      (finding.describe(searched.runner)))
+    assert.same({ 2, { "deliver" }, { "ship" } },
+      { #steps, steps[1].value, steps[#steps].value })
+  end)
+
+  it("reads a worker's report of many parts #full", function()
+    local code, line = report(BREAKS .. '; return ("x"):rep(300000)',
+      "--search 1h --jobs 2 --no-shrink")
+    assert.same({ 1, "invariant" }, { code, line.failure.name })
   end)
 
   it("refuses options that would search nothing", function()

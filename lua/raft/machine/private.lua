@@ -67,6 +67,23 @@ function private.count_timers(instance, next)
   return counts
 end
 
+--- Returns the time from the last tick until the next timer of a kind is due.
+---@param state any a decoded one
+---@param kind string
+---@return integer? microseconds nil: no such timer is set
+function private.time_left(state, kind)
+  local own, least = private.of(state), nil
+  for place, timer in next, own and own.timers.due or {} do
+    local clock = place:sub(1, 1) -- see service/timers.lua
+    local now = clock == "s" and own.timers.steady or own.timers.wall
+    if timer[1] == kind and clock ~= "f" then
+      local left = clock == "n" and timer[3] or tonumber(place:sub(2, 17)) - now
+      least = math.min(least or left, left)
+    end
+  end
+  return least
+end
+
 --- Returns the path to a field of raft.service.Timers.
 ---@param name string
 ---@return raft.state.Step[]

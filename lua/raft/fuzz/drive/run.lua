@@ -51,7 +51,6 @@ Run.__index = Run
 local PAUSE_US = 30000 -- the longest before a step
 local POLL_US, AWAIT_MAX_US = 1000, 3600 * 1000000
 local TIMEOUT = "5s" -- of a call; longer than any fault
-local HASTY_US = 25 * 3600 * 1000000 -- only the search sleeps longer
 local WAITS = { "100ms", "1s", "3s" }
 local READS = { "linear", "follower" }
 
@@ -269,10 +268,10 @@ local function perform_sleep(self, step)
   await_all(self)
   self.current.state = read_state(self, step)
   self.script:resolve(self.current, self.current.state)
-  sleep.run(self, us, self.cluster.handle.kind == "simulator" and step[3],
-    self.is_saved and us > HASTY_US)
-  if step.prolong and self.cluster.handle.kind == "simulator" then
-    sleep.overtime(self, us)
+  if self.cluster.handle.kind == "simulator" then
+    sleep.simulate(self, us, step)
+  else
+    sleep.run(self, us)
   end
 end
 
@@ -324,6 +323,9 @@ function Run:conclude(result)
   if last and (last.verb == "call" or last.verb == "ask"
      or drive_steps.is_call(last.given) and not last.state) then
     table.remove(self.played) -- the run has ended before it was sent
+  end
+  if last and last.verb == "advance" and not last.timers then
+    sleep.count_timers(self) -- the run has failed in this sleep
   end
   if self.is_saved then
     self.report.is_guessed = false

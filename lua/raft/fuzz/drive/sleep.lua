@@ -2,6 +2,8 @@
 --
 -- sleep.lua - lets time pass in a driven run, and skips what is idle.
 
+local timers = require "raft.fuzz.save.timers"
+
 local sleep = {}
 
 -- A sleep ends early after so many ticks, as a timer that repeats causes them.
@@ -10,6 +12,7 @@ local TICKS_MAX = 2000
 local IDLE_MAX_US = 65 * 60 * 1000000
 local SLICE_MAX_US = 60 * 1000000
 local COMMIT_US = 50000 -- usually enough for the tick after a leap
+local HASTY_US = 25 * 3600 * 1000000 -- only the search sleeps longer
 local OVERTIME, OVERTIME_MAX_US = 10, 100 * 86400 * 1000000
 
 local function leader_status(cluster)
@@ -77,13 +80,34 @@ function sleep.run(self, us, way, is_hasty)
   end
 end
 
---- Prolongs the last sleep of a saved failure while a timer is set, because an
---- edit may have made that timer longer.
+--- Notes in the current step which timers have fired, for a saved failure.
 ---@param self DriveRun
----@param us integer of that sleep
-function sleep.overtime(self, us)
-  local wanted = leader_status(self.cluster).next_tick_us
-  if wanted then
+---@param has_drained any see timers.fired
+function sleep.count_timers(self, has_drained)
+  local handle = self.cluster.handle
+  if self.read.steps and handle.kind == "simulator" then
+    self.current.timers = timers.fired(handle:notes(), has_drained)
+  end
+end
+
+--- Sleeps in the simulator. A saved sleep may last longer than 'us', because an
+--- edit may have made its timers longer.
+---@param self DriveRun
+---@param us integer
+---@param step DriveStep
+function sleep.simulate(self, us, step)
+  local cluster = self.cluster
+  local had_timer = leader_status(cluster).next_tick_us
+  sleep.run(self, us, step[3], self.is_saved and us > HASTY_US)
+  if step.fired then
+    timers.await(self.script, step.fired, function()
+      return cluster.handle:notes(), cluster.handle:view(cluster:leader() or 1),
+        leader_status(cluster).next_tick_us
+    end, function(more) sleep.run(self, more, "leap", true) end)
+  end
+  local wanted = leader_status(cluster).next_tick_us
+  sleep.count_timers(self, had_timer and not wanted)
+  if step.prolong and wanted then
     sleep.run(self, math.min(math.max(OVERTIME * us, wanted + CONFIRM_US),
       OVERTIME_MAX_US), "leap", true)
   end

@@ -103,7 +103,7 @@ local function of_one(step, is_numbered)
   if step.verb == "advance" then
     local way = step.given == nil and "leap" or step.given[3]
     return { "sleep", quantity.duration_text(step.value), way,
-      name = step.name, prolong = step.prolong }
+      name = step.name, prolong = step.prolong, fired = step.fired }
   elseif step.verb == "upgrade"
      or is_numbered and steps.is_numbered(step.given) then
     return { step.given[1], step.given[2], background = step.background }

@@ -11,7 +11,6 @@
 local Handlers = require "raft.fuzz.generate.handlers"
 local Names = require "raft.fuzz.generate.names"
 local bare = require "raft.machine.bare"
-local core = require "raft.core"
 local files = require "raft.machine.files"
 local input = require "raft.support.input"
 local limits = require "raft.support.user_code.limits"
@@ -36,7 +35,7 @@ local subject = require "raft.machine.subject"
 ---@field has_checks boolean? the service seems to care who calls it, or how
 ---@field unitless raft.service.Schedule[]? those whose period is a bare number
 ---@field named string? the caller that the generator gave its latest call
----@field is_generated true? the machine's generator has made the latest draw
+---@field bits string? of the latest draw, if the machine's generator made it
 ---@field subject raft.machine.Subject
 ---@field mix raft.machine.Handler[]? the only commands to invent, until forget
 local Commands = {}
@@ -45,7 +44,6 @@ Commands.__index = Commands
 local KEYS = { "a", "b", "c", "d" }
 local ASKED_MAX = 20
 local DRAWS_MAX = 1000 -- questions of a generator in a row
-local PROBES = 53 -- draws; a prime, so that no generator's cycle divides it
 local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
 
 -- Parsing a large source takes long, so the seeds of a run share the results.
@@ -249,8 +247,9 @@ function Commands:draw()
   elseif not self.source then
     return self:invent("command")
   end
-  local drawn, message = request(self, self:random_bits(), {})
-  self.is_generated = drawn and drawn.value ~= nil or nil
+  local bits = self:random_bits()
+  local drawn, message = request(self, bits, {})
+  self.bits = drawn and drawn.value ~= nil and bits or nil
   if not drawn then
     return nil, message
   elseif drawn.value == nil and self.handlers.samples then
@@ -351,28 +350,11 @@ function Commands:forget()
   end
 end
 
---- Returns whether the machine's generator has variables of its own. Only then
---- do equal random numbers give different calls.
----@param between function? is called before the numbers are used again
----@return boolean
-function Commands:has_memory(between)
-  if not self.source then
-    return false
-  end
-  local bits, texts = {}, {}
-  for draw = 1, 2 * PROBES do
-    local at = draw % PROBES
-    bits[at] = bits[at] or self:random_bits()
-    local _, text = core.encode { (request(self, bits[at], {})) }
-    if texts[at] and texts[at] ~= text then
-      return true
-    end
-    texts[at] = text
-    if draw == PROBES and between then
-      between()
-    end
-  end
-  return false
+--- Returns the call that the machine's generator makes now from earlier bits.
+---@param bits string
+---@return any call nil: it makes none
+function Commands:redraw(bits)
+  return (self.source and request(self, bits, {}) or {}).value
 end
 
 --- Loads the machine's generator anew, which resets its variables.

@@ -13,6 +13,7 @@ local Samples = require "raft.fuzz.generate.samples"
 ---@field used table<string, any[]> the latest arguments, by parameter name
 ---@field samples raft.fuzz.Samples? if any handler has declared its arguments
 ---@field is_declared boolean so has each command that takes arguments
+---@field origins table<string, true>? see save/origins.lua
 local Handlers = {}
 Handlers.__index = Handlers
 

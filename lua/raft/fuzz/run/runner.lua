@@ -31,6 +31,7 @@ local work = require "raft.fuzz.run.work"
 ---@field from_entry boolean? an advance counts from the last entry's time.
 --- That is ahead of the clock, so in raft.unit a timer may run a little early.
 ---@field is_generated boolean? the machine's generator has made the value
+---@field bits string? the random bits from which it did
 ---@field is_ok boolean? in a search: the command has succeeded
 ---@field answer any of that command
 
@@ -49,6 +50,7 @@ local work = require "raft.fuzz.run.work"
 ---@field reached table<any, true> lines, and what strategies add
 ---@field is_new boolean? this sequence has added to 'reached'
 ---@field has_succeeded boolean? any command of any sequence
+---@field has_memory boolean? its generator has, see generate/memory.lua
 ---@field has_ticks boolean?
 ---@field has_signals boolean? its queries may wait; nil: not looked up yet
 ---@field is_busy boolean? it has wanted more ticks at once than it got

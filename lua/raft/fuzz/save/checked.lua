@@ -9,6 +9,7 @@ local quantity = require "raft.support.quantity"
 local stderr = require "raft.support.warnings"
 local subject = require "raft.machine.subject"
 local tables = require "raft.support.tables"
+local timers = require "raft.fuzz.save.timers"
 local user_line = require "raft.support.user_code.user_line"
 
 local checked = {}
@@ -45,8 +46,12 @@ function checked.wrap(unit)
   function wrapper.propose(_, ...) return call("propose", ...) end
   function wrapper.query(_, ...) return call("query", ...) end
   function wrapper.state() return Script.with_records(unit:state()) end
-  function wrapper.advance(_, duration)
+  function wrapper.advance(_, duration, given)
     unit:advance(duration)
+    local handle = unit.member.handle
+    timers.await(script, given and given.fired or {}, function()
+      return handle:notes(), handle:view(1), handle:status(1).next_tick_us
+    end, function(us) unit:advance(quantity.duration_text(us)) end)
     pause = quantity.duration(duration)
   end
   function wrapper.need(_, value, ...)

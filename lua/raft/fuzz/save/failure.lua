@@ -8,6 +8,7 @@ local drive_steps = require "raft.fuzz.drive.steps"
 local finding = require "raft.fuzz.save.finding"
 local logged = require "raft.fuzz.save.logged"
 local ordered = require "raft.ordered"
+local origins = require "raft.fuzz.save.origins"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
 local processes = require "raft.scenario.processes"
@@ -37,6 +38,7 @@ local SLACKS_US = { 100000, 0, -100000, 10000 }
 ---@field runs integer
 ---@field made Scenario? the latest that has failed
 ---@field result SimResult? its result
+---@field played table[]? its steps
 
 local function new_case(subject, seed, name)
   local options = tables.copy(subject.scenario.driven)
@@ -61,7 +63,8 @@ local function play(case, steps, is_numbered)
     has_moved = made.latest and made.latest.has_moved }
   case.runs = case.runs + 1
   if wording_of(result) == case.wording and result.driven then
-    case.made, case.result, outcome.played = made, result, made.latest.played
+    case.made, case.result, case.played = made, result, made.latest.played
+    outcome.played = case.played
   end
   return outcome
 end
@@ -101,13 +104,18 @@ local function text_of(case)
       table.insert(lines, ("  %s = %s,"):format(name, saved_text.value(value)))
     end
   end
+  local fired = {}
+  for _, step in ipairs(case.played) do
+    fired[step.given] = step.timers
+  end
   table.insert(lines, "  steps = {")
   for at, step in ipairs(options.steps) do
     if texts[at] and not step.member then -- what happened when it failed
       table.insert(lines, "    -- " .. printable.line(texts[at]))
     end
     table.insert(lines, ("    %s%s,"):format(
-      saved_text.guess_comment(step[2], "    "), saved_text.value(step)))
+      saved_text.guess_comment(step[2], "    "),
+      saved_text.value(tables.copy(step, { fired = fired[step] }))))
   end
   return table.concat(lines, "\n") .. "\n  },\n}\n"
 end
@@ -180,6 +188,7 @@ function failure.of_seed(subject, first, watch)
   local handlers, has_generator = finding.describe(runner)
   local is_numbered = has_generator or options.upgrade_from ~= nil
   case.handlers, case.wording = handlers, wording_of(first)
+  origins.learn(handlers, runner, subject.scenario.latest.played)
   local is_shrunk = not options.upgrade_from and first.violation.key
     and shrink_bare(case, first, runner, has_generator)
     or shrink_cluster(case, is_numbered, watch)

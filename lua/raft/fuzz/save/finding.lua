@@ -2,9 +2,11 @@
 --
 -- finding.lua - makes the finding of lint's report from a runner's failure.
 
+local Commands = require "raft.fuzz.generate.commands"
 local Handlers = require "raft.fuzz.generate.handlers"
 local Runner = require "raft.fuzz.run.runner"
 local explain = require "raft.fuzz.compare.explain"
+local origins = require "raft.fuzz.save.origins"
 local outdated = require "raft.fuzz.save.outdated"
 local replay = require "raft.fuzz.shrink.replay"
 local shrink = require "raft.fuzz.shrink"
@@ -13,6 +15,7 @@ local stderr = require "raft.support.warnings"
 local story = require "raft.fuzz.save.story"
 local subject = require "raft.machine.subject"
 local tables = require "raft.support.tables"
+local work = require "raft.fuzz.run.work"
 
 local finding = {}
 
@@ -90,7 +93,15 @@ function finding.shrink(runner, steps, key, handlers, is_thorough)
   local before = runner.work
   return shrink.run(steps, handlers, function(tried)
     runner:reset(is_thorough)
-    local played, script = replay.run(runner, tried, handlers, true)
+    local commands
+    if runner.has_memory then -- without a call, the later ones may differ
+      commands = Commands.new(runner.path, runner.options)
+      runner.work = runner.work + work.LOAD
+    end
+    local played, script = replay.run(runner, tried, handlers, true, commands)
+    if commands then
+      commands:close()
+    end
     local outcome = { has_moved = script.has_moved,
       work = (runner.work - before) / CALL_WORK
         + (is_thorough and THOROUGH_CALLS or 0) }
@@ -137,7 +148,10 @@ function finding.shrunk(runner, handlers, given)
   local other = Runner.new(runner.path, tables.copy(runner.options),
     tables.copy(runner.mode, { counts_lines = false }))
   other.options.progress = given.progress or runner.options.progress
+  other.has_memory = runner.has_memory
   local steps, small, runs = marked_steps(runner), nil, 0
+  other:reset()
+  origins.learn(handlers, other, (replay.run(other, steps, handlers)))
   for _, is_thorough in ipairs { false, true } do
     if not (small or given.is_whole) then
       small, runs = finding.shrink(other, steps, failure.key, handlers,

@@ -5,7 +5,9 @@
 
 local Commands = require "raft.fuzz.generate.commands"
 local core = require "raft.core"
+local memory = require "raft.fuzz.generate.memory"
 local random = require "raft.support.random"
+local tables = require "raft.support.tables"
 
 local logged = {}
 
@@ -83,15 +85,16 @@ end
 ---@return boolean
 function logged.can_generate(runner, played)
   local commands = Commands.new(runner.path, runner.options)
-  local is_possible = not commands:has_memory()
+  local is_possible, steps = not memory.is_evident(commands), {}
   for _, step in ipairs(played) do
     if is_possible and step.verb ~= "advance" then
       is_possible = can_draw(commands, step)
-      if step.is_ok and step.verb == "propose" then
-        commands:note(step.value, step.answer, step.caller)
-      end
+      table.insert(steps, tables.copy(step, { bits = commands.bits }))
+      memory.note(commands, step)
     end
   end
+  -- The draws that did not fit may have changed the generator's variables.
+  is_possible = is_possible and memory.repeats(commands, steps, 1)
   commands:close()
   return is_possible
 end

@@ -10,6 +10,7 @@
 local Script = require "raft.fuzz.save.script"
 local call_arguments = require "raft.fuzz.generate.arguments"
 local ordered = require "raft.ordered"
+local origins = require "raft.fuzz.save.origins"
 
 local references = {}
 
@@ -28,6 +29,7 @@ local LIKELY = 2 -- the value is a token, or the names agree
 local NAMED_TOKEN = 3 -- both
 local DECLARED = 4 -- 'from' names the command, and the place is an id
 local DECLARED_NAME = 5 -- 'from' names the command, and the names agree
+local TAKEN = 6 -- the generator takes it from there
 
 ---@class raft.fuzz.Played: raft.fuzz.Step
 ---@field verb string on a cluster, it may also be a fault
@@ -39,6 +41,8 @@ local DECLARED_NAME = 5 -- 'from' names the command, and the names agree
 ---@field entries integer? the length of the runner's log after this step
 ---@field background boolean? on a cluster: the next step does not wait for it
 ---@field prolong boolean? on a cluster: this sleep may last longer
+---@field timers table<string, integer>? those that had fired after this pause
+---@field fired table<string, integer>? those that it waits for (timers.lua)
 
 local function is_scalar(value)
   return type(value) == "string" or type(value) == "number" and value == value
@@ -113,6 +117,9 @@ local function rank_answer(call, argument, origin, place)
   local is_from = wanted.from and wanted.from == origin.handler.name
   if place.nth then
     return argument.is_token and GUESS or NONE
+  elseif call.origins[origins.name(call.step.value, name or argument.key)
+     .. origins.name(origin.step.value, place.name)] then
+    return TAKEN
   elseif is_from and (is_named or is_id) then
     return is_named and DECLARED_NAME or DECLARED
   elseif argument.is_token then
@@ -232,7 +239,8 @@ function references.link(played, handlers)
     local step, arguments, handler = call_arguments.of_step(original, handlers)
     step.name = (handler and handler.name or "step") .. "_" .. at
     steps[at], calls[at] = step, { step = step, handler = handler or {},
-      sent = {}, answers = places_in(step.is_ok and step.answer, {}, {}, 0) }
+      sent = {}, answers = places_in(step.is_ok and step.answer, {}, {}, 0),
+      origins = step.is_generated and handlers.origins or {} }
     if handler and step.is_ok then
       firsts[handler] = firsts[handler] or original
       calls[at].first = firsts[handler]

@@ -64,9 +64,9 @@ local function body_of(steps, has_seeds)
     local text = saved_text.value(value, function(reference)
       return expression_of(reference, at, is_used)
     end)
-    if step.caller or step.may_fail then
-      text = text .. ", "
-        .. source.value { caller = step.caller, may_fail = step.may_fail }
+    if step.caller or step.may_fail or step.timers then
+      text = text .. ", " .. source.value { caller = step.caller,
+        may_fail = step.may_fail, fired = step.timers }
     end
     text = ("unit:%s(%s)"):format(step.verb, text)
     if is_used["answer" .. at] then
@@ -132,7 +132,8 @@ local function replay(runner, steps)
     lines[at] = saved_text.guess_comment(step.value, "      ")
       .. saved_text.value { verb = step.verb, value = step.value,
         caller = step.caller, seed = step.seed, name = step.name,
-        may_fail = step.may_fail, from_entry = step.from_entry } .. ","
+        may_fail = step.may_fail, from_entry = step.from_entry,
+        fired = step.timers } .. ","
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,

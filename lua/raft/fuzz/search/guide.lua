@@ -107,9 +107,9 @@ local function draw_candidate(self)
   local commands = self.commands
   local value, message, is_question = commands:draw()
   local drawn = { value = value, message = message, is_question = is_question,
-    caller = commands:caller(), is_generated = commands.is_generated, case = 0 }
+    caller = commands:caller(), bits = commands.bits, case = 0 }
   local handler = not is_question and commands.handlers:find(value)
-  if handler and not drawn.is_generated then
+  if handler and not drawn.bits then
     drawn.value, drawn.arguments, drawn.case =
       self.parameters:fill(handler, value)
   elseif type(value) == "table" then

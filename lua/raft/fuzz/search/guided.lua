@@ -8,6 +8,7 @@
 
 local Guide = require "raft.fuzz.search.guide"
 local Player = require "raft.fuzz.search.player"
+local memory = require "raft.fuzz.generate.memory"
 local random = require "raft.fuzz.search.random"
 local work = require "raft.fuzz.run.work"
 
@@ -17,7 +18,6 @@ local work = require "raft.fuzz.run.work"
 ---@field random_calls integer the calls of random rounds
 ---@field features_at integer the player's calls when 'features' last changed
 ---@field guide_at integer the same when the guide was made
----@field has_memory boolean see Commands:has_memory
 ---@field is_stale boolean? it has long found no new feature
 local Guided = {}
 Guided.__index = Guided
@@ -50,7 +50,7 @@ local function note_progress(self, calls)
     self.features, self.features_at = self.guide.corpus.features, calls
   end
   self.is_too_large = self.guide.is_too_large
-  self.is_stale = not (self.is_too_large or self.has_memory)
+  self.is_stale = not (self.is_too_large or self.player.runner.has_memory)
     and calls - self.features_at
       > STALE_STEPS + STALE_STEPS_PER_FEATURE * self.features
 end
@@ -60,9 +60,10 @@ end
 ---@param limit raft.fuzz.Limit
 ---@return raft.fuzz.Guided
 function Guided.new(runner, commands, limit)
+  runner.has_memory = memory.is_evident(commands)
   local self = setmetatable({ random_calls = 0, features = 0, features_at = 0,
-    guide_at = 0, has_memory = commands:has_memory(), own = commands:own(),
-    guide = Guide.new(runner, commands) }, Guided)
+    guide_at = 0, own = commands:own(), guide = Guide.new(runner, commands) },
+    Guided)
   self.player = Player.new(runner, commands, function(calls)
     note_progress(self, calls)
     return limit(calls, self.is_stale)
@@ -112,18 +113,19 @@ end
 
 local function play_random(self)
   local player, before = self.player, self.player.calls
-  if self.has_memory then
+  local has_memory = player.runner.has_memory
+  if has_memory then
     player.commands:restart()
     player.runner.work = player.runner.work + work.LOAD
   end
-  random.play(player, { has_quotas = not self.has_memory, from_entry = true })
+  random.play(player, { has_quotas = not has_memory, from_entry = true })
   self.random_calls = self.random_calls + player.calls - before
 end
 
 -- A short round skips some of a generator's calls. A generator with variables
 -- would then be out of step with the machine.
 local function is_random_due(self)
-  if self.has_memory then
+  if self.player.runner.has_memory then
     return true
   elseif self.is_stale then
     return self.random_calls * STALE_RANDOM_EVERY <= self.player.calls
@@ -133,14 +135,13 @@ local function is_random_due(self)
     or self.guide.is_too_large and self.features == 0
 end
 
--- Some generators change their variables only after a command has succeeded.
--- Such a generator may have sent the ids of an earlier round.
+-- A failure counts only if a new generator makes its calls. Drawing each twice
+-- shows variables that agree with this round by chance: shrinking must know.
 local function shows_memory(self)
-  local commands = self.player.commands
-  return not self.has_memory and commands:has_memory(function()
-    commands:restart()
-    self.player:recall()
-  end)
+  local commands, runner = self.player.commands, self.player.runner
+  return commands.source and not runner.has_memory
+    and not (memory.repeats(commands, runner.steps, 1)
+      and memory.repeats(commands, runner.steps, 2))
 end
 
 --- Plays one round. The runner then has its steps, and perhaps a failure.
@@ -157,7 +158,7 @@ function Guided:play_round()
     play_short(self)
   end
   if runner.failure and shows_memory(self) then
-    self.has_memory = true
+    runner.has_memory = true
     return self:play_round() -- in place of the failed round
   end
   -- Count a failed restore as a step, or the search would never end.

@@ -11,7 +11,7 @@ local work = require "raft.fuzz.run.work"
 ---@field value any a command or a question
 ---@field caller string?
 ---@field is_question boolean?
----@field is_generated boolean?
+---@field bits string? from which the machine's generator has made it
 ---@field message string? the error of the machine's generator
 
 ---@class raft.fuzz.Player
@@ -153,7 +153,7 @@ function Player:call_step(drawn)
   end
   local step = self.runner:step(drawn.is_question and "query" or "propose",
     value, drawn.caller)
-  step.is_generated = drawn.is_generated
+  step.bits, step.is_generated = drawn.bits, drawn.bits and true
   return step
 end
 

@@ -43,7 +43,7 @@ local function draw_rationed(player, quotas)
     end
   end
   return { value = value, message = message, is_question = is_question,
-    is_generated = commands.is_generated }
+    bits = commands.bits }
 end
 
 local function draw(player, kind, quotas, rules)

@@ -4,17 +4,33 @@
 
 local Script = require "raft.fuzz.save.script"
 local backend_state = require "raft.backend.state"
+local memory = require "raft.fuzz.generate.memory"
 local tables = require "raft.support.tables"
+local timers = require "raft.fuzz.save.timers"
 
 local replay = {}
 
 local STATE_BYTES_MAX = 65536 -- a larger state costs too much at each step
 local ENCODED_PER_WORK, SEARCHED_PER_WORK = 100, 5 -- bytes; see run/work.lua
 
+local function await_timers(runner, step, script)
+  local handle = runner.handle
+  timers.await(script, step.fired, function()
+    return handle:notes(), handle:view "state",
+      not runner.failure and runner.wanted and runner:until_tick() or nil
+  end, function(us) runner:play(tables.copy(step, { value = us })) end)
+end
+
 local function play(runner, step, script, handlers)
+  local had_timer = runner.wanted
   local ok, answer = runner:play(step)
   if step.verb == "advance" then
+    if step.fired then
+      await_timers(runner, step, script)
+    end
     step.value = answer
+    step.timers = runner.is_thorough and timers.fired(runner.handle:notes(),
+      had_timer and not runner.wanted) or nil
   elseif step.verb ~= "probe" then
     step.is_ok, step.answer = ok and answer ~= false, answer
     script:note(handlers, step, step.value, ok, answer)
@@ -27,9 +43,10 @@ end
 ---@param steps raft.fuzz.Played[]
 ---@param handlers raft.fuzz.Handlers
 ---@param reads_state boolean? otherwise a reference to the state finds nothing
+---@param commands raft.fuzz.Commands? a new generator, to make its calls again
 ---@return raft.fuzz.Played[]
 ---@return raft.fuzz.Script
-function replay.run(runner, steps, handlers, reads_state)
+function replay.run(runner, steps, handlers, reads_state, commands)
   local script, played = Script.new(), {}
   for _, step in ipairs(steps) do
     if runner.failure then
@@ -48,9 +65,16 @@ function replay.run(runner, steps, handlers, reads_state)
       end
     end
     local value, is_skipped = script:resolve(step, copy.state)
+    if commands and step.bits then
+      value = memory.redraw(commands, step)
+      is_skipped = value == nil
+    end
     if not is_skipped then
       copy.value = value
       play(runner, copy, script, handlers)
+      if commands then
+        memory.note(commands, copy)
+      end
       table.insert(played, copy)
     end
   end
