@@ -61,6 +61,7 @@ describe("luaraft sim on a machine #once", function()
       .. " snapshot %d+\n", out)
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
       .. "  queries: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
+      .. "  search: not run; add %-%-search 10s\n"
       .. "lines: 26 of 26 ran %(100%%%)\n2 seeds ran", out)
     code, out = command:sim "shop.lua --seed 1 --search-steps 50"
     assert.equal(0, code, out)
