@@ -74,15 +74,13 @@ describe("luaraft test #once", function()
     assert.equal(0, (project:shell "cd scenarios && luaraft sim *.lua"))
   end)
 
-  it("keeps a failure that only lint finds, once", function()
-    project:write("s.lua", [[
-      local S = require("raft.service").new()
-      function S.command:flip() self.on = not self.on end -- it lacks wake
-      function S.question:is_on() return self.on or self:wait "switch" end
-      return S]])
+  it("keeps lint's spec, once, if no scenario has the failure", function()
+    project:write("s.lua", BROKEN)
+    project:write("limit.lua", "return { n = 4 }")
+    project:shell "rmdir scenarios; touch scenarios"
     local parts = { "lint s.lua", "kept failures spec/s_found_spec.lua" }
     for _, part in ipairs(parts) do
-      local code, verdicts, err = test "--time 200ms"
+      local code, verdicts, err = test()
       assert.same({ 1, "failed" }, { code, verdicts[part] }, err)
       assert.equal("spec/s_found_spec.lua\n", listed "spec/*")
     end
@@ -155,8 +153,8 @@ describe("luaraft test #once", function()
     project:write("spec/a_spec.lua", "")
     project:write("scenarios/ok.lua", PASSES)
     for line, expected in pairs { ["ok 1 - a"] = 3, ["not ok 1 - a"] = 1 } do
-      project:write("bin/busted",
-        ("#!/bin/sh\necho '%s'; kill -INT $PPID; sleep 60"):format(line))
+      project:write("bin/busted", ("#!/bin/sh\n[ $1 = --version ] && exit\n"
+        .. "echo '%s'; kill -INT $PPID; sleep 60"):format(line))
       local code, verdicts = test("", "chmod +x bin/busted")
       assert.equal(expected, code)
       assert.equal("skipped", verdicts["scenarios scenarios/ok.lua"])

@@ -21,6 +21,10 @@ local tools = {}
 ---@field file string?
 ---@field saved string? the file that keeps its failure
 
+-- The configuration of busted runs luaraft. Debian's busted starts under
+-- another Lua, which fails if the variables name modules for ours.
+local BUSTED = 'PATH="$PATH":%s; busted --version > /dev/null 2>&1'
+  .. " || unset LUA_PATH LUA_CPATH; exec busted --output=TAP %s %s"
 local BUSTED_CONFIG = input.here() .. "../../begin/template/busted.txt"
 local VERDICTS = { [0] = "passed", [1] = "failed", [3] = "inconclusive" }
 local POLL_US = 100000
@@ -88,9 +92,8 @@ function tools.busted(words, show)
     return { verdict = "inconclusive", text = "expected busted on the PATH" }
   end
   local command = jobs.command()
-  local code, out, err = execute(shell.line(
-    'PATH="$PATH":%s; exec busted --output=TAP %s %s',
-    command[#command]:match "^(.*)/" or ".", -- the configuration runs luaraft
+  local code, out, err = execute(shell.line(BUSTED,
+    command[#command]:match "^(.*)/" or ".",
     core.file_look ".busted" and {} or { "-f", BUSTED_CONFIG }, words),
     "TERM", show)
   local rest, passed = ("\n" .. out):gsub("\nok %d+ %- [^#][^\n]*", "")
