@@ -95,7 +95,7 @@ end
 function shell.finish(format, ...)
   local pipe, message = io.popen("trap '' INT TERM HUP; export LC_ALL=C;"
     .. " ( set -e\n" .. formatted(format, ...)
-    .. "\n) 2>&1; echo $? 2> /dev/null")
+    .. "\n) 2>&1; echo ' ' $? 2> /dev/null")
   if not pipe then
     return false, "cannot start a shell:" .. tostring(message):match "[^:]*$"
   end
