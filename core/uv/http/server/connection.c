@@ -24,10 +24,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
 #include <unistd.h>
 
+#include "os/os.h"
 #include "uv/http/server/inside.h"
+
+#if OS_LINUX
+#include <sys/epoll.h>
+#endif
 
 #define POLLED_MS 20
 /* Maximum number of connections that stay active in libmicrohttpd while they
@@ -63,6 +67,7 @@ static raft_time phase_time (const struct http_connection *connection) {
 
 /* If this fails, the next sweep tries again. */
 static void set_watched (struct http_connection *connection, bool yes) {
+#if OS_LINUX
   struct epoll_event event = { EPOLLRDHUP | EPOLLONESHOT, { connection } };
   if (yes != connection->is_watched
       && epoll_ctl (connection->daemon->watched,
@@ -70,6 +75,9 @@ static void set_watched (struct http_connection *connection, bool yes) {
                     &event) == 0) {
     connection->is_watched = yes;
   }
+#else
+  connection->is_watched = yes;
+#endif
 }
 
 static void set_wait (struct http_connection *connection, enum http_wait wait) {
@@ -369,10 +377,25 @@ static void on_end_of_file (struct http_connection *connection) {
   }
 }
 
+static void find_ends_of_file (struct http_daemon *daemon) {
+#if OS_LINUX
+  struct epoll_event event;
+  while (epoll_wait (daemon->watched, &event, 1, 0) == 1) {
+    on_end_of_file (event.data.ptr);
+  }
+#else
+  for (struct http_connection *at = daemon->connections; at != NULL;
+       at = at->next) {
+    if (at->is_watched && is_at_end_of_file (at)) {
+      on_end_of_file (at);
+    }
+  }
+#endif
+}
+
 void http_connections_sweep (struct http_daemon *daemon) {
   struct http_connection *connection, *next = daemon->connections;
   uint64_t now = uv_now (&daemon->loop);
-  struct epoll_event event;
   while ((connection = next) != NULL) {
     next = connection->next;
     http_unsent_check (connection);
@@ -385,9 +408,7 @@ void http_connections_sweep (struct http_daemon *daemon) {
       probe_end_of_file (connection);
     }
   }
-  while (epoll_wait (daemon->watched, &event, 1, 0) == 1) {
-    on_end_of_file (event.data.ptr);
-  }
+  find_ends_of_file (daemon);
 }
 
 void http_connections_stop (struct http_daemon *daemon) {
