@@ -221,6 +221,7 @@ static void keep_descriptor (struct real_client *caller) {
   if (fstat (caller->descriptor, &old_file) == 0
       && fstat (fresh, &new_file) == 0 && old_file.st_dev == new_file.st_dev
       && old_file.st_ino == new_file.st_ino
+      && old_file.st_mode == new_file.st_mode /* xnu: a socket has inode 0 */
       && dup2 (fresh, caller->descriptor) >= 0) {
     (void)fcntl (caller->descriptor, F_SETFD, FD_CLOEXEC);
   } else {

@@ -11,12 +11,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
-#ifdef __linux__
-#include <sys/vfs.h>
-#else
-#include <sys/mount.h>
-#endif
 
+#include "os/os.h"
 #include "wal/record.h"
 
 /* Open file description (OFD) locks are preferred. A traditional POSIX lock is
@@ -24,27 +20,6 @@
 #ifndef F_OFD_SETLK
 #define F_OFD_SETLK F_SETLK
 #endif
-
-static bool is_remote (int directory) {
-  struct statfs about;
-  if (fstatfs (directory, &about) != 0) {
-    return false;
-  }
-#ifdef __linux__
-  switch ((uint32_t)about.f_type) { /* statfs(2), linux/magic.h */
-    case 0x6969:     /* NFS */
-    case 0xff534d42: /* CIFS */
-    case 0xfe534d42: /* SMB 2 */
-    case 0x00c36400: /* Ceph */
-    case 0x01021997: /* 9P */
-    case 0x65735546: /* FUSE, such as GlusterFS */
-      return true;
-    default: return false;
-  }
-#else
-  return (about.f_flags & MNT_LOCAL) == 0;
-#endif
-}
 
 static int set_lock (int file, short type) {
   struct flock lock = { .l_type = type, .l_whence = SEEK_SET };
@@ -58,7 +33,7 @@ static int set_lock (int file, short type) {
 ** may export the directory to other computers. */
 int real_remote_lock (int directory, bool is_reader, int *file) {
   int flags = is_reader ? O_RDONLY : O_RDWR;
-  if (!is_reader && is_remote (directory)) {
+  if (!is_reader && os_is_remote (directory)) {
     flags |= O_CREAT;
   }
   *file = openat (directory, WAL_NAME_LOCK, flags | O_CLOEXEC, 0666);

@@ -287,6 +287,15 @@ describe("tidy: includes", function ()
       "core/raft must not use <stdio.h>")
   end)
 
+  it("keeps tests for an operating system in core/os", function ()
+    accepts(include.system, "core/os/macos.c", "#ifdef __APPLE__\n")
+    accepts(include.system, "core/uv/runner.c", "#if OS_HAS_EPOLL\n")
+    refuses(include.system, "core/uv/disk.c", "#ifdef __APPLE__\n",
+      "1: __APPLE__: use os/os.h")
+    refuses(include.system, "bindings/module.c", "\nif (OS_LINUX) {\n",
+      "2: OS_LINUX: use os/os.h")
+  end)
+
   it("keeps known bugs out of the product", function ()
     local line = "  if (raft_bug (STALE_VOTE)) {\n"
     accepts(include.bug_build, "spec/bugs/switch/bug.h", line)

@@ -5,7 +5,9 @@
 
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/select.h>
 
+#include "os/os.h"
 #include "uv/incoming/inside.h"
 
 /* Connections allowed beyond the limit on the number of clients. They are for
@@ -31,7 +33,12 @@ static uint64_t least (uint64_t a, uint64_t b) {
 /* Returns how many descriptors incoming connections may use. */
 static uint64_t descriptors_allowed (void) {
   struct rlimit files;
-  if (getrlimit (RLIMIT_NOFILE, &files) != 0 || files.rlim_cur > UINT32_MAX) {
+  if (getrlimit (RLIMIT_NOFILE, &files) != 0) {
+    files.rlim_cur = RLIM_INFINITY;
+  }
+  if (!OS_HAS_EPOLL) { /* the HTTP thread uses select */
+    files.rlim_cur = least (files.rlim_cur, FD_SETSIZE);
+  } else if (files.rlim_cur > UINT32_MAX) {
     return UINT32_MAX;
   }
   return files.rlim_cur > 2 * REAL_DESCRIPTORS_KEPT

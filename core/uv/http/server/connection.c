@@ -29,7 +29,7 @@
 #include "os/os.h"
 #include "uv/http/server/inside.h"
 
-#if OS_LINUX
+#if OS_HAS_EPOLL
 #include <sys/epoll.h>
 #endif
 
@@ -67,7 +67,7 @@ static raft_time phase_time (const struct http_connection *connection) {
 
 /* If this fails, the next sweep tries again. */
 static void set_watched (struct http_connection *connection, bool yes) {
-#if OS_LINUX
+#if OS_HAS_EPOLL
   struct epoll_event event = { EPOLLRDHUP | EPOLLONESHOT, { connection } };
   if (yes != connection->is_watched
       && epoll_ctl (connection->daemon->watched,
@@ -198,9 +198,12 @@ static bool start_lingering (struct http_connection *connection) {
 }
 
 /* Shuts the socket down, so that libmicrohttpd reads an end of file and closes
-** the connection. */
+** the connection. After the client's own end of file, macOS refuses SHUT_RDWR
+** (xnu: soshutdownlock_final). */
 static void cut_connection (struct http_connection *connection) {
-  (void)shutdown (connection->descriptor, SHUT_RDWR);
+  if (shutdown (connection->descriptor, SHUT_RDWR) != 0) {
+    (void)shutdown (connection->descriptor, SHUT_WR);
+  }
   http_unsent_on_abort (connection);
   http_connection_become (connection, HTTP_CUT);
 }
@@ -377,21 +380,24 @@ static void on_end_of_file (struct http_connection *connection) {
   }
 }
 
+#if OS_HAS_EPOLL
 static void find_ends_of_file (struct http_daemon *daemon) {
-#if OS_LINUX
   struct epoll_event event;
   while (epoll_wait (daemon->watched, &event, 1, 0) == 1) {
     on_end_of_file (event.data.ptr);
   }
-#else
-  for (struct http_connection *at = daemon->connections; at != NULL;
-       at = at->next) {
-    if (at->is_watched && is_at_end_of_file (at)) {
-      on_end_of_file (at);
+}
+#else /* A peek goes on reporting a reset as an error (xnu: soreceive). */
+static void find_ends_of_file (struct http_daemon *daemon) {
+  struct http_connection *one;
+  for (one = daemon->connections; one != NULL; one = one->next) {
+    errno = 0;
+    if (one->is_watched && (is_at_end_of_file (one) || errno == ECONNRESET)) {
+      on_end_of_file (one);
     }
   }
-#endif
 }
+#endif
 
 void http_connections_sweep (struct http_daemon *daemon) {
   struct http_connection *connection, *next = daemon->connections;
