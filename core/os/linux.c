@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -27,6 +28,13 @@ int os_sync_data (int file) {
 
 int os_allocate (int file, uint64_t size) {
   return posix_fallocate (file, 0, (off_t)size);
+}
+
+int os_copy (int source, int target) {
+  ssize_t count;
+  while ((count = sendfile (target, source, NULL, (size_t)1 << 30)) > 0) {
+  }
+  return (int)count;
 }
 
 /* For process 4711, the line in /proc/locks looks like this:

@@ -6,6 +6,7 @@
 
 #ifdef __APPLE__
 
+#include <copyfile.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -39,6 +40,10 @@ int os_allocate (int file, uint64_t size) {
     return errno == ENOTSUP ? EOPNOTSUPP : errno;
   }
   return 0;
+}
+
+int os_copy (int source, int target) {
+  return fcopyfile (source, target, NULL, COPYFILE_DATA); /* copyfile(3) */
 }
 
 /* F_GETLK sees the lock of flock, but no process (xnu: lf_getlock). */
