@@ -17,7 +17,7 @@ esac
 
 skip() {
   echo "skipped: $1"
-  exit 0
+  exit "${skip_code:-0}"
 }
 
 fail() {
