@@ -46,3 +46,15 @@ jobs:
         with:
           name: logs
           path: build/test
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    continue-on-error: true # luaraft has never run on macOS
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: brew install luarocks libuv libmicrohttpd openssl@3 msgpack xxhash
+      - run: luarocks --local make
+      - run: PATH=$HOME/.luarocks/bin:$PATH scripts/platforms/exercise

@@ -65,6 +65,7 @@ describe("a run of scripts/test #once", function ()
     local last, text = test { stage("build", { "true" }),
       stage("specs-a", { GOOD, counts(0, 0), GOOD }),
       stage("specs-b", { GOOD }),
+      stage("macos", { "echo skipped: no zig; exit 77" }),
       stage("specs-c", { "echo skipped: no library" }) }
     assert.equal("120 passed, 0 failed", last)
     assert.matches("specs%-a [^\n]* ok +specs: 80 passed, 0 failed, 3 p", text)

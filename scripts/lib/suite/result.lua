@@ -3,7 +3,8 @@
 -- result.lua - counts what passed and failed in a stage.
 --
 -- Specs are counted from the line "specs: N passed, N failed, N pending" in a
--- job's output. A job that cannot run here prints "skipped: REASON" instead.
+-- job's output. A job that cannot run here prints "skipped: REASON" instead,
+-- and exits with 0 or 77.
 
 local result = {}
 
@@ -83,7 +84,7 @@ function result.of(name, jobs)
       result.fail(sum, counts.failed, counts.failed .. " failed", ended)
     elseif has_specs and not counts and not skipped then
       result.fail(sum, 1, "no count of specs: it crashed", ended)
-    elseif ended.status ~= 0 then
+    elseif ended.status ~= 0 and not (skipped and ended.status == 77) then
       result.fail(sum, 1, "exit code " .. ended.status, ended)
     elseif not counts then
       sum.skipped = skipped
