@@ -24,7 +24,8 @@ describe("the rock's scripts #once #all", function ()
   local function compile(...)
     return shell.finish("cd %s && printf '%%s\\n' %s |"
       .. " busybox sh scripts/lib/compile . -Wall -Werror", dir,
-      { "CC=", "LD=", "RAFT_PGO=", "LUA_INCDIR=/usr/include/lua5.4", ... })
+      { "CC=", "LD=", "RAFT_PGO=", "LUA_INCDIR=/usr/include/lua5.4",
+        "PKG_CONFIG=absent", "CONDA_PREFIX=", "HOMEBREW_PREFIX=absent", ... })
   end
 
   -- Returns the names in the message, which must be all that is printed.
@@ -68,6 +69,61 @@ describe("the rock's scripts #once #all", function ()
     assert.equal("xxHash 0.8 or newer; ", missing "XXHASH_INCDIR=old")
     claim(704)
     assert(compile "XXHASH_INCDIR=old")
+  end)
+
+  describe("with libuv in other places", function ()
+    -- Makes a prefix with a libuv of this number, and an xxHash that must stay
+    -- unused. The module prints the number of the libuv that it has loaded.
+    local function provide(prefix, number)
+      assert(shell.run([[cd %s && p=%s && mkdir -p "$p/include" "$p/lib" &&
+        echo 'int uv_socketpair (void);' > "$p/include/uv.h" &&
+        echo '#error unused' > "$p/include/xxhash.h" &&
+        echo broken > "$p/lib/libssl.so" &&
+        echo 'int uv_socketpair (void) { return %s; }' |
+          gcc -shared -xc - -o "$p/lib/libuv.so"]], dir, prefix, number))
+    end
+
+    local function loaded(...)
+      assert(compile(...))
+      return select(2, assert(shell.finish([[cd %s &&
+        lua5.4 -e 'package.loadlib("raft/core.so", "f")()']], dir)))
+    end
+
+    local OLD = "CPATH=old" -- as if the system's libuv were too old
+
+    before_each(function ()
+      assert(shell.run("cd %s && touch old/uv.h && echo %s > core/a.c", dir, [[
+        #include <stdio.h>
+        #include <uv.h>
+        #include <xxhash.h>
+        int f (void) { printf ("%d!", uv_socketpair ()); return 0; }]]))
+    end)
+
+    it("find it in conda, and in a keg of Homebrew", function ()
+      provide("a b", 1)
+      provide("brew/opt/libuv", 2)
+      local brew = "HOMEBREW_PREFIX=" .. dir .. "/brew"
+      assert.equal("1!", loaded(OLD, brew, "CONDA_PREFIX=" .. dir .. "/a b"))
+      assert.equal("2!", loaded(OLD, brew))
+    end)
+
+    it("find it through pkg-config", function ()
+      provide("a b", 3)
+      whole_file.write(dir .. "/libuv.pc", ("Name: a\nDescription: a\n"
+        .. "Version: 1\nCflags: -I'%s/a b/include'\nLibs: -L'%s/a b/lib'\n")
+        :format(dir, dir))
+      assert.equal("3!", loaded(OLD, "PKG_CONFIG=", "PKG_CONFIG_PATH=" .. dir))
+    end)
+
+    it("prefer the system's, and one that the user names", function ()
+      provide("conda", 1)
+      local conda = "CONDA_PREFIX=" .. dir .. "/conda"
+      assert.equal("libuv 1.41 or newer; ", missing(conda, "LIBUV_INCDIR=old"))
+      assert(shell.run("echo 'int n;' > %s/core/a.c", dir))
+      assert(compile(conda, "LDFLAGS=-Wl,--no-as-needed"))
+      local _, text = shell.finish("ldd %s/raft/core.so", dir)
+      assert.matches("libuv.so.1 => /", text, 1, true)
+    end)
   end)
 
   it("accept linker flags that name the module's entry point", function ()

@@ -96,7 +96,7 @@ describe("scripts/lib/compile #once", function ()
       assert.equal(pgo == "yes", module:find "%-flto" ~= nil)
       assert.matches(" -I/a b -c ", module, 1, true)
       assert.matches("\nown -shared $ORIGIN -o ./raft/core.so", module, 1, true)
-      assert.matches(" -L/opt/uv -Wl,-rpath,/opt/uv -L/usr/lib -luv ", module,
+      assert.matches(" -L/opt/uv -L/usr/lib -Wl,-rpath,/opt/uv -luv ", module,
         1, true)
     end
   end)

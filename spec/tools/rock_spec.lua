@@ -115,6 +115,41 @@ describe("the rock #once", function ()
         true)
     end)
 
+    it("searches the prefixes that luarocks would", function ()
+      run("cd %s; mkdir -p own/include own/lib64 own/lib;"
+        .. " touch own/include/uv.h own/lib64/libuv.so; cp cc own/ld", dir)
+      local config = dir .. "/checkout/scripts/luarocks-offline.lua"
+      local before = whole_file.read(config)
+      finally(function () write(config, before) end)
+      local function finds_own(variables)
+        builds("checkout", "make " .. variables, "own/ld")
+        assert.matches(("\n-Wl,-rpath,%s/own/lib64\n"):format(dir),
+          run("cat %s/own/ld.log; rm %s/own/ld.log", dir, dir), 1, true)
+      end
+      finds_own(("LIBUV_DIR=%s/own"):format(dir))
+      write(config, before .. ("external_deps_dirs = { '/absent', '%s/own' }")
+        :format(dir))
+      finds_own ""
+    end)
+
+    it("names each library that is not where the user says", function ()
+      local code, text = Cluster.sh(("cd %s/checkout; %s make CC=%s/cc LD=%s/cc"
+        .. " LIBUV_DIR=/absent OPENSSL_LIBDIR=/absent XXHASH_INCDIR=/absent")
+        :format(dir, luarocks, dir, dir))
+      assert.equal(1, code)
+      assert.matches("too old:\n  libuv [^\n]*\n  OpenSSL [^\n]*\n  xxHash ",
+        text)
+    end)
+
+    it("takes LDFLAGS, and /usr/include after the compiler's own", function ()
+      run("rm -f %s/cc.log", dir)
+      builds("checkout", "make LDFLAGS=-Wl,-O1")
+      local log = run("cat %s/cc.log", dir)
+      assert.matches("\n-Wl,-O1\n-o\n./raft/core.so\n", log, 1, true)
+      assert.matches("\n-idirafter\n/usr/include\n", log, 1, true)
+      assert.is_nil(log:find("\n-I/usr/include\n", 1, true))
+    end)
+
     it("is released as an archive with a checksum", function ()
       local name = "luaraft-" .. require("raft").version
       for _, folder in ipairs { "first", "out" } do
