@@ -57,4 +57,5 @@ jobs:
           persist-credentials: false
       - run: brew install luarocks libuv libmicrohttpd openssl@3 msgpack xxhash
       - run: luarocks --local make
+      - run: luarocks --local install busted
       - run: PATH=$HOME/.luarocks/bin:$PATH scripts/platforms/exercise
