@@ -3,13 +3,15 @@
 --
 --   lua5.4 regd.lua DIR HOST PEERS [create]
 --
--- The member listens at HOST:7100. For TLS, set the variables TLS and ID.
+-- The member listens at HOST:7100, or at the port in the variable RAFT_PORT.
+-- For TLS, set the variables TLS and ID.
 -- Without TLS, a HOST other than loopback needs INSECURE=yes.
 -- HOST:7200, or the variable PORT, serves these lines to anyone:
 --
 --   add NAME ADDR | del NAME ADDR | get NAME | role | leave
 local raft, uv = require "raft", require "luv"
 local dir, host, peers = arg[1], arg[2], arg[3]
+local address = host .. ":" .. (os.getenv "RAFT_PORT" or 7100)
 local here = arg[0]:match "^(.*)/" or "."
 local services, leads, verbs = nil, false, {}
 io.stdout:setvbuf "line"
@@ -24,7 +26,7 @@ end
 
 -- Raft
 local node = assert(raft.node { dir = dir, machine = here .. "/registry.lua",
-  listen = host .. ":7100", join = peers, create = arg[4] == "create",
+  listen = address, join = peers, create = arg[4] == "create",
   admit = true, tls = os.getenv "TLS", id = tonumber(os.getenv "ID" or ""),
   insecure = os.getenv "INSECURE" == "yes",
   on_log = function(record) print(record.text) end,

@@ -62,8 +62,7 @@ Reader.__index = Reader
 function Reader.new()
   local dir = Cluster.folder()
   return setmetatable({ dir = dir, project = dir .. "/seats",
-    network = Cluster.host():match "^.*%.", bash = terminal(dir, "bash") },
-    Reader)
+    host = Cluster.host(), bash = terminal(dir, "bash") }, Reader)
 end
 
 function Reader:close()
@@ -77,8 +76,8 @@ end
 -- Runs commands in bash. Returns the output, and whether each has succeeded.
 function Reader:run(commands)
   -- Other specs may use the same ports.
-  commands = commands:gsub("127%.0%.0%.(%$id)", self.network .. "%1")
-    :gsub("127%.0%.0%.(%d:7101)", self.network .. "%1")
+  commands = commands:gsub("127%.0%.0%.1( %-%-tls)", self.host .. "%1")
+    :gsub("127%.0%.0%.1(:710%d%f[%D])", self.host .. "%1")
   self.bash.child:write("failed=0; trap failed=1 ERR\n" .. commands
     .. '\necho "<failed $failed>"\n')
   local out = self.bash:expect "^(.-)<failed "

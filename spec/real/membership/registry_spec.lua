@@ -53,7 +53,7 @@ describe("the embedded registry", function ()
   for _, mode in ipairs { "without TLS", "with TLS" } do
     it("starts, joins, reads and leaves #long #all " .. mode, function ()
       local commands = PAGE:match "```sh\n(.-)```"
-        :gsub("127%.81%.9", site.host:match "(.*)%.")
+        :gsub("127%.0%.0%.1", site.host)
       if mode == "with TLS" then
         local tls = site.dir .. "/own"
         assert(raft.cert.authority { tls = tls, name = "raft" })
