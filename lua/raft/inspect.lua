@@ -15,12 +15,15 @@ local options = require "raft.support.options"
 
 local inspect = {}
 
+local HOLDER_UNKNOWN = 2 ^ 32 -- as in core/os/os.h
+
 --- What a member's directory contains. `luaraft wal --json` has the same keys,
 --- see docs/reference/monitoring.md#inspect-the-write-ahead-log.
 ---@class raft.inspect.Directory
 ---@field dir string the directory
 ---@field held table? not public: a snapshot that upgrade/player.lua has read
----@field holder integer? id of the process that has locked the directory
+---@field holder integer? id of the process that has locked the directory, or
+--- 0 if the system does not name it
 ---@field log table a raft.inspect.Log: what the readable part of the log says
 ---@field segments table[] a raft.inspect.Segment for each log file
 ---@field snapshots table[] a raft.inspect.Snapshot for each snapshot file
@@ -189,6 +192,9 @@ local function read_once(dir, given)
       .. " log"):format(dir), "not_initialised"
   end
   self.holder = survey:holder()
+  if self.holder == HOLDER_UNKNOWN then
+    self.holder = 0
+  end
   self.leftovers = found.leftovers
   local covered = read_snapshots(self, found.snapshots, given.blocks)
   read_segments(self, found.segments, covered)

@@ -123,7 +123,7 @@ end
 ---@return boolean? ok
 ---@return string text the output of the command
 function directory.copy_members(from, to)
-  return shell.finish("mkdir -p -- %s; cp -r -- %s/. %s/members", to, from, to)
+  return shell.finish("mkdir -p -- %s; cp -R -- %s/. %s/members", to, from, to)
 end
 
 --- Saves a run for later study: writes its reports, copies the directory of the

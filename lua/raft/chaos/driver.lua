@@ -16,6 +16,7 @@ local fields = require "raft.chaos.driver.fields"
 local messages = require "raft.support.messages"
 local source_file = require "raft.support.user_code.source"
 local shell = require "raft.support.shell"
+local system = require "raft.support.system"
 
 local driver = {}
 
@@ -112,6 +113,16 @@ local function check_programs(loaded, called, install)
   local missing = loaded.lacks and loaded.lacks()
   if missing then
     error(("driver %s: expected %s"):format(called, missing), 0)
+  end
+end
+
+--- Says why this system cannot run a scenario's driver or application. Without
+--- /proc, a fault would miss some of their processes and connections.
+---@param read table the scenario's options
+---@return string? message nil: it can, or the scenario has neither
+function driver.refusal(read)
+  if (read.driver or read.apps) and system.obstacle() then
+    return "drivers and applications need Linux"
   end
 end
 

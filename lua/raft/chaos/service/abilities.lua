@@ -72,6 +72,10 @@ end
 ---@return Ability[]
 function abilities.of(subject, given)
   local read, source = scenario.resolve(subject)
+  local refusal = driver.refusal(read)
+  if refusal then
+    error(refusal, 0)
+  end
   local cluster, rows = cluster_of(read, source.folder, given), {}
   for _, fault in ipairs(faults.rows) do
     if fault.nemesis then

@@ -6,6 +6,7 @@ local core = require "raft.core"
 local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
 local shell = require "raft.support.shell"
+local system = require "raft.support.system"
 
 local OK, FAILED, USAGE = 0, 1, 2
 local WAIT_MS = 200 -- between two looks for Ctrl-C
@@ -73,12 +74,12 @@ local function choice_of(given)
     bug = given.bug }
 end
 
--- Without a display, xdg-open would start a text browser in this terminal.
 local function open_browser(url)
-  shell.run([[(if [ -n "$BROWSER" ]; then "$BROWSER" %s
-    elif [ "$(uname)" = Darwin ]; then open %s
-    elif [ -n "$DISPLAY$WAYLAND_DISPLAY" ]; then xdg-open %s
-    fi) < /dev/null > /dev/null 2>&1 &]], url, url, url)
+  local browser = os.getenv "BROWSER" or ""
+  if browser == "" then
+    browser = system.browser() or "true"
+  end
+  shell.run("%s %s < /dev/null > /dev/null 2>&1 &", browser, url)
 end
 
 local function serve(console, play, given)

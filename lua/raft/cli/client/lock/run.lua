@@ -22,6 +22,7 @@ local link = require "raft.cli.client.lock.link"
 local period = require "raft.cli.client.lock.period"
 local posix = require("raft.core").posix
 local signals = require "raft.cli.signals"
+local system = require "raft.support.system"
 
 local cli_lock = {}
 
@@ -157,6 +158,10 @@ end
 ---@param context raft.cli.Context
 ---@return integer exit_code
 function cli_lock.run(console, given, context)
+  if system.obstacle() then
+    return context:fail("needs Linux, to stop all of the command's processes"
+      .. " when the lock is lost")
+  end
   warn_of_taken_words(console, given, context.words)
   local job = prepare()
   given.owner = given.owner or ("%s:%d"):format(posix.gethostname(), job.pid)
