@@ -15,8 +15,6 @@ local options = require "raft.support.options"
 
 local inspect = {}
 
-local HOLDER_UNKNOWN = 2 ^ 32 -- as in core/os/os.h
-
 --- What a member's directory contains. `luaraft wal --json` has the same keys,
 --- see docs/reference/monitoring.md#inspect-the-write-ahead-log.
 ---@class raft.inspect.Directory
@@ -192,7 +190,7 @@ local function read_once(dir, given)
       .. " log"):format(dir), "not_initialised"
   end
   self.holder = survey:holder()
-  if self.holder == HOLDER_UNKNOWN then
+  if self.holder == 2 ^ 32 then -- OS_HOLDER_UNKNOWN of core/os/os.h
     self.holder = 0
   end
   self.leftovers = found.leftovers
