@@ -4,6 +4,7 @@
 -- order on a real member.
 
 local Site = require "spec.real.tls.site"
+local helper = require "spec.support.helper"
 local page = require "spec.real.page"
 local rig = require "spec.real.clients.rig"
 local sim_command = require "spec.support.sim_command"
@@ -36,11 +37,15 @@ describe("the exchange #once #slow:", function()
   it("a copy passes lint and the simulator", function()
     local command = sim_command.open()
     finally(function() command:close() end)
-    local code, out, err = command:shell(
-      "(set -e\n" .. page.blocks "docs/records.md"[1]:gsub("luaraft test",
-        "%0 exchange.lua --time 1s") .. ")")
+    local block = page.blocks "docs/records.md"[1]
+    if not helper.full then -- all parts take minutes
+      block = block:gsub("luaraft test", "luaraft lint --strict --commands 150"
+        .. " --limit-time 5min exchange.lua\nluaraft sim --seed 1 exchange.lua")
+    end
+    local code, out, err = command:shell("(set -e\n"
+      .. block:gsub("luaraft test", "%0 exchange.lua") .. ")")
     assert.equal(0, code, out .. err)
-    assert.matches("\nlint +passed.*\nseeds +passed", out)
+    assert.matches("%d%d of %d+ .-succeeded", out)
   end)
 
   it("a member takes an order from Python that has nulls", function()

@@ -26,6 +26,8 @@ local tools = {}
 local BUSTED = 'PATH="$PATH":%s; busted --version > /dev/null 2>&1'
   .. " || unset LUA_PATH LUA_CPATH; exec busted --output=TAP %s %s"
 local BUSTED_CONFIG = input.here() .. "../../begin/template/busted.txt"
+-- If its time ran out, lint would warn of handlers that it has not reached.
+local LINT = { "lint", "--strict", "--limit-time", "5min" }
 local VERDICTS = { [0] = "passed", [1] = "failed", [3] = "inconclusive" }
 local POLL_US = 100000
 local READS_MAX = 1000 -- pieces of a stream that are kept, of up to 64 KiB
@@ -113,7 +115,7 @@ end
 ---@param show fun() shows the progress
 ---@return raft.cli.test.Case
 function tools.lint(path, show)
-  local code, out, err = luaraft({ "lint", "--strict", "--", path }, show)
+  local code, out, err = luaraft({ LINT, "--", path }, show)
   return case_of(code, out ~= "", out .. err)
 end
 
@@ -122,8 +124,7 @@ end
 ---@param show fun() shows the progress
 ---@return string?
 function tools.save_lint(path, show)
-  local _, out = luaraft({ "lint", "--strict", "--save", "--json", "--", path },
-    show)
+  local _, out = luaraft({ LINT, "--save", "--json", "--", path }, show)
   return ((last_object(out) or {}).finding or {}).saved
 end
 
