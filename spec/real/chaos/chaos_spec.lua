@@ -445,6 +445,15 @@ end }
     end)
   end
 
+  it("counts the failure of an earlier file after Ctrl-C", function ()
+    local pid = runs:start(runs:scenario("fails",
+      'return raft.scenario { nodes = 1, run = function() error "no" end }')
+      .. " " .. runs:scenario("waits", WAITS))
+    Runs.wait("three members, one of them paused", all_run)
+    Cluster.sh("kill -INT " .. pid)
+    assert.equal(1, (runs:finish()))
+  end)
+
   it("leaves nothing behind when it is killed itself", function ()
     local pid = runs:start(runs:scenario("waits", WAITS))
     Runs.wait("three members, one of them paused", all_run)

@@ -46,7 +46,7 @@ local command = {
     [1] = "A check has failed, or a run could not start.",
     [2] = "Wrong usage, or a mistake in a file.",
     [3] = "Inconclusive: the scenario is not applicable, a check could not"
-      .. " decide, or Ctrl-C has ended the run.",
+      .. " decide, or Ctrl-C came before any failure.",
   },
   runs_user_code = true,
 }

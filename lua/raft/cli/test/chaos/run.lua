@@ -85,7 +85,7 @@ local function run_all(io, list, given)
     io.progress(nil)
     if core.sim_interrupted() then -- which has also caused any error
       io.err("luaraft chaos: interrupted; " .. totals.last_line(given.all))
-      code = ok and exit_code.worse(one, UNKNOWN) or UNKNOWN
+      code = exit_code.worse(exit_code.worse(code, ok and one or OK), UNKNOWN)
       return given.suite:close(io, code, "interrupted")
     elseif not ok then
       local text = tostring(one):gsub("[\r\n]+", " ")
