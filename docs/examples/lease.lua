@@ -46,4 +46,8 @@ end
 function Lease:snapshot() return self.lease end
 function Lease:restore(image) self.lease = image end
 
+function Lease.commands(random) -- for tests
+  return { "acquire", random(2) == 1 and "ann" or "bob", random(1000000) }
+end
+
 return Lease

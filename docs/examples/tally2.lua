@@ -12,4 +12,5 @@ function Tally:restore(image) self.state = image end
 function Tally:migrate(image, from)
   self:restore(from.version == 1 and { sum = image } or image)
 end
+function Tally.commands(random) return random(100) end -- for tests
 return Tally
