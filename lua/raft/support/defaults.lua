@@ -42,7 +42,7 @@ defaults.ROWS = {
   { since = "1.7", rule = "settings", value = 6,
     text = "Simulated members have settings 6, unless you choose others." },
   { since = "1.7", rule = "retypes",
-    text = "In each seed of a machine, a [guessed argument](testing.md"
+    text = "In `lint` and each seed, a [guessed argument](testing.md"
       .. "#guessed-arguments) that is always refused changes its type." },
 
   { since = "1.6", doubt = "no_write",

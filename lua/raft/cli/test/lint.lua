@@ -42,7 +42,7 @@ local command = {
     flags.with(flags.MACHINE_OPTIONS,
       { alias = "--options", implied = "with --replay, the stored options" }),
     flags.REPLAY_MEMORY, flags.NO_SANDBOX, flags.STRICT, cli_coverage.FLAGS,
-    { "--json", "Print JSON." },
+    flags.DEFAULTS, { "--json", "Print JSON." },
   },
   exit_codes = {
     [0] = "No problem was found.",
@@ -79,6 +79,9 @@ local function finding_line(report, given)
   if given.machine_options then
     options = " --machine-options "
       .. shell.typed(json.encode(given.machine_options.value))
+  end
+  if given.defaults then
+    options = options .. " --defaults " .. given.defaults
   end
   if report.search then
     options = options .. " " .. search_option(report, given)
@@ -229,7 +232,7 @@ function command.run(console, given, context)
   local report, message = require("raft.lint").run {
     machine = given.machine, commands = given.commands, seed = given.seed,
     time = given.limit_time, sandbox = not given.no_sandbox,
-    strict = given.strict, progress = progress,
+    strict = given.strict, defaults = given.defaults, progress = progress,
     search = given.search, search_calls = given.search_calls,
     search_steps = given.search_steps,
     machine_options = given.machine_options and given.machine_options.value,
