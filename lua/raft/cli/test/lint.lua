@@ -75,13 +75,10 @@ local function finding_line(report, given)
     text = ("%s [entry %d, command %s%s]"):format(text, finding.index,
       finding.shown, finding.caller and ", as " .. finding.caller or "")
   end
-  local options = ""
+  local options = given.defaults and " --defaults " .. given.defaults or ""
   if given.machine_options then
-    options = " --machine-options "
+    options = options .. " --machine-options "
       .. shell.typed(json.encode(given.machine_options.value))
-  end
-  if given.defaults then
-    options = options .. " --defaults " .. given.defaults
   end
   if report.search then
     options = options .. " " .. search_option(report, given)

@@ -2,6 +2,7 @@
 --
 -- test.lua - the command luaraft test.
 
+local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
 
 ---@class raft.cli.command.test: raft.cli.Command
@@ -17,6 +18,7 @@ local command = {
       args = "?", action = function(given, _, words)
         given.view = words[1] or ""
       end },
+    flags.MACHINE_OPTIONS,
     { "--junit FILE", "Write the results as JUnit XML.", is_output = true },
     { "--json", "Print JSON." },
   },

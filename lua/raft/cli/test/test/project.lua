@@ -4,6 +4,7 @@
 -- it will find them.
 
 local Source = require "raft.cli.begin.dev.source"
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local kind = require "raft.scenario.kind"
@@ -12,6 +13,7 @@ local output = require "raft.support.output"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
 local shell = require "raft.support.shell"
+local source = require "raft.support.user_code.source"
 local subject = require "raft.machine.subject"
 
 local project = {}
@@ -20,6 +22,7 @@ local project = {}
 ---@field path string
 ---@field is_spec boolean?
 ---@field options table? of a scenario that loads
+---@field machine_options any? of a machine
 ---@field machine string? of a kept failure: the name of its machine's file
 ---@field verdict string? it cannot run: "skipped" or "error"
 ---@field text string? why
@@ -67,34 +70,56 @@ local function add_test(found, path)
   return true
 end
 
+-- A machine that does not start has no failing calls, so nothing is kept.
+local function start_problem(machine, options)
+  local _, message = bare.read({ machine = machine, options = options }, nil,
+    function() end)
+  return message and bare.reason(message)
+end
+
 -- Only its text tells a broken machine from a script, which must not be run.
-local function add_machines(found)
+local function is_broken(path)
+  local text = input.read(path) or ""
+  return not source.compile(path) or text:find "raft%.service%f[%W]"
+    or text:find "function [%w_]+[.:]apply%("
+end
+
+local function add_machines(found, options)
   local machines, problems = Source.list()
-  for at, path in ipairs(machines) do
-    found.machines[at] = { path = path }
+  for _, path in ipairs(machines) do
+    problems[path] = start_problem(path, options)
+    if not problems[path] then
+      table.insert(found.machines, { path = path, machine_options = options })
+    end
   end
   for path, message in ordered.pairs(problems) do
-    local text = input.read(path) or ""
-    local is_broken = text:find "raft%.service%f[%W]" or text:find ":apply%("
-    table.insert(found.machines, { path = path, verdict = is_broken and "error"
-      or "skipped", text = "it does not load as a machine: " .. message })
+    table.insert(found.machines, { path = path, verdict = is_broken(path)
+      and "error" or "skipped", text = "not a working machine: " .. message })
   end
 end
 
-local function add_named(found, path)
+local function add_named(found, path, options)
   local machine, file = subject.find(path)
-  local what, message = kind.of(machine and file or path, true, machine)
-  table.insert(what == "options" and found.scenarios or found.machines,
-    { path = path, verdict = not what and "error" or nil,
-      text = not what and message or nil })
+  local what, loaded = kind.of(machine and file or path, true, machine)
+  if what == "options" then
+    return table.insert(found.scenarios, { path = path })
+  end
+  local problem = not what and loaded or start_problem(machine or path, options)
+  table.insert(found.machines, { path = path, machine_options = options,
+    verdict = problem and "error", text = problem })
 end
 
 --- Sorts files into the parts of the test. A machine brings its kept failures.
 ---@param paths string[] none: all of the current directory
+---@param options any for the machines
 ---@return table<"kept"|"specs"|"machines"|"scenarios", raft.cli.test.File[]>
-function project.find(paths)
+function project.find(paths, options)
   local all = { kept = {}, specs = {}, machines = {}, scenarios = {} }
-  for _, path in ipairs(list_lua("spec/", DEPTH_MAX, list_lua("", 0, {}))) do
+  local listed = list_lua("", 0, {})
+  for _, folder in ipairs { "spec/", "test/", "tests/" } do
+    list_lua(folder, DEPTH_MAX, listed)
+  end
+  for _, path in ipairs(listed) do
     if path:find "^spec/" or path:find "_spec%.lua$" then
       add_test(all, path)
     end
@@ -107,13 +132,13 @@ function project.find(paths)
     end
   end
   if not paths[1] then
-    add_machines(all)
+    add_machines(all, options)
     return all
   end
   local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
   for _, path in ipairs(paths) do
     if not add_test(found, path) then
-      add_named(found, path)
+      add_named(found, path, options)
       for _, file in ipairs(all.kept) do
         if file.machine == project.name(path) then
           table.insert(found.kept, file)

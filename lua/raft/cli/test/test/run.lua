@@ -12,6 +12,8 @@ local tools = require "raft.cli.test.test.tools"
 
 local cli_test = {}
 
+local SCENARIOS = "scenarios/" -- owns the kept failures that name no machine
+
 -- The highest rank decides. 'junit' is a failure of sim/suite.lua.
 local VERDICTS = {
   skipped = { rank = 1, code = 2, junit = "not applicable" },
@@ -47,6 +49,10 @@ local function simulate(self, file, words, show)
   local case, result = tools.sim(file, words, show)
   local files, seed = result.files or {}, (result.failure or {}).seed
   keep(case, files.small or files.spec)
+  if case.saved and (result.driven or {}).is_guessed then
+    case.output = case.output .. "its calls are guesses; if no client makes"
+      .. " them, delete it, and give the machine a function commands(random)\n"
+  end
   if case.verdict == "failed" and not files.spec then
     self.failed = self.failed or { file = case.saved and { path = case.saved }
       or file, words = seed and not case.saved and { "--seed", seed } }
@@ -66,7 +72,7 @@ local function test_kept(self, file, show)
   local case = file.is_spec and tools.busted({ "--", file.path }, show)
     or simulate(self, file, { "--no-shrink" }, show)
   if case.verdict == "failed" then
-    self.failing[file.machine or ""] = file.path
+    self.failing[file.machine or SCENARIOS] = file.path
   end
   return case
 end
@@ -76,14 +82,14 @@ local function test_specs(_, file, show)
 end
 
 local function test_lint(self, file, show)
-  self.linted[file] = waits_for_fix(self, file) or tools.lint(file.path, show)
+  self.linted[file] = waits_for_fix(self, file) or tools.lint(file, show)
   return self.linted[file]
 end
 
 local function test_seeds(self, file, show)
-  local time = self.given.time
-  if waits_for_fix(self, file) then
-    return waits_for_fix(self, file)
+  local time, skipped = self.given.time, waits_for_fix(self, file)
+  if skipped then
+    return skipped
   end
   local case, result = simulate(self, file,
     time and { "--time", time, "--search", time } or {}, show)
@@ -91,7 +97,7 @@ local function test_seeds(self, file, show)
   -- A spec is the second choice: it needs busted, and cannot be drawn.
   if self.linted[file].verdict == "failed" and not case.saved
      and not core.sim_interrupted() then
-    keep(case, tools.save_lint(file.path, show))
+    keep(case, tools.save_lint(file, show))
   end
   if search and search.ended == "failure" then
     self.searched[file], case = case, { verdict = "passed" }
@@ -116,7 +122,7 @@ end
 local function test_scenario(self, file, show)
   local time = not (file.options or {}).seed and self.given.time
   return (simulate(self, file, { time and { "--time", time } or {},
-    (self.failing[""] or not time) and "--no-shrink" or nil }, show))
+    time and not self.failing[SCENARIOS] and {} or "--no-shrink" }, show))
 end
 
 -- ---- parts -----------------------------------------------------------------
@@ -235,7 +241,7 @@ function cli_test.run(console, given)
     failing = {}, -- kept failures that fail, by the name of their machine
     linted = {}, searched = {} } -- cases, by machine
   prints.mute(true)
-  local found = project.find(given.files)
+  local found = project.find(given.files, (given.machine_options or {}).value)
   prints.mute(false)
   core.sim_interrupt(true, true)
   run_parts(self, found)

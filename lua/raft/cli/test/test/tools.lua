@@ -27,7 +27,7 @@ local BUSTED = 'PATH="$PATH":%s; busted --version > /dev/null 2>&1'
   .. " || unset LUA_PATH LUA_CPATH; exec busted --output=TAP %s %s"
 local BUSTED_CONFIG = input.here() .. "../../begin/template/busted.txt"
 -- If its time ran out, lint would warn of handlers that it has not reached.
-local LINT = { "lint", "--strict", "--limit-time", "5min" }
+local LINT = { "lint", "--limit-time", "5min" }
 local VERDICTS = { [0] = "passed", [1] = "failed", [3] = "inconclusive" }
 local POLL_US = 100000
 local READS_MAX = 1000 -- pieces of a stream that are kept, of up to 64 KiB
@@ -77,8 +77,13 @@ local function case_of(code, has_result, output)
   return case
 end
 
-local function luaraft(words, show)
-  return execute(shell.line("exec %s %s", jobs.command(), words), "INT", show)
+local function luaraft(words, file, show)
+  local options = file.machine_options
+  return execute(shell.line("exec %s %s --strict --defaults %s %s -- %s",
+    jobs.command(), words,
+    (file.options or {}).defaults or defaults.VERSIONS[#defaults.VERSIONS],
+    options == nil and {} or { "--machine-options", json.encode(options) },
+    file.path), "INT", show)
 end
 
 local function last_object(out)
@@ -111,20 +116,20 @@ function tools.busted(words, show)
   return case
 end
 
----@param path string
+---@param file raft.cli.test.File
 ---@param show fun() shows the progress
 ---@return raft.cli.test.Case
-function tools.lint(path, show)
-  local code, out, err = luaraft({ LINT, "--", path }, show)
+function tools.lint(file, show)
+  local code, out, err = luaraft(LINT, file, show)
   return case_of(code, out ~= "", out .. err)
 end
 
 --- Repeats a run of lint that has failed, and returns the spec that it saves.
----@param path string
+---@param file raft.cli.test.File
 ---@param show fun() shows the progress
 ---@return string?
-function tools.save_lint(path, show)
-  local _, out = luaraft({ LINT, "--save", "--json", "--", path }, show)
+function tools.save_lint(file, show)
+  local _, out = luaraft({ LINT, "--save", "--json" }, file, show)
   return ((last_object(out) or {}).finding or {}).saved
 end
 
@@ -134,10 +139,7 @@ end
 ---@return raft.cli.test.Case
 ---@return table result the line of --json; empty if there is none
 function tools.sim(file, words, show)
-  local version = (file.options or {}).defaults
-    or defaults.VERSIONS[#defaults.VERSIONS]
-  local code, out, err = luaraft({ "sim", words, "--strict", "--json",
-    "--defaults", version, "--", file.path }, show)
+  local code, out, err = luaraft({ "sim", words, "--json" }, file, show)
   local result = last_object(out)
   local case = case_of(code, result, err)
   if result and result.verdict == "not_applicable" and file.options then

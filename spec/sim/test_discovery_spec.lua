@@ -1,0 +1,82 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft test: which files it takes for machines and specs, and how it starts
+-- a machine.
+
+local json = require "raft.support.json"
+local sim_command = require "spec.support.sim_command"
+
+describe("luaraft test #once", function()
+  local project
+
+  before_each(function()
+    project = sim_command.open()
+    project:shell "mkdir scenarios"
+    project:write("scenarios/ok.lua",
+      'return require("raft").scenario { seed = 1, run = function() end }')
+  end)
+  after_each(function() project:close() end)
+
+  -- Returns the exit code, the verdicts of one part by file, and the text.
+  local function test(part, words)
+    local code, out, err = project:shell(("PATH=$PWD:$PATH %s test --json %s")
+      :format(project:words(), words or ""))
+    local verdicts = {}
+    for _, case in ipairs(select(2, assert(json.decode(out))).cases) do
+      if case.part == part then
+        verdicts[case.file or "-"] = case.verdict
+      end
+    end
+    return code, verdicts, err
+  end
+
+  it("takes no client for a machine, and runs none", function()
+    project:write("app.lua", [[
+      io.open("ran", "w"):close()
+      require("form"):apply "raft.services"]])
+    project:write("class.lua", "return { new = function() return {} end }")
+    local code, verdicts, err = test "lint"
+    assert.same({ 0, { ["app.lua"] = "skipped", ["class.lua"] = "skipped" } },
+      { code, verdicts }, err)
+    assert.equal(1, (project:shell "test -e ran"))
+  end)
+
+  it("does not pass a plain machine that does not load", function()
+    project:write("syntax.lua", "return { apply = function() end end }")
+    project:write("typo.lua", "local M = {}\nfunction N.apply() end\nreturn M")
+    local code, verdicts = test "lint"
+    assert.same({ 2, { ["syntax.lua"] = "error", ["typo.lua"] = "error" } },
+      { code, verdicts })
+  end)
+
+  it("runs the specs in test/, and skips them if they have no test", function()
+    project:write("busted", "#!/bin/sh\necho 1..0")
+    project:shell "chmod +x busted; mkdir test; touch test/a_spec.lua"
+    assert.same({ ["test/a_spec.lua"] = "skipped" }, (select(2, test "specs")))
+  end)
+
+  it("says that a kept failure has only guessed calls", function()
+    local tally = require("raft.support.input").read "docs/examples/tally.lua"
+    project:write("t.lua", (tally:gsub("function Tally.commands[^\n]*", "")))
+    assert.matches("its calls are guesses", (select(3, test "seeds")))
+  end)
+
+  it("gives a service its options, and arguments that it accepts", function()
+    project:write("s.lua", [[
+local S = require("raft.service").new()
+function S:init(options) self.most = options.most end
+function S.command:park(minutes)
+  if type(minutes) ~= "number" then self:refuse("invalid", "no number") end
+  return math.min(minutes, self.most)
+end
+return S]])
+    for _, words in ipairs { "", "s.lua" } do
+      local code, verdicts, err = test("lint", words)
+      assert.same({ 2, { ["s.lua"] = "error" } }, { code, verdicts })
+      assert.not_matches("kept as", err)
+    end
+    local code, verdicts, err = test("lint",
+      [[--time 300ms --machine-options '{"most": 9}']])
+    assert.same({ 0, { ["s.lua"] = "passed" } }, { code, verdicts }, err)
+  end)
+end)
