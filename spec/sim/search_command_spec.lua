@@ -175,6 +175,25 @@ describe("the search of luaraft sim #once", function()
     assert.matches("is broken", out)
   end)
 
+  it("has its own verdict in luaraft test, which keeps its failure", function()
+    command:write("door.lua", DOOR:format(BREAKS))
+    local _, out = command:shell(command:words() .. " test")
+    assert.matches("\nseeds +passed.*\nsearch +failed.*kept as scenarios/", out)
+  end)
+
+  it("gives --defaults to its workers", function()
+    local race = stub(jobs, "race")
+    finally(function() race:revert() end)
+    local line
+    race.invokes(function(lines) line = shell.line("%s", lines[1]).text end)
+    local cores = stub(jobs, "cores").returns(2)
+    require("raft.cli.test.sim.search").run({ words = {}, label = "",
+      seeds = { first = 1, last = 1 } }, {}, { search = 1, search_seed = 1,
+      defaults = "1.6" }, function() end)
+    cores:revert()
+    assert.matches("%-%-defaults 1.6", line)
+  end)
+
   it("keeps one worker's failure if another one dies", function()
     local open, run = stub(shell, "open"), stub(shell, "run")
     finally(function() open:revert(); run:revert() end)
