@@ -124,8 +124,8 @@ local function may_call(directory, name)
   return false
 end
 
---- Checks that only core/uv prints, exits, or reads the environment, clocks,
--- files or random numbers.
+--- Checks that only core/uv and core/os print, exit, or read the environment,
+-- clocks, files or random numbers.
 function object.calls(symbols)
   local found, ours = {}, {}
   for _, symbol in ipairs(symbols) do
@@ -136,7 +136,7 @@ function object.calls(symbols)
   for _, symbol in ipairs(symbols) do
     local directory = symbol.file:match("core/([%w_]+)/")
     if symbol.kind == "U" and directory and directory ~= "uv"
-       and not ours[symbol.name]
+       and directory ~= "os" and not ours[symbol.name]
        and not may_call(directory, symbol.name) then
       found[#found + 1] = { path = symbol.file,
         text = "core/" .. directory .. " must not call " .. symbol.name }
