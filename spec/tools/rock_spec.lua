@@ -126,10 +126,22 @@ describe("the rock #once", function ()
         assert.matches(("\n-Wl,-rpath,%s/own/lib64\n"):format(dir),
           run("cat %s/own/ld.log; rm %s/own/ld.log", dir, dir), 1, true)
       end
-      finds_own(("LIBUV_DIR=%s/own"):format(dir))
+      finds_own(("LIBUV_DIR=%s//own/"):format(dir))
       write(config, before .. ("external_deps_dirs = { '/absent', '%s/own' }")
         :format(dir))
       finds_own ""
+      -- The named directory is also the first that luarocks would guess.
+      write(config, before .. ("external_deps_dirs = { '%s/own', '/usr' };"
+        .. " external_deps_subdirs = { lib = { 'lib64', 'lib', 'lib/%s' } }")
+        :format(dir, run "gcc -print-multiarch":match "%S*"))
+      finds_own(("LIBUV_DIR=/usr LIBUV_LIBDIR=%s/own/lib64"):format(dir))
+      run("cd %s/own; mkdir -p deep/h; mv include/uv.h deep/h", dir)
+      write(config, before .. ("external_deps_dirs = { '%s/own/deep' };"
+        .. " external_deps_subdirs = { include = { 'none', 'h' },"
+        .. " lib = { 'none', '../lib64' } }"):format(dir))
+      builds("checkout", "make", "own/ld")
+      assert.matches("/own/deep/../lib64\n", run("cat %s/own/ld.log", dir), 1,
+        true)
     end)
 
     it("names each library that is not where the user says", function ()
@@ -143,7 +155,8 @@ describe("the rock #once", function ()
 
     it("takes LDFLAGS, and /usr/include after the compiler's own", function ()
       run("rm -f %s/cc.log", dir)
-      builds("checkout", "make LDFLAGS=-Wl,-O1")
+      assert.is_nil(run("cd %s/checkout; LDFLAGS=-Wl,-O1 %s make CC=%s/cc"
+        .. " LD=%s/cc 2>&1", dir, luarocks, dir, dir):find "unmatched")
       local log = run("cat %s/cc.log", dir)
       assert.matches("\n-Wl,-O1\n-o\n./raft/core.so\n", log, 1, true)
       assert.matches("\n-idirafter\n/usr/include\n", log, 1, true)
