@@ -73,7 +73,10 @@ end
 ---@return integer? microseconds nil: no such timer is set
 function private.time_left(state, kind)
   local own, least = private.of(state), nil
-  for place, timer in next, own and own.timers.due or {} do
+  if not own then
+    return nil
+  end
+  for place, timer in next, own.timers.due or {} do
     local clock = place:sub(1, 1) -- see service/timers.lua
     local now = clock == "s" and own.timers.steady or own.timers.wall
     if timer[1] == kind and clock ~= "f" then

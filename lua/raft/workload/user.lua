@@ -58,7 +58,7 @@ function User:call(op, verb, value, given)
       :format(op[1], code), 0)
   else
     record:info(number, cluster:now(), code)
-    self.process = history.next_process(self.process)
+    self.process = history.next_process(self.process --[[@as integer]])
   end
   return ok, result, code, detail
 end
@@ -139,7 +139,7 @@ end
 --- Stays away for a while, and comes back under a new name.
 function User:restart()
   self:pause(self.options.ttl)
-  self.process = history.next_process(self.process)
+  self.process = history.next_process(self.process --[[@as integer]])
 end
 
 --- Gets a lock or a job, unless the client dies or gives up first. One that

@@ -56,7 +56,7 @@ function origins.learn(handlers, runner, played)
     if message then
       break
     end
-    local _, arguments = call_arguments.of_step({ value = call,
+    local _, arguments = call_arguments.of_step({ value = call, seed = 0,
       verb = is_question and "query" or "propose" }, handlers)
     for _, argument in ipairs(commands.bits and arguments or {}) do
       local value = argument.holder[argument.key]

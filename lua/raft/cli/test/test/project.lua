@@ -73,7 +73,7 @@ end
 -- A machine that does not start has no failing calls, so nothing is kept.
 local function start_problem(machine, options)
   local _, message = bare.read({ machine = machine, options = options }, nil,
-    function() end)
+    function() return true end)
   return message and bare.reason(message)
 end
 
