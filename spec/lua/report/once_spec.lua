@@ -87,6 +87,8 @@ describe("workload.exactly_once", function()
   it("finds an effect that nobody asked for", function()
     assert.equal("no operation 7 was sent, but it has 1 effect",
       shop(1, { true }, late(7, 0, 0)).violation.text)
+    assert.equal("no operation \\x1B[2J was sent, but it has 1 effect",
+      shop(1, { true }, late("\27[2J", 0, 0)).violation.text)
   end)
 
   it("waits for unfinished jobs, and then for the quiet time", function()

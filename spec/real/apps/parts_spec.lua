@@ -55,6 +55,22 @@ describe("a part of an application #once", function()
     end]])
   end)
 
+  it("expands the defaults of variables as a shell does", function()
+    run(0, [[env = { A = "${PORT:-1} ${NO_SUCH:-${PORT:?unset}}0 $${PORT:-1}"
+      .. " ${LUARAFT_TLS:-a}${LUARAFT_TLS-b} ${PATH:+c}${NO_SUCH+d}" },
+    apps = { api = part {} }, run = function(cluster)
+      local port, got = api(cluster, "GET", "/PORT"), api(cluster, "GET", "/A")
+      assert(got == port .. " " .. port .. "0 ${PORT:-1} a c", got)
+    end]])
+  end)
+
+  it("is not set up if its store cannot start", function()
+    assert.matches("member 1 has ended; its log ends with: why", run(1, [[
+    driver = { name = "broken",
+      start = function() return { "sh", "-c", "echo why; exit 1" } end },
+    apps = { api = part { setup = { "false" } } }, run = print]]))
+  end)
+
   it("names a failed setup and an unknown variable #all", function()
     assert.matches("api: its set%-up has ended with exit 1", run(1,
       'apps = { api = part { setup = { "false" } } }, run = print'))
