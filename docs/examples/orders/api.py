@@ -4,7 +4,6 @@
 import json
 import os
 import time
-import uuid
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 
@@ -12,7 +11,7 @@ from store import MISTAKE, store
 
 
 def accept(order: int) -> bool:
-    key = str(uuid.uuid4())
+    key = f"order-{order}"  # the same if the customer repeats the order
     for _ in range(10):
         try:
             store.put(order, None if MISTAKE == "retry" else key)

@@ -10,7 +10,10 @@ return raft.scenario {
            worker = { "python3", "worker.py", count = 2 } },
   workload = raft.workload.exactly_once {
     call = function(_, id, cluster)
-      return cluster:http("api", "POST", "/orders", { id = id }) == 200
+      for _ = 1, 3 do
+        local status = cluster:http("api", "POST", "/orders", { id = id })
+        if status == 200 then return true end
+      end
     end,
     effects = function(_, cluster)
       local status, state = cluster:http("api", "GET", "/orders")
