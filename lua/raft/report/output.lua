@@ -11,6 +11,8 @@ report_output.style = [==[
 #output label { margin-left: auto; font-weight: 400; color: var(--soft); }
 #output div { max-height: 260px; overflow: auto; }
 #output tr { cursor: pointer; }
+#output .followed { color: var(--bad); }
+#output .followed td { background: var(--fault); }
 #output td { white-space: nowrap; }
 #output td:last-child { white-space: pre-wrap; width: 100%;
   unicode-bidi: plaintext;

@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- tour.lua - the table of a tour, at the top of the HTML page. A cell links to
--- the time of its visit, in the form that lanes/view.js reads.
+-- the time of its fault, in the form that lanes/view.js reads.
 
 local grid = require "raft.tour.grid"
 local markup = require("raft.support.printable").markup
 
 local report_tour = {}
 
-local MARGIN_US = 1000 * 1000 -- shown before and after a visit
+local WIDTH_US = 3 * 1000 * 1000 -- of the view around a fault
+local COUNTS_LEGEND = '"3 of 4": three of four faults met a job in progress.'
 
 report_tour.style = [==[
 #tour { margin: 10px 0 0; overflow-x: auto; }
@@ -16,21 +17,20 @@ report_tour.style = [==[
 #tour th, #tour td { position: static; padding: 3px 24px 3px 8px;
   white-space: nowrap; cursor: auto; }
 #tour a { color: inherit; }
-#tour td a { display: block; }
 #tour .ok { color: var(--ok); }
 #tour .open { color: var(--unknown); }
 #tour .bad { color: var(--bad); background: var(--fault); font-weight: 650; }
 #tour p { margin: 6px 8px 0; }
-#tour small { color: var(--soft); }
+#tour small { color: var(--soft); font-weight: 400; }
 ]==]
 
 local function link(cell, text)
   if not cell.from_us then
     return markup(text)
   end
-  local to = cell.to_us or cell.at_us or cell.from_us
-  return ('<a href="#t=%.0fus&amp;w=%.0fus">%s</a>'):format(
-    (cell.from_us + to) / 2, to - cell.from_us + 2 * MARGIN_US, markup(text))
+  return ('<a href="#t=%.0fus&amp;w=%dus" data-operation="%s">%s</a>'):format(
+    cell.at_us or cell.from_us, WIDTH_US, markup(cell.operation or ""),
+    markup(text))
 end
 
 local function cell_html(cell)
@@ -38,7 +38,10 @@ local function cell_html(cell)
     return "<td>-</td>"
   end
   local class = cell.is_bad and "bad" or cell.verdict == "ok" and "ok" or "open"
-  return ('<td class="%s">%s</td>'):format(class, link(cell, grid.label(cell)))
+  local counts = cell.injections
+    and (" <small>%d of %d</small>"):format(cell.mid_job, cell.injections)
+  return ('<td class="%s">%s%s</td>'):format(class,
+    link(cell, grid.label(cell)), counts or "")
 end
 
 ---@param run Run
@@ -67,8 +70,9 @@ function report_tour.section(run)
         link(cell, cell.row .. " " .. cell.fault), markup(cell.text)))
     end
   end
-  return ("%s<p><small>%s</small></p></section>"):format(
-    table.concat(parts, "\n"), markup(grid.LEGEND))
+  return ("%s<p><small>%s %s</small></p></section>"):format(
+    table.concat(parts, "\n"), markup(grid.LEGEND),
+    run.tour[1].injections and COUNTS_LEGEND or "")
 end
 
 return report_tour

@@ -6,6 +6,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Simulation = require "raft.sim.simulation"
+local guilty = require "raft.scenario.result.guilty"
 local json = require "raft.support.json"
 local raft = require "raft"
 local report = require "raft.report"
@@ -362,6 +363,40 @@ describe("the HTML report in a browser #once #all", function()
         { found.seen, found.row, found.fault, found.asked })
       assert.matches("the &lt;same&gt; index", dom, 1, true)
     end)
+
+  it("opens at the fault of a tour, and marks its operation's lines", function()
+    local run = { nodes = 1, now = 60000000, records = {}, operations = {},
+      tour = {} }
+    for i, text in ipairs { "took 1007.", "took 10071", "paid 1008", "end" } do
+      run.records[i] = { time = i * 10000000, member = 1, kind = "service.log",
+        fields = { text = text } }
+    end
+    for i = 1, 2 do
+      run.tour[i] = { row = "row" .. i, fault = "kill", verdict = "lost",
+        operation = tostring(1006 + i), from_us = 0, at_us = i * 20000000 }
+    end
+    for i = 1, 8 do -- two more than a client has rows
+      run.operations[i] = { client = 1, f = "busy", from = 19000000,
+        to = 21000000, outcome = "ok" }
+    end
+    guilty.show(run, { violation = { operation = 1 }, history = {
+      operations = { { f = "call", input = 1007, call_time = 1000000 } } } })
+    assert.equal(22000000, run.focus.to)
+    local found, complaints = open(run, [[
+      const marked = () => [...document.querySelectorAll(".followed")]
+        .map(row => row.lastChild.textContent).join();
+      out.first = (view.from + view.to) / 2 + " " + marked();
+      let labels = 0;
+      ctx.fillText = label => { labels += label.startsWith("busy"); };
+      await later();
+      out.labels = labels;
+      document.querySelectorAll("#tour a")[1].click();
+      await later();
+      out.second = marked();]])
+    assert.same({}, complaints)
+    assert.same({ "20000000 took 1007.", 6, "paid 1008" },
+      { found.first, found.labels, found.second })
+  end)
 
   it("of 100,000 records draws only what is in view #full", function()
     local cluster = sim.new(sim.mix(sim.profiles.everything, { seed = 5,

@@ -202,6 +202,7 @@ function pack(list, most) {
     let row = ends.findIndex(end => end <= item.from);
     if (row < 0) row = ends.length < most ? ends.length : most - 1;
     item.row = row;
+    item.overlaps = ends[row] > item.from; // so it gets no label
     ends[row] = Math.max(ends[row] || 0,
       item.to === undefined ? D.to : item.to);
   }

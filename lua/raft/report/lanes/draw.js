@@ -174,7 +174,7 @@ function drawFaults() {
           colours.faultline, 1.5, [3, 2]);
       }
     }
-    labelFault(f, x0, x1, y + 12);
+    if (!f.overlaps) labelFault(f, x0, x1, y + 12);
   }
 }
 function drawViolation() {
@@ -315,8 +315,10 @@ function drawOperation(c, o) {
     ctx.fill();
   }
   ctx.font = "11px system-ui, " + FONT;
-  text(fitted(requestOf(o) + " \u2192 " + answerOf(o), width - 8), x0 + 4,
-    y + 12, colours.ink, 11);
+  if (o.marked || !o.overlaps) {
+    text(fitted(requestOf(o) + " \u2192 " + answerOf(o), width - 8), x0 + 4,
+      y + 12, colours.ink, 11);
+  }
   ticks.push({ o, x: x0, y, width });
 }
 function drawClients() {

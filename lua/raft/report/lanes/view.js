@@ -11,7 +11,7 @@
    colours, MEMBERS, STATES, MARKED, hidden, THICK, LINES, element, readColours,
    A, FAMILIES, DELAY, step, pick, canvas, GUTTER, RIGHT, T, at,
    headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, ownName,
-   FORBIDDEN */
+   FORBIDDEN, follow */
 /* exported setView, refresh, show, playhead, movePlayhead, button,
    linkedTime */
 
@@ -286,8 +286,8 @@ function timeFrom(text) {
 }
 const linkedTime = timeFrom(
   new URLSearchParams(location.hash.slice(1)).get("t"));
-function readLink() {
-  const given = new URLSearchParams(location.hash.slice(1));
+function readLink(hash = location.hash) {
+  const given = new URLSearchParams(hash.slice(1));
   const t = timeFrom(given.get("t")), w = timeFrom(given.get("w"));
   if (t === null) return false;
   const width = w || Math.min(view.to - view.from, 100 * DELAY);
@@ -300,9 +300,13 @@ function writeLink() {
     + Math.round(view.to - view.from) + "us";
   try { history.replaceState(null, "", link); } catch (e) { /* no address */ }
 }
-window.addEventListener("hashchange", readLink);
+window.addEventListener("hashchange", () => readLink());
 for (const link of document.querySelectorAll("#tour a")) {
-  link.onclick = () => byId("lanes").scrollIntoView({ block: "nearest" });
+  link.onclick = () => {
+    follow(link.dataset.operation);
+    byId("output").scrollIntoView({ block: "nearest" });
+    byId("lanes").scrollIntoView({ block: "nearest" });
+  };
 }
 
 /* ---- initialization ---- */
@@ -356,7 +360,11 @@ function begin() {
   listNotes();
   layOut();
   pick(FORBIDDEN || null);
-  if (!readLink()) firstView();
+  const guilty = MARKED.length && String(MARKED[MARKED.length - 1].value);
+  const cell = [...document.querySelectorAll("#tour a")]
+    .find(link => link.dataset.operation === guilty);
+  if (cell) follow(guilty);
+  if (!readLink() && !(cell && readLink(cell.hash))) firstView();
   paint();
   fillList();
   document.body.dataset.ready = "yes";

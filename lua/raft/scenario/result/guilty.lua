@@ -60,6 +60,11 @@ function guilty.show(run, result)
   end
   run.focus = { from = math.max(operation.call_time - BEFORE_US, 0),
     to = last + AFTER_US, mentions = mentions }
+  for _, cell in ipairs(run.tour or {}) do -- a job may wait long for its fault
+    if cell.at_us and cell.operation == tostring(operation.input) then
+      run.focus.to = math.max(run.focus.to, cell.at_us + AFTER_US)
+    end
+  end
 end
 
 return guilty
