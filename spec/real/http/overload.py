@@ -70,7 +70,8 @@ def until(condition: Callable[[], bool]) -> None:
 
 
 def command(name: str, timeout: str = "1min", key: str = "") -> socket.socket:
-    return send(f"/propose?timeout={timeout}", ["do", name], key)
+    return send("/propose" + (timeout and f"?timeout={timeout}"), ["do", name],
+                key)
 
 
 def leave(name: str, count: int, timeout: str) -> None:
@@ -99,7 +100,9 @@ def callers_leave() -> dict:
     half = command("half")
     if not context:  # with TLS, an end of file closes the connection
         half.shutdown(socket.SHUT_WR)
-    leave("left", 20, "1min")
+    leave("left", 15, "1min")
+    leave("left", 5, "")
+    default_ends = time.monotonic() + 5
     until(lambda: "overloaded" in outcome(command("early", "50ms")))
     threading.Thread(target=give_up, args=(done,), daemon=True).start()
     seen["dropped"] = outcome(command("dropped", "100ms"))
@@ -115,6 +118,7 @@ def callers_leave() -> dict:
     until(has_made_room)
     seen["logged"] = outcome(logged).split(",")[0]
     outcome(command("dropped", "1s"))  # now all of "expired" have timed out
+    until(lambda: time.monotonic() > default_ends)
     done.set()
     gate.close()
     seen["patient"] = sorted({outcome(stream) for stream in patient})

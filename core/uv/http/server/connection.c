@@ -309,14 +309,18 @@ void http_connection_open (struct http_daemon *daemon, struct http_link *link) {
 /* ---- deadlines ---------------------------------------------------------- */
 
 /* An overloaded member drops a cancelled command that has not entered the log,
-** and says so at once. Without that answer, the outcome is unknown. */
+** and says so at once. Without that answer, the outcome is unknown. The command
+** of a client that has left without naming a timeout is cancelled later
+** (LEFT_MS in calls.c). */
 static void expire_call (struct http_connection *connection) {
   struct http_request *request = &connection->request;
-  if (!request->is_cancelled) {
+  bool is_command = request->route->is_post && !request->is_query;
+  bool is_kept = is_command && connection->link->has_ended
+                 && !request->parameters.has_timeout;
+  if (!request->is_cancelled && !is_kept) {
     request->is_cancelled = true;
     http_call_cancel (connection);
-    if (request->route->is_post && !request->is_query
-        && connection->daemon->context->shared->is_overloaded) {
+    if (is_command && connection->daemon->context->shared->is_overloaded) {
       connection->deadline_ms = uv_now (&connection->daemon->loop) + VERDICT_MS;
       return;
     }

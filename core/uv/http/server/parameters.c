@@ -42,6 +42,7 @@ static const char *read_kind (const char *text, enum wire_read *read) {
 static const char *read_parameter (const char *name, const char *text,
                                    struct http_parameters *to) {
   if (strcasecmp (name, "timeout") == 0) {
+    to->has_timeout = true;
     return read_time (text, &to->timeout_us);
   }
   if (http_list_has ("max_age,max_lag", name, strlen (name))) {
