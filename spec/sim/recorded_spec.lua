@@ -13,9 +13,11 @@ local RUNS = {}
 for _, name in ipairs(profile_names) do
   table.insert(RUNS, { name = name, options = sim.profiles[name] })
 end
-for _, name in ipairs { "everything", "reads", "idle", "slow", "unfit" } do
-  table.insert(RUNS, { name = name .. "_settings_5",
-    options = sim.mix(sim.profiles[name], { settings = 5 }) })
+for settings = 5, 6 do
+  for _, name in ipairs { "everything", "reads", "idle", "slow", "unfit" } do
+    table.insert(RUNS, { name = name .. "_settings_" .. settings,
+      options = sim.mix(sim.profiles[name], { settings = settings }) })
+  end
 end
 
 local function record(hashes)

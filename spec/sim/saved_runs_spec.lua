@@ -20,6 +20,12 @@ local function replay(release, name)
   return out
 end
 
+-- Returns the error of a saved spec.
+local function spec_error(command)
+  return (select(3, command:shell(command:words():match "^%S+"
+    .. " -e 'function it(_, body) body() end describe = it' run.lua")))
+end
+
 describe("a run of 1.1.0 #once", function()
   for _, row in ipairs {
     { "shop-saved",
@@ -78,10 +84,41 @@ describe("a run of 1.6.0 #once", function()
     { "tickets_found_spec", "answers differently: 1, not 2" },
   } do
     it("replays: " .. row[1], function()
-      local command = open("1.6.0", row[1])
-      local _, _, err = command:shell(command:words():match "^%S+"
-        .. " -e 'function it(_, body) body() end describe = it' run.lua")
-      assert.matches(row[2], err, 1, true)
+      assert.matches(row[2], spec_error(open("1.6.0", row[1])), 1, true)
+    end)
+  end
+end)
+
+describe("a run of 1.7.0 #once", function()
+  for _, row in ipairs {
+    { "rooms-1-small", "expire(101): it returned false (at 61.406 s)" },
+    { "lamp-1-small", "a tick: it returned false (at 61.396 s)" },
+    { "loan-1-small", "the first member leads again (at 33.798 s)" },
+  } do
+    it("replays: " .. row[1], function()
+      assert.matches(row[2], replay("1.7.0", row[1]), 1, true)
+    end)
+  end
+
+  -- After this edit, only 'fired' and the reference lead to the failure.
+  local EDIT = "sed -i 's/1min/1h/; s/100/200/; s/60000000/3600000000/'"
+    .. " rooms.lua lamp.lua"
+
+  it("follows an edit: rooms-1-small", function()
+    local command = open("1.7.0", "rooms-1-small")
+    command:shell(EDIT)
+    local _, out = command:sim "run.lua --no-shrink"
+    assert.matches("expire(201): it returned false", out, 1, true)
+  end)
+
+  for _, row in ipairs {
+    { "rooms_found_spec", "expire(201): it returned false" },
+    { "lamp_found_spec", '"lamps go off" is broken' },
+  } do
+    it("follows an edit: " .. row[1], function()
+      local command = open("1.7.0", row[1])
+      command:shell(EDIT)
+      assert.matches(row[2], spec_error(command), 1, true)
     end)
   end
 end)
