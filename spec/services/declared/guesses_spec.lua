@@ -72,9 +72,11 @@ describe("a guessed argument", function()
 
   it("changes in lint only for the guided search", function()
     local path = files.service(WITHDRAW .. COVERED .. GO)
-    local function passes(option)
-      return lint.run { machine = path, commands = 5, [option] = 50 }.ok
+    local function passes(option, version)
+      return lint.run { machine = path, commands = 5, [option] = 50,
+        defaults = version }.ok
     end
+    assert.is_true(passes("search_steps", "1.6"))
     assert.same({ true, true, false },
       { passes "seed", passes "search_calls", passes "search_steps" })
   end)

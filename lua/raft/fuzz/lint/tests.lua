@@ -198,8 +198,8 @@ function tests.run(runner, commands, seen)
   if has_search(given) and (not finding or IS_SEARCHED[finding.kind]) then
     local searched
     seen.search, searched = search.run(tables.copy(given,
-      { checks = "all", stops_at = "error", retypes = not given.search_calls }),
-      runner)
+      { checks = "all", stops_at = "error", retypes = not given.search_calls
+        and (given.retypes or not given.defaults) }), runner)
     has_succeeded = has_succeeded or searched.runner.has_succeeded
     finding = findings.shrunk(searched.runner, commands.handlers,
       { is_searched = true }) or finding
