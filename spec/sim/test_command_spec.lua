@@ -4,6 +4,7 @@
 
 local json = require "raft.support.json"
 local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
 
 -- The count reaches 3, where it must not be.
 local BROKEN = [[
@@ -45,6 +46,14 @@ describe("luaraft test #once", function()
   local function listed(pattern)
     return (select(2, project:shell("echo " .. pattern)))
   end
+
+  it("runs a failure that was kept as docs/scenarios.md shows", function()
+    project:write("shop-17-small.lua", SCENARIO:format "run = error")
+    local code, out, err = project:shell("rmdir scenarios\n" .. whole_file.read
+      "docs/scenarios.md":match "## Keep it as a test.-```sh\n(.-)```")
+    assert.equal(1, code, out .. err)
+    assert.matches("failed +scenarios/paid_twice.lua", out)
+  end)
 
   it("keeps a failure once, which fails until the fix", function()
     project:write("a b.lua", BROKEN)
