@@ -100,7 +100,7 @@ describe("a run of 1.7.0 #once", function()
     end)
   end
 
-  -- After this edit, only 'fired' and the reference lead to the failure.
+  -- Makes the timers longer, and shifts the ids.
   local EDIT = "sed -i 's/1min/1h/; s/100/200/; s/60000000/3600000000/'"
     .. " rooms.lua lamp.lua"
 
