@@ -42,6 +42,7 @@ local address = require "raft.support.address"
 --- "reader" for queries that any member can answer
 ---@field last table<string, integer> by role: the position that was chosen last
 ---@field hops integer redirects since the last success
+---@field trip_us number how long the latest redirect took
 ---@field lost_at number? since when no member has served
 ---@field unreached raft.plain.Endpoint? the leader that followers stand in for
 ---@field forwarders table<raft.plain.Endpoint, integer?> those followers, with
@@ -311,7 +312,7 @@ end
 function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
     chance = 1.0, current = {}, hops = 0, given = #addresses, searches = {},
-    trial_at = 0, forwarders = {}, probe_at = 0,
+    trial_at = 0, forwarders = {}, probe_at = 0, trip_us = 0,
     last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
   for i, text in ipairs(addresses) do
     self.list[i] = endpoint_of(text)

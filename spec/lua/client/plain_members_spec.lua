@@ -2,6 +2,8 @@
 --
 -- Tests the order in which raft.plain tries given and learned addresses.
 
+local core = require "raft.core"
+local exchange = require "raft.plain.exchange"
 local plain_members = require "raft.plain.members"
 
 -- Returns the members a:1 and b:1, after the leaders x1:1, x2:1, … have served.
@@ -69,5 +71,34 @@ describe("raft.plain: a leader's address", function()
     assert.equal(follower, members:choose "leader")
     members:redirect(follower, "x:1")
     assert.is_false(members:is_doubtful(members:choose "leader"))
+  end)
+
+  it("gets more time if the follower is distant too", function()
+    local members, time, patience, id = aged(0), 0, nil, nil
+    local sockets = { now = function() return time end, keep = function() end }
+    function sockets.connect(_, _, us)
+      patience = us
+      return { close = function() end }
+    end
+    function sockets.send(_, _, bytes)
+      id = select(2, core.decode(bytes))[2]
+      return true
+    end
+    function sockets.receive()
+      time = time + 100000
+      return select(2, core.encode { 1, id,
+        { math.abs(core.errors.not_leader.number), "not_leader" }, core.null })
+    end
+    local function ask(at)
+      exchange.run({ deadline = 5e6, silence_us = 1e6, unresolved = 0,
+        client = { sockets = sockets, members = members, may_forward = true },
+        task = { is_over = function() end } }, at, "status",
+        function() return "\144" end)
+    end
+    local follower = members:choose "leader"
+    ask(follower)
+    members:redirect(follower, "x:1")
+    ask(members:choose "leader")
+    assert.equal(350000, patience)
   end)
 end)

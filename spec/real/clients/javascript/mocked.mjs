@@ -31,6 +31,10 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
       wait: /wait=(\w*)/.exec(incoming.url)?.[1],
       answer: (result) => send(200, text ? { result } : result),
       fail: (status, error) => send(status, { error, message: error }),
+      redirect(address) {
+        response.setHeader("Location", `http://${address}/propose`);
+        request.fail(307, "not_leader");
+      },
       saySlow: () => response.setHeader("Luaraft-Slow", "1"),
       timeout: Number(/timeout=(\d+)/.exec(incoming.url)[1]),
       // Answers as a member does once the request's timeout has passed.
@@ -431,6 +435,17 @@ const cases = {
     }
     class Own extends exported.Refused {}
     assert.equal(new Own("a", "b").name, "Own");
+  },
+
+  async distant() {
+    const leader = await serve(({ answer }) => answer(1));
+    const client = await connect(({ redirect }) => {
+      skip(10000);
+      redirect(`localhost:${leader}`);
+    });
+    dns.lookup = () => sleep(300, [{ address: "127.0.0.1", family: 4 }]);
+    assert.equal(await client.propose(["add"]), 1);
+    assert.equal(all("add").length, 2);
   },
 
   async deadline() {

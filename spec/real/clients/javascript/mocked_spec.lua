@@ -34,6 +34,7 @@ local CASES = {
   { "signal", "cancels many calls with one listener, and frees their places" },
   { "addresses", "goes on to the next address of a host, and stays there" },
   { "slow", "leaves a slow member, but only for a healthy one" },
+  { "distant", "waits for the leader if the follower is distant too" },
   { "deadline", "ends a hold while the name server or the event loop hangs" },
 }
 

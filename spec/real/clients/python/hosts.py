@@ -147,6 +147,17 @@ def skip(seconds):
     luaraft_client.monotonic = lambda: now() + seconds
 
 
+def distant():
+    def ask(_members, address, _call, _timeout, _wait, _stop, connect):
+        skip(1)
+        if address == "leader:1":
+            return 200, {"result": connect}
+        return 307, {"error": "not_leader", "leader": "leader:1"}
+
+    luaraft_client._Members.ask = ask
+    assert 2 < Client("follower:1", timeout=300).propose(["add"]) < 100
+
+
 def busy_leader():
     def expire(_link, _call, query, *_):
         timeouts.append(int(query.split("=")[1][:-2]))

@@ -31,6 +31,7 @@ local CASES = {
   { "many_tasks", "serves other calls while many tasks wait" },
   { "crowded", "pauses when a member has no room for its wait" },
   { "busy_leader", "stays with an overloaded leader, and names the overload" },
+  { "distant", "waits for the leader if the follower is distant too" },
   { "newest_first", "serves new calls first under overload, and fails none" },
   { "slow", "leaves a slow member, but only for a healthy one" },
   { "moving_up", "wakes a waiter when a connection is free for it" },
