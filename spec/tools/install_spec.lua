@@ -120,7 +120,7 @@ describe("the rock's scripts #once #all", function ()
       local conda = "CONDA_PREFIX=" .. dir .. "/conda"
       assert.equal("libuv 1.41 or newer; ", missing(conda, "LIBUV_INCDIR=old"))
       assert(shell.run("echo 'int n;' > %s/core/a.c", dir))
-      assert(compile(conda, "LDFLAGS=-Wl,--no-as-needed"))
+      assert(compile(conda, "LDFLAGS=-pie -Wl,--no-as-needed"))
       local _, text = shell.finish("ldd %s/raft/core.so", dir)
       assert.matches("libuv.so.1 => /", text, 1, true)
     end)

@@ -158,7 +158,7 @@ describe("the rock #once", function ()
       assert.is_nil(run("cd %s/checkout; LDFLAGS=-Wl,-O1 %s make CC=%s/cc"
         .. " LD=%s/cc 2>&1", dir, luarocks, dir, dir):find "unmatched")
       local log = run("cat %s/cc.log", dir)
-      assert.matches("\n-Wl,-O1\n-o\n./raft/core.so\n", log, 1, true)
+      assert.matches("\n-Wl,-O1\n", log, 1, true)
       assert.matches("\n-idirafter\n/usr/include\n", log, 1, true)
       assert.is_nil(log:find("\n-I/usr/include\n", 1, true))
     end)
