@@ -14,7 +14,7 @@
 struct http_bridge;
 struct http_daemon;
 
-/* Smaller answers do not count towards limits.http_bytes (server/unsent.h). */
+/* Smaller answers do not count towards http_unread_bytes (server/unsent.h). */
 #define HTTP_LARGE_BYTES (32 * RAFT_KIB)
 
 /* An HTTP connection as both threads see it. The struct is valid from the

@@ -80,6 +80,9 @@ local OWN_RANGES = {
   -- Each snapshot rewrites the whole state, so a large state needs a large
   -- value.
   snapshot_bytes = { "size", min = 1, max = 2 ^ 40 },
+  -- A lower value closes connections of clients that read late, so the default
+  -- is more than the default number of connections can take.
+  http_unread_bytes = { "size", min = 1, max = 2 ^ 40 },
   query_time_us = { "microseconds", min = 0, max = HOUR },
   key_expire_us = { "microseconds", min = 1, max = 30 * 24 * HOUR },
 }

@@ -92,7 +92,8 @@ describe("raft.node and raft.init: limits", function ()
       refuses("raft.node: limits: option " .. limit.name .. ": expected a",
         node, { limits = { [limit.name] = limit.unit == "microseconds"
           and (limit.name == "key_expire_us" and "721h" or "2h")
-          or limit.name == "snapshot_bytes" and 2 ^ 41 or 2 ^ 31 } })
+          or (limit.name == "snapshot_bytes"
+            or limit.name == "http_unread_bytes") and 2 ^ 41 or 2 ^ 31 } })
     end
   end)
 

@@ -187,4 +187,11 @@ def nobody_reads() -> dict:
     return seen
 
 
-print(json.dumps({"leave": callers_leave, "unread": nobody_reads}[story]()))
+def read_in_reverse() -> list[str]:
+    """The answers exceed http_bytes together."""
+    streams = [large() for _ in range(6)]
+    return sorted({outcome(stream) for stream in reversed(streams)})
+
+
+print(json.dumps({"leave": callers_leave, "unread": nobody_reads,
+                  "reverse": read_in_reverse}[story]()))

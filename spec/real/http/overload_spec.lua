@@ -69,7 +69,11 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
         ["not read"] = true, ["command not read"] = "closed",
         readers = { "200", "200", "200", "200", "200", "200", "200", "200" },
         ["slow is complete"] = true, ["late readers"] = { "200", "200", "200" },
-      }, play("unread", has_tls, { http_bytes = 1700000 }))
+      }, play("unread", has_tls, { http_unread_bytes = 1700000 }))
+    end)
+
+    it("by default lets a client read large answers in any order", function ()
+      assert.same({ "200" }, play("reverse", has_tls, { http_bytes = 1700000 }))
     end)
   end)
 end

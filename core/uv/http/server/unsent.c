@@ -11,8 +11,12 @@
 /* While large responses are completed this often, their memory is not stuck. */
 #define MOVING_MS 500
 
+static uint64_t limit_of (const struct http_daemon *daemon) {
+  return daemon->context->options->limits.http_unread_bytes;
+}
+
 static bool is_full (const struct http_daemon *daemon) {
-  return daemon->unsent.bytes >= daemon->context->options->limits.http_bytes;
+  return daemon->unsent.bytes >= limit_of (daemon);
 }
 
 static void set_counted (struct http_connection *connection, size_t size) {
@@ -80,7 +84,7 @@ void http_unsent_resume (struct http_daemon *daemon) {
 ** to commands can take twice the limit. */
 static bool is_memory_stuck (struct http_daemon *daemon) {
   const struct http_unsent_total *total = &daemon->unsent;
-  return total->bytes / 2 >= daemon->context->options->limits.http_bytes
+  return total->bytes / 2 >= limit_of (daemon)
          || (total->deferred > 0
              && uv_now (&daemon->loop) > total->moved_ms + MOVING_MS);
 }

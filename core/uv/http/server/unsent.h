@@ -3,7 +3,7 @@
 ** unsent.h - limits the memory of large responses that clients have yet to
 ** read.
 **
-** While these responses fill limits.http_bytes, a further large answer to a
+** While these responses fill http_unread_bytes, a further large answer to a
 ** query is discarded, and the query is "deferred": it is repeated once there is
 ** room. The answer to a command cannot be had again, so it is always kept.
 ** If a deferred query finds no room, or twice the limit is taken, the member's
