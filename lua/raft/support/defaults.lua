@@ -37,13 +37,16 @@ defaults.ROWS = {
     text = "After its final reads, a simulation waits for no part of"
       .. " `nemesis.all`." },
   { since = "1.6", rule = "real_endings",
-    text = "In namespaces, peers hear nothing of a crash, and a reset also ends"
-      .. " half-closed connections." },
+    text = "In namespaces, a crash sends no FIN or RST, as after a power loss."
+      .. " A reset also ends half-closed connections." },
   { since = "1.7", rule = "settings", value = 6,
     text = "Simulated members have settings 6, unless you choose others." },
   { since = "1.7", rule = "retypes",
     text = "In `lint` and each seed, a [guessed argument](testing.md"
       .. "#guessed-arguments) that is always refused changes its type." },
+  { since = "1.7", rule = "has_all_parts",
+    text = "A tour also tests parts that call nobody. Jobs that only wait in a"
+      .. " queue no longer dispel `untested_cell`." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },
@@ -63,7 +66,7 @@ defaults.ROWS = {
     text = "A fault never struck. One that `mix` has not drawn gets only a"
       .. " remark." },
   { since = "1.6", doubt = "untested_cell",
-    text = "A strike of a tour held no work." },
+    text = "A tour injected a fault while no job was in progress." },
   { since = "1.6", doubt = "failed_act",
     text = "Throughout a run, an `act` returned false, or nil and a message." },
   { since = "1.6", doubt = "judge_result",

@@ -3,7 +3,7 @@
 -- traffic.lua - sends the operations of a tour, and watches their effects.
 --
 -- The workload's own clients do not run. So the application is idle between
--- two visits, and each operation belongs to one visit.
+-- two attempts, and each operation belongs to one attempt.
 
 local check_once = require "raft.check.once"
 local cycle = require "raft.nemesis.cycle"
@@ -14,9 +14,9 @@ local history = require "raft.history"
 ---@field workload OnceWorkload
 ---@field reader Client
 ---@field senders table[] each has a client, and at most one call in flight
----@field visit Visit? the current one
----@field appeared table<string, Visit|false> when each id first had an effect
----@field vanished table<string, Visit> when its effect disappeared
+---@field attempt Attempt? the current one
+---@field appeared table<string, Attempt|false> when each id first had an effect
+---@field vanished table<string, Attempt> when its effect disappeared
 ---@field done integer the number of ids in 'appeared'
 ---@field pending number the unfinished jobs at the last read
 ---@field latency_us integer from a call to its effect, without faults
@@ -91,17 +91,31 @@ function Traffic:look()
   local counts = check_once.counts(read)
   for id in pairs(counts) do
     if self.appeared[id] == nil then
-      self.appeared[id], self.done = self.visit or false, self.done + 1
+      self.appeared[id], self.done = self.attempt or false, self.done + 1
     end
     self.vanished[id] = nil
   end
   for id in pairs(self.appeared) do
     if not counts[id] then
-      self.vanished[id] = self.vanished[id] or self.visit
+      self.vanished[id] = self.vanished[id] or self.attempt
     end
   end
   self.pending = pending
   return true
+end
+
+--- Makes an attempt the current one, just before its fault. It gets the blame
+--- for the operations that were sent for it, even if they have taken effect.
+---@param attempt Attempt
+function Traffic:blame(attempt)
+  local operations = self.cluster:history().operations
+  self.attempt = attempt
+  for number = attempt.first, #operations do
+    local id = check_once.id_text(operations[number].input)
+    if self.appeared[id] ~= nil then
+      self.appeared[id] = attempt
+    end
+  end
 end
 
 --- Counts the operations from a number on, by what the reads have shown.
@@ -159,18 +173,20 @@ end
 
 --- Waits until the application is idle. It does not wait long for unfinished
 --- jobs, since their redelivery may take minutes.
-function Traffic:drain()
+---@param is_brief boolean? within a cell, where the blame is the same
+function Traffic:drain(is_brief)
   local cluster, done, since = self.cluster, nil, 0
   repeat
     cluster:sleep "100ms"
-    local wait_us = IDLE_US
+    local wait_us = is_brief and 0 or IDLE_US
     if not self:look() or self.pending ~= 0 or self:calls()[1] then
-      wait_us = self.workload.options.quiet + 2 * self.latency_us
+      wait_us = is_brief and IDLE_US
+        or self.workload.options.quiet + 2 * self.latency_us
     end
     if self:count_from(1) ~= done then
       done, since = self:count_from(1), cluster:now()
     end
-  until cluster:now() - since > wait_us
+  until cluster:now() - since >= wait_us
 end
 
 return traffic

@@ -4,6 +4,7 @@
 
 local check_once = require "raft.check.once"
 local doubts = require "raft.check.doubts"
+local plan = require "raft.tour.plan"
 local quantity = require "raft.support.quantity"
 
 ---@class TourCell
@@ -13,8 +14,10 @@ local quantity = require "raft.support.quantity"
 ---@field is_bad boolean whether it fails the run
 ---@field operation string? the id of the operation that it names
 ---@field text string? what has happened
----@field from_us integer? when the hold began
----@field at_us integer? the time of the strike
+---@field injections integer how many faults it has injected
+---@field mid_job integer how many of them have met a job in progress
+---@field from_us integer? when the blamed attempt began, or else the first
+---@field at_us integer? the time of its injection
 ---@field to_us integer? when the fault ended
 
 local verdict = {}
@@ -22,43 +25,46 @@ local verdict = {}
 local IS_BAD = { lost = true, repeated = true, erased = true, unwanted = true,
   stalled = true }
 
--- A link may be unused, and a process may be a standby.
-local MAY_MISS = { cut = true, alone = true }
-
-local FAULTS = { stop = "$from got SIGTERM", kill = "$from was killed",
-  pause = "one process of $from was paused", crash = "$victim crashed",
+local FAULTS = { stop = "$who got SIGTERM", kill = "$who was killed",
+  pause = "$who was paused", crash = "$victim crashed",
   reset = "the connections to $to were reset" }
 local MOMENTS = { after = "just after an effect",
-  before = "just before an effect", alone = "just before an effect",
-  cut = "while $from waited for $to" }
+  cut = "while $from waited for $to",
+  request = "before a request of $from reached $to",
+  answer = "before an answer of $to reached $from",
+  delivery = "before new data from $to reached $from" }
 
-local function finding(word, visit, outcome, id)
-  local cell = visit.cell
-  local text = (FAULTS[cell.fault] .. " " .. MOMENTS[visit.hold]):gsub(
-    "%$(%a+)", { from = cell.from, to = cell.to[1], victim = cell.victim })
-  if visit.is_forced then
+local function finding(word, attempt, outcome, id)
+  local cell, step = attempt.cell, attempt.step
+  local name = cell.app.name
+  local text = (FAULTS[cell.fault] .. " "
+    .. MOMENTS[step and step.kind or attempt.moment]):gsub("%$(%a+)", {
+      who = #attempt.ids < cell.app.count and "one process of " .. name or name,
+      from = cell.to[1] and name or "its caller", victim = cell.victim,
+      to = cell.to[2] and "another part" or cell.to[1] or name })
+  if attempt.is_forced then
     text = text .. ", and was killed since it did not exit (option recover)"
   end
-  return { verdict = word, visit = visit, operation = id,
+  return { verdict = word, attempt = attempt, operation = id,
     text = text .. "; " .. outcome }
 end
 
--- Returns what is wrong with an operation that was sent in the visit 'sent'. A
--- redelivered job may have its first effect, and its trouble, in a later one.
+-- Returns what is wrong with an operation that was sent in the attempt 'sent'.
+-- A redelivered job may have its first effect, and its trouble, in a later one.
 local function examine(traffic, operation, count, sent, read)
   local id = check_once.id_text(operation.input)
   local text = check_once.mismatch(operation, count)
   local appeared, vanished = traffic.appeared[id], traffic.vanished[id]
   if not text then
     return nil
-  elseif count == 0 and appeared ~= nil and traffic.visit and not read.unsettled
-  then
-    local visit = vanished or traffic.visit
+  elseif count == 0 and appeared ~= nil and traffic.attempt
+         and not read.unsettled then
+    local attempt = vanished or traffic.attempt
     text = ("the effect of operation %s disappeared"):format(id)
-    if visit.cell.fault == "crash" and visit.cell.victim ~= "store" then
+    if attempt.cell.fault == "crash" and attempt.cell.victim ~= "store" then
       text = text .. " (a mock belongs in the option keeps)"
     end
-    return finding("erased", visit, text, id)
+    return finding("erased", attempt, text, id)
   elseif not sent then
     return nil
   elseif count > 1 then
@@ -75,63 +81,76 @@ end
 local function wrong_operations(tour, read)
   local counts, wrong, at = check_once.counts(read), {}, 0
   for number, operation in tour.cluster.recorded:each() do
-    while tour.visits[at + 1] and tour.visits[at + 1].first <= number do
+    while tour.attempts[at + 1] and tour.attempts[at + 1].first <= number do
       at = at + 1
     end
     local found = operation.f == "call" and examine(tour.traffic, operation,
-      counts[check_once.id_text(operation.input)] or 0, tour.visits[at], read)
+      counts[check_once.id_text(operation.input)] or 0, tour.attempts[at], read)
     if found then
-      local known = wrong[found.visit.cell]
+      local known = wrong[found.attempt.cell]
       if not known or IS_BAD[found.verdict] and not IS_BAD[known.verdict] then
-        wrong[found.visit.cell] = found
+        wrong[found.attempt.cell] = found
       end
     end
   end
   return wrong
 end
 
--- Effects also happen beside a part that has no share in them. Cuts show that.
-local function is_bystander(tour, part)
-  local is_idle = false
-  for _, visit in ipairs(tour.visits) do
-    if visit.cell.from == part and visit.hold == "cut" and visit.at then
-      if visit.has_work then
-        return false
-      end
-      is_idle = true
-    end
+local function count_with(cell, field)
+  local count = 0
+  for _, attempt in ipairs(cell.attempts) do
+    count = count + (attempt[field] and 1 or 0)
   end
-  return is_idle
+  return count
 end
 
 local function judge(tour, cell, wrong, read)
-  local visit = cell.visits[#cell.visits]
-  if not (visit and visit.ending) then
+  local attempt = cell.attempts[#cell.attempts]
+  if not (attempt and attempt.ending) then
     return { verdict = "untested" }
   end
+  local is_tested = count_with(cell, "is_mid_job") > 0
   local silence = ("no new operation took effect in %g s"):format(
-    visit.limit_us / 1e6)
-  if visit.ending == "stalled" then
+    attempt.limit_us / 1e6)
+  if attempt.ending == "stalled" then
     local id = check_once.id_text(
-      tour.cluster.recorded.operations[visit.probe].input)
-    return finding("stalled", visit, ("from operation %s on, %s (option"
+      tour.cluster.recorded.operations[attempt.probe].input)
+    return finding("stalled", attempt, ("from operation %s on, %s (option"
       .. " recover), until the parts were restarted"):format(id, silence), id)
   elseif wrong and IS_BAD[wrong.verdict] then
     return wrong
-  elseif visit.ending ~= "recovered"
-         or not (visit.has_work or MAY_MISS[visit.hold]) then
-    local found = finding(visit.has_work and "unknown" or "untested", visit,
+  elseif attempt.ending ~= "recovered"
+         or attempt.moment == "after" and not attempt.has_jobs then
+    local found = finding(is_tested and "unknown" or "untested", attempt,
       silence .. ", so raise the option recover if the application is slow")
     tour.problem = tour.problem or cell.name .. ": " .. found.text
     return found
-  elseif not visit.has_work or is_bystander(tour, cell.from) then
-    return { verdict = "untested", visit = visit,
-      text = "no operation waited there when the fault struck" }
+  elseif not is_tested then
+    return { verdict = "untested",
+      text = "no job was in progress there when the fault was injected" }
   elseif not read then
-    return { verdict = "unknown", visit = visit }
+    return { verdict = "unknown" }
   end
-  return wrong
-    or { verdict = read.unsettled and "ok so far" or "ok", visit = visit }
+  return wrong or { verdict = read.unsettled and "ok so far" or "ok",
+    text = cell.is_cut_short and "its job has further, untested steps" or nil }
+end
+
+-- Before the rule has_all_parts, it is enough that jobs were near the fault.
+local function is_excused(tour, cell)
+  return not tour.has_all_parts
+    and (cell.fault == "pause" or count_with(cell, "has_jobs") > 0)
+end
+
+local function remark_on_parts(tour, result)
+  local callees = plan.links(tour)
+  for _, app in ipairs(tour.apps) do
+    local name = app.name
+    if not (callees[name] or tour.is_kept[name] or tour.has_all_parts) then
+      doubts.add(result, { name = "untested_cell", key = name, is_remark = true,
+        text = ('the tour left out %s, which calls nobody; defaults = "1.7"'
+          .. " tests it, unless the option keeps names it"):format(name) })
+    end
+  end
 end
 
 --- Adds the cells to the result of a run, and may withdraw its pass.
@@ -142,33 +161,34 @@ function verdict.conclude(tour, result)
   local last = history.operations[history:count()]
   local read = last and last.f == "read" and last.output
   local wrong = read and wrong_operations(tour, read) or {}
-  local untested = {}
-  if tour.is_stuck and result.violation
-     and result.violation.name == "liveness" then
-    result.violation = nil -- a part that is not ready may still be starting
-  end
+  local untested, excused = {}, {}
   result.tour = tour.cells[1] and {}
   for i, cell in ipairs(tour.cells) do
     local found = judge(tour, cell, wrong[cell], read)
-    local visit = found.visit or { band = {} }
+    local attempt = found.attempt or cell.attempts[1] or { band = {} }
     result.tour[i] = { row = cell.row, fault = cell.fault, text = found.text,
       verdict = found.verdict, is_bad = IS_BAD[found.verdict] or false,
-      operation = found.operation, from_us = visit.band.from, at_us = visit.at,
-      to_us = visit.band.to }
+      operation = found.operation, injections = #cell.attempts,
+      mid_job = count_with(cell, "is_mid_job"), from_us = attempt.band.from,
+      at_us = attempt.at, to_us = attempt.band.to }
     if found.verdict == "stalled" then
       result.violation = result.violation
-        or { name = "liveness", text = found.text, time = visit.at }
+        or { name = "liveness", text = found.text, time = attempt.at }
     elseif found.verdict == "untested" then
-      table.insert(untested, cell.name)
+      table.insert(is_excused(tour, cell) and excused or untested, cell.name)
     end
   end
   if result.violation then
     result.unknown = nil
   elseif tour.problem or #untested == #tour.cells then
-    result.unknown = tour.problem or "no strike of the tour held any work"
-  elseif untested[1] then
-    doubts.add(result, { name = "untested_cell",
-      text = "the tour held no work at " .. table.concat(untested, ", ") })
+    result.unknown = tour.problem or "no fault of the tour met a job"
+  else
+    for _, names in ipairs { untested, excused } do
+      doubts.add(result, names[1] and { name = "untested_cell",
+        is_remark = names == excused or nil,
+        text = "no job was in progress at " .. table.concat(names, ", ") })
+    end
+    remark_on_parts(tour, result)
   end
 end
 

@@ -5,7 +5,7 @@
 
 local grid = require "raft.tour.grid"
 local raft = require "raft"
-local travel = require "raft.tour.travel"
+local tour_run = require "raft.tour.run"
 local unwrap = require("raft.support.user_code.user_line").unwrap
 local verdict = require "raft.tour.verdict"
 
@@ -15,14 +15,40 @@ local IDS = { store = { 1 }, stats = { 2 }, worker = { 3, 4 } }
 
 local function nothing() end
 
+-- A job has 'on.steps' steps at the store, which the second worker takes.
+local function new_hosts(app, on)
+  local hosts, tested, step = { use_real_endings = nothing }, 0, nil
+  function hosts.calls() return on.calls or { { 3, 1 }, { 3, 2 } } end
+  function hosts.blocked_step() return step end
+  function hosts.begin_round()
+    step, app.is_cut, app.sent = nil, false, 0
+  end
+  function hosts.order_steps(_, line)
+    tested = ({ ["forget all"] = 0, ["forget last"] = tested - 1 })[line]
+      or tested
+  end
+  function hosts.trap(_, _, callees)
+    if callees[#callees] == 1 and tested < (on.steps or 1) then
+      step = { caller = 4, callee = 1, kind = "answer", has_job = true }
+      tested, app.is_cut = tested + 1, true
+    end
+  end
+  function hosts.links_that(_, verb)
+    local is_read = verb == "uses" and app.sent == 0
+    return { [3] = { not is_read or nil, is_read and on.reads_stats or nil } }
+  end
+  return hosts
+end
+
 -- Replaces the faults of a simulated cluster. 'on' has the model's reactions.
 local function with_model(real, app, on)
   local cluster = { names = { [2] = "stats" }, processes = real.processes,
     recorded = real.recorded, slow_link = nothing, restart = nothing,
-    ids = function(_, names) return IDS[names[1]] end,
+    ids = function(_, names) return IDS[names[#names]] end,
     heal = function() app.is_cut = false end,
     cut = function(_, _, to) app.is_cut = app.is_cut or to[1] == "store" end }
-  for name in ("now sleep spawn history client not_applicable"):gmatch "%S+" do
+  for name in ("now sleep wait_until spawn history client not_applicable")
+      :gmatch "%S+" do
     cluster[name] = function(_, ...) return real[name](real, ...) end
   end
   for name in ("kill reset crash vanish pause resume"):gmatch "%S+" do
@@ -30,20 +56,21 @@ local function with_model(real, app, on)
       (on[name] or nothing)(app, real:now(), target)
     end
   end
+  local hosts = new_hosts(app, on)
+  hosts.count_held, hosts.vanish = cluster.now, cluster.vanish
   cluster.handle = { report_stage = nothing, freeze = nothing,
-    plan = { apps = { [2] = APPS[1], [3] = APPS[2] } },
-    apps = { links = { hosts = { use_real_endings = nothing,
-      count_held = cluster.now, vanish = cluster.vanish,
-      calls = function() return on.calls or { { 3, 1 }, { 3, 2 } } end } } } }
+    plan = { apps = { [2] = APPS[1], [3] = APPS[2] }, last_id = 4 },
+    apps = { links = { hosts = hosts } } }
   return cluster
 end
 
 local function tour(only, on)
   local app = { jobs = {}, effects = {}, works_at = 0, pending = 0 }
-  local result, cluster = { violation = on.violation }, nil
+  local result, cluster = {}, nil
   local workload = raft.workload.exactly_once {
     call = function(_, id)
       table.insert(app.jobs, id)
+      app.sent = app.sent + 1
       return not app.code, nil, app.code
     end,
     effects = function()
@@ -54,11 +81,12 @@ local function tour(only, on)
     end }
   local run = raft.scenario { members = 1, run = function(real)
     cluster = with_model(unwrap(real), app, on)
-    travel.run(cluster, { apps = APPS, workload = on.workload or workload,
+    local _, options = tour_run.tour(cluster, { apps = APPS,
+      workload = on.workload or workload, defaults = on.defaults,
       timeout = 60 * SECOND, concurrency = 2,
       nemesis = raft.nemesis.tour { only = only, keeps = on.keeps,
         recover = "4s" } })
-    workload:finish(cluster)
+    workload:finish(cluster, options)
   end }:run { seed = 1 }
   if not run.ok then
     return run.not_applicable or error(run.violation.text)
@@ -74,17 +102,57 @@ describe("nemesis.tour", function()
     local text, result, options = tour({ "worker kill", KILL, RESET },
       { kill = function(app) app.jobs = {} end })
     assert.matches("worker +ok +%-\n  worker>store +LOST %d+ +ok\n", text)
-    assert.matches("worker was killed while worker waited for store", text)
+    assert.matches("one process of worker was killed before an answer of store",
+      text)
     assert.same({ only = { KILL }, recover = "4s" },
       verdict.replay_options(options, result.tour))
   end)
 
-  it("blames an erased effect on the strike that erased it", function()
+  it("kills one process at each step, and counts the jobs it meets", function()
+    local killed = {}
+    local _, result = tour({ KILL }, { steps = 3,
+      kill = function(_, _, ids) table.insert(killed, ids) end })
+    assert.same({ { 4 }, { 4 }, { 4 } }, killed)
+    assert.same({ "ok", 3, 3 }, { result.tour[1].verdict,
+      result.tour[1].injections, result.tour[1].mid_job })
+  end)
+
+  it("says that it has left out steps of a long job", function()
+    local text, result = tour({ KILL }, { steps = 99 })
+    assert.equal(24, result.tour[1].injections)
+    assert.matches("untested steps", text)
+  end)
+
+  it("takes no job in a queue for a job in progress", function()
+    for version, is_remark in pairs { ["1.6"] = true, ["1.7"] = false } do
+      local text, result = tour({ "worker kill", KILL },
+        { steps = 0, defaults = version })
+      assert.matches("worker>store +untested", text)
+      assert.equal(is_remark, result.doubts[1].is_remark or false)
+    end
+  end)
+
+  it("gives a part that calls nobody a row, or else a remark", function()
+    assert.matches("\n  stats ", (tour({ "kill" }, { defaults = "1.7" })))
+    local text, result = tour({ "kill" }, { defaults = "1.6" })
+    assert.not_matches("\n  stats ", text)
+    local remark = result.doubts[#result.doubts]
+    assert.matches("left out stats", remark.text)
+    assert.is_true(remark.is_remark)
+  end)
+
+  it("leaves out a link that only effects uses, unless it is named", function()
+    local on = { reads_stats = true }
+    assert.not_matches("worker>stats", (tour({ "reset" }, on)))
+    assert.matches("worker>stats", (tour({ "worker>stats reset" }, on)))
+  end)
+
+  it("blames an erased effect on the fault that erased it", function()
     assert.matches("worker>store +ERASED 1001 +ok\n", (tour({ KILL, RESET },
       { kill = function(app) table.remove(app.effects, 1) end })))
   end)
 
-  it("blames a repeated job on the strike at its first effect", function()
+  it("blames a repeated job on the fault at its first effect", function()
     assert.matches("worker>store +ok +REPEATED %d+\n", (tour({ KILL, RESET }, {
       kill = function(app) app.late = table.remove(app.jobs) end,
       reset = function(app) table.insert(app.effects, app.late) end })))
@@ -105,7 +173,7 @@ describe("nemesis.tour", function()
     assert.matches("worker>stats +untested\n  worker>store +ok\n", text)
     assert.equal("untested_cell", result.doubts[1].name)
     result = select(2, tour({ "worker>stats reset" }, {}))
-    assert.matches("no strike", result.unknown)
+    assert.matches("no fault of the tour met a job", result.unknown)
   end)
 
   it("does not call a part ok that has no share in the work", function()
@@ -125,13 +193,13 @@ describe("nemesis.tour", function()
     for _, seconds in ipairs { 6, 20 } do
       local _, result = tour({ RESET }, { reset = function(app, now)
         app.works_at = now + seconds * SECOND
-      end, violation = { name = "liveness", text = "worker is not ready" } })
+      end })
       assert.is_nil(result.violation)
       assert.matches("raise the option recover", result.unknown)
     end
   end)
 
-  it("takes no lease for a stall, if only one strike meets it", function()
+  it("takes no lease for a stall, if only one attempt meets it", function()
     local text, result = tour({ KILL, RESET }, { kill = function(app, now)
       if app.works_at == 0 then
         app.works_at = now + 6 * SECOND
@@ -159,14 +227,15 @@ describe("nemesis.tour", function()
         { crash = function(app) table.remove(app.effects, 1) end })))
   end)
 
-  it("lets the processes of a part take turns, and resumes all", function()
+  it("pauses one process at each step, while the others work", function()
     local steps = ""
-    local text = tour({ "pause" }, {
-      pause = function() steps = steps .. "|" end,
-      resume = function(_, _, target)
-        steps = steps .. (tonumber(target) or " " .. target[1])
-      end })
-    assert.equal("|3|4|3|4|3 worker", steps)
+    local text = tour({ "pause" }, { steps = 2,
+      pause = function(_, _, ids) steps = steps .. " " .. table.concat(ids) end,
+      resume = function(_, _, ids)
+        steps = steps .. ">" .. table.concat(ids)
+      end,
+      calls = { { 3, 1 } } })
+    assert.equal(" 34>34 4>4 34>34 4>4 34>34", steps) -- 34: for a backlog
     assert.matches("worker +ok\n", text)
   end)
 

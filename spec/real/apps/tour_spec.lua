@@ -61,7 +61,7 @@ describe("a tour #once", function()
 
   it_with_links("leaves no process after Ctrl-C #full", function()
     local pid = runs:start(test)
-    Runs.wait("a visit", function() return runs:read "run.out":find "1 of" end)
+    Runs.wait("a cell", function() return runs:read "run.out":find "1 of" end)
     Cluster.sh("kill -INT " .. pid)
     assert.matches("interrupted", (select(2, runs:finish())))
     assert.same({}, process.find(program))

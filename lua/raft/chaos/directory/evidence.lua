@@ -90,8 +90,8 @@ local function down_before(handle, nodes, time)
   return list
 end
 
--- Each visit of a tour gets its share of the output, so that the lines of later
--- visits do not displace it.
+-- Each cell of a tour gets its share of the output, so that the lines of later
+-- cells do not displace it.
 local function with_tour_output(handle, records, cells)
   local ends, from = { math.huge }, 0
   for _, cell in ipairs(cells) do

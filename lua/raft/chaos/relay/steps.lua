@@ -1,0 +1,146 @@
+-- SPDX-License-Identifier: MIT
+--
+-- steps.lua - finds the steps of a job in the packets of an application, and
+-- blocks a link at a step that a tour has not tested yet.
+--
+-- A step is a request or its answer. Requests differ by their words, since
+-- numbers and keys change from job to job. What a host also sends and receives
+-- while the application is idle, such as a poll or a heartbeat, is no step.
+--
+-- A link is blocked only when a host takes a step for the second time. So the
+-- host is working off its backlog, and the handshakes of a start do not count.
+
+---@alias StepKind
+---| "request"
+---| "answer"
+---| "delivery" # a poll has got another answer than in the idle application
+
+---@class Steps
+---@field tell fun(line: string)
+---@field round string? numbers the lines that 'tell' gets; nil: no tour runs
+---@field is_idle boolean? the application has no work now
+---@field is_armed boolean? a step may block its link
+---@field idle table<string, true> the requests and answers without work
+---@field traps table<string, string> by caller and callee: the kinds of steps
+---@field counts table<string, integer> of this round, by link and step
+---@field tested table<string, true> the steps that have blocked a link
+---@field last string? the latest of these
+---@field blocked { from: integer, to: integer }?
+local Steps = {}
+Steps.__index = Steps
+
+local steps = {}
+
+local HEAD_BYTES = 256 -- later bytes are data, and tell no request from another
+local SIZE_MAX = 128 -- a longer answer may grow with each job
+
+---@param tell fun(line: string) gets "uses ROUND CALLER CALLEE" and "works
+--- ROUND CALLER CALLEE" once in a round, and "step ROUND CALLER CALLEE KIND"
+--- with 1 if a job is in progress there, or else 0
+---@return Steps
+function steps.new(tell)
+  return setmetatable({ tell = tell, idle = {}, traps = {}, counts = {},
+    tested = {} }, Steps)
+end
+
+--- Carries out one order:
+--- * "round NUMBER" ends all traps, and unblocks the link;
+--- * "trap CALLER CALLEE KINDS" chooses steps of a link for this round;
+--- * "armed 0|1" and "idle 0|1" set these fields;
+--- * "forget all|last" lets tested steps block a link again.
+---@param line string
+function Steps:order(line)
+  local verb, rest = line:match "^(%S+) (.*)$"
+  if verb == "round" then
+    self.round, self.traps, self.counts, self.blocked = rest, {}, {}, nil
+  elseif verb == "trap" then
+    local link, kinds = rest:match "^(%d+ %d+) (.*)$"
+    self.traps[link] = kinds
+  elseif verb ~= "forget" then
+    self["is_" .. verb] = rest == "1"
+  elseif rest == "all" then
+    self.tested, self.last = {}, nil
+  elseif self.last then
+    self.tested[self.last] = nil
+  end
+end
+
+-- Hexadecimal digits are no word. A word counts once, however long a list is.
+local function words_of(payload)
+  local words = " "
+  for word in payload:sub(1, HEAD_BYTES):gmatch "%f[%w]%a%a%a+%f[%W]" do
+    if word:find "%X" and not words:find(" " .. word .. " ", 1, true) then
+      words = words .. word .. " "
+    end
+  end
+  return words
+end
+
+local function is_idle(self, key)
+  self.idle[key] = self.idle[key] or self.is_idle or nil
+  return self.idle[key]
+end
+
+-- Returns the name and kind of a step, and whether only a job takes it. A poll
+-- may use a request that jobs use too, such as COMMIT. So an idle request is a
+-- step if it follows one of a job.
+local function classify(self, link, caller, is_request, payload)
+  local words, size = words_of(payload), math.min(#payload, SIZE_MAX)
+  if is_request then
+    local previous = caller.is_working and caller.request
+    caller.request = words == " " and tostring(size) or words
+    caller.is_working = not is_idle(self, link .. ">" .. caller.request)
+    caller.step = caller.is_working and caller.request
+      or previous and previous .. ">" .. caller.request
+    return caller.step, "request", caller.is_working
+  end
+  local request = caller.request or ""
+  if not (caller.is_working
+          or is_idle(self, link .. ">" .. request .. "<" .. size .. words)) then
+    return request, "delivery", true
+  end
+  return caller.step, "answer", caller.is_working
+end
+
+local function count(self, key)
+  self.counts[key] = (self.counts[key] or 0) + 1
+  return self.counts[key]
+end
+
+local function tell_once(self, verb, link)
+  if count(self, verb .. link) == 1 then
+    self.tell(("%s %s %s"):format(verb, self.round, link))
+  end
+end
+
+--- Looks at a packet, and returns whether it may go on.
+---@param from integer
+---@param to integer
+---@param caller ConnectionEnd? the end that has opened the packet's connection
+---@param payload string
+---@return boolean
+function Steps:admit(from, to, caller, payload)
+  if self.blocked then
+    return self.blocked.from ~= from or self.blocked.to ~= to
+  elseif not caller or payload == "" then
+    return true
+  end
+  local link = ("%d %d"):format(caller.host, caller.peer)
+  local name, kind, has_job = classify(self, link, caller, caller.host == from,
+    payload)
+  tell_once(self, "uses", link)
+  if has_job then
+    tell_once(self, "works", link)
+  end
+  local step = name and self.is_armed
+    and (self.traps[link] or ""):find(kind, 1, true) and kind .. name
+  if step and not self.tested[step] and count(self, link .. step) == 2 then
+    self.tested[step], self.last = true, step
+    self.blocked = { from = from, to = to }
+    self.tell(("step %s %s %s %d"):format(self.round, link, kind,
+      has_job and 1 or 0))
+  end
+  return not self.blocked
+end
+
+return steps

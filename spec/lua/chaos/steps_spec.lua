@@ -1,0 +1,89 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests how the relay finds the steps of a job, on a connection from 1 to 2.
+
+local network = require "raft.chaos.relay.network"
+
+describe("the steps of a job #once", function()
+  local SYN, ACK, SYN_ACK = 2, 16, 18
+  local net, arrived, told
+
+  -- Returns whether the packet has arrived.
+  local function send(from, payload, flags)
+    arrived = false
+    net:send(from, "\69\0\0\0\0\0\0\0\64\6\0\0\10\77\0" .. string.char(from)
+      .. "\10\77\0" .. string.char(3 - from) .. "ppppseq.ack.\80"
+      .. string.char(flags or ACK) .. "\0\0\0\0\0\0" .. payload, 0)
+    return arrived
+  end
+
+  before_each(function()
+    net = network.new { last = 2, seed = 1,
+      deliver = function() arrived = true end,
+      tell = function(line) told = line end }
+    send(1, "", SYN)
+    send(2, "", SYN_ACK)
+    net:order "steps round 0"
+    net:order "steps idle 1"
+    for _, exchange in ipairs { { "POP jobs", "nil" }, { "COMMIT", "OK" } } do
+      send(1, exchange[1])
+      send(2, exchange[2])
+    end
+    net:order "steps idle 0"
+    net:order "steps armed 1"
+  end)
+
+  -- Plays three jobs, and returns the packet that blocks the link.
+  local function play(kinds, job)
+    net:order "steps round 1"
+    net:order("steps trap 1 2 " .. kinds)
+    for id = 1001, 1003 do
+      for i, text in ipairs(job) do
+        local payload = text:gsub("#", id)
+        if not send(2 - i % 2, payload) then
+          return payload .. " " .. told:match "^step 1 1 2 (.*)"
+        end
+      end
+    end
+  end
+
+  local function sweep(kinds, job)
+    local found = {}
+    repeat
+      local step = play(kinds, job)
+      found[#found + 1] = step
+    until not step
+    return found
+  end
+
+  local JOB = { "POP jobs", "#", "BOOK # key-#-beef", "1", "COMMIT", "OK" }
+
+  it("are each tested once, in the second job", function()
+    assert.same({ "1002 delivery 1", "BOOK 1002 key-1002-beef request 1",
+      "1 answer 1", "COMMIT request 0", "OK answer 0" },
+      sweep("request answer delivery", JOB))
+  end)
+
+  it("include no poll that finds nothing", function()
+    assert.same({}, sweep("request answer delivery", { "POP jobs", "nil" }))
+  end)
+
+  it("are chosen by their kind, and can be tested again", function()
+    assert.same({ "1 answer 1", "OK answer 0" }, sweep("answer", JOB))
+    net:order "steps forget last"
+    assert.same({ "OK answer 0" }, sweep("answer", JOB))
+    net:order "steps forget all"
+    assert.equal(2, #sweep("answer", JOB))
+  end)
+
+  it("block one direction until the next round, and only if armed", function()
+    play("request", JOB)
+    assert.same({ false, true }, { send(1, ""), send(2, "") })
+    net:order "steps armed 0"
+    assert.is_nil(play("answer", JOB))
+  end)
+
+  it("differ by their size if they have no words", function()
+    assert.equal(2, #sweep("request", { "\1#", "\2", "\1\1#", "\2" }))
+  end)
+end)
