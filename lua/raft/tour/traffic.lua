@@ -136,14 +136,16 @@ end
 --- piles up in an application that is still starting.
 ---@param limit_us number
 ---@param condition fun(): any
+---@param spares_queue boolean? send less while jobs are unfinished
 ---@return boolean is_in_time
-function Traffic:send_until(limit_us, condition)
+function Traffic:send_until(limit_us, condition, spares_queue)
   local cluster = self.cluster
   local began, due = cluster:now(), 0
   repeat
     if cluster:now() >= due then
       self:send(1)
       due = cluster:now() + PACE_US + (cluster:now() - began) / 4
+        + (spares_queue and self.pending > 0 and 3 * PACE_US or 0)
     end
     cycle.sleep(cluster, POLL_US + (cluster:now() - began) / 100)
     if condition() then
@@ -164,7 +166,7 @@ function Traffic:await_flow(limit_us)
     local done = self:count_from(1)
     if self:send_until(limit_us, function()
       return self:look() and self:count_from(first) > 0
-    end) then
+    end, true) then
       return true
     end
   until self:count_from(1) == done
@@ -180,7 +182,7 @@ function Traffic:drain(is_brief)
     cluster:sleep "100ms"
     local wait_us = is_brief and 0 or IDLE_US
     if not self:look() or self.pending ~= 0 or self:calls()[1] then
-      wait_us = is_brief and IDLE_US
+      wait_us = is_brief and PACE_US
         or self.workload.options.quiet + 2 * self.latency_us
     end
     if self:count_from(1) ~= done then

@@ -83,6 +83,13 @@ describe("the steps of a job #once", function()
     assert.is_nil(play("answer", JOB))
   end)
 
+  it("differ by an HTTP body, and not by its further packets", function()
+    local head = "POST /" .. ("\r\nAccept: all"):rep(50) .. "\r\n\r\n"
+    local rest = (" "):rep(1400)
+    assert.equal(2, #sweep("request", { head .. "load", "1",
+      head .. "save" .. rest, "", "more rows", "1" }))
+  end)
+
   it("differ by their size if they have no words", function()
     assert.equal(2, #sweep("request", { "\1#", "\2", "\1\1#", "\2" }))
   end)

@@ -32,6 +32,7 @@ Steps.__index = Steps
 local steps = {}
 
 local HEAD_BYTES = 256 -- later bytes are data, and tell no request from another
+local FULL_BYTES = 1400 -- the next packet continues one of this size
 local SIZE_MAX = 128 -- a longer answer may grow with each job
 
 ---@param tell fun(line: string) gets "uses ROUND CALLER CALLEE" and "works
@@ -65,10 +66,11 @@ function Steps:order(line)
   end
 end
 
--- Hexadecimal digits are no word. A word counts once, however long a list is.
+-- HTTP headers and hexadecimal digits are no words. A word counts once, however
+-- long a list is.
 local function words_of(payload)
-  local words = " "
-  for word in payload:sub(1, HEAD_BYTES):gmatch "%f[%w]%a%a%a+%f[%W]" do
+  local words, text = " ", payload:gsub("\r\n[%w-]+: [^\r]*", "")
+  for word in text:sub(1, HEAD_BYTES):gmatch "%f[%w]%a%a%a+%f[%W]" do
     if word:find "%X" and not words:find(" " .. word .. " ", 1, true) then
       words = words .. word .. " "
     end
@@ -123,6 +125,11 @@ function Steps:admit(from, to, caller, payload)
   if self.blocked then
     return self.blocked.from ~= from or self.blocked.to ~= to
   elseif not caller or payload == "" then
+    return true
+  end
+  local is_continued = caller.full_from == from
+  caller.full_from = #payload >= FULL_BYTES and from
+  if is_continued then
     return true
   end
   local link = ("%d %d"):format(caller.host, caller.peer)
