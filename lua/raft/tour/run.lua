@@ -308,6 +308,7 @@ function run.tour(cluster, read)
   else
     tour.problem = "operations took no effect even before the first fault; if"
       .. " the application starts slowly, raise the option recover"
+      .. (cluster.handle --[[@as AppCluster]]):last_output()
   end
   local _, is_linked = plan.links(tour)
   for _, app in ipairs(tour.apps) do
