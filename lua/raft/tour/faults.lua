@@ -5,8 +5,8 @@
 ---@type table<string, fun(tour: Tour, cell: PlanCell, attempt: Attempt)>
 local faults = {}
 
-local REDELIVERY = "2s" -- a pause lasts so long after the others' first effect
-local BLOCKED_US = 1000 * 1000
+local TAKEOVER_US = 6 * 1000 * 1000 -- for the others to get a paused job
+local BLOCKED_US = 2 * 1000 * 1000 -- each wait of a pause, once one was in vain
 
 -- As a container stops: SIGTERM to the first process, then SIGKILL to the rest.
 -- Operations go on arriving, unless the cell is about one link of a worker.
@@ -40,7 +40,7 @@ function faults.kill(tour, cell, attempt)
   tour.cluster.handle:freeze(attempt.ids)
   if cell.to[1] then
     tour.cluster:reset(attempt.ids, cell.to)
-  elseif attempt.step then
+  elseif attempt.step and attempt.step.kind ~= "passed" then
     tour.hosts:reset(attempt.step.caller, attempt.step.callee)
   end
   tour.cluster:kill(attempt.ids)
@@ -55,14 +55,15 @@ function faults.pause(tour, cell, attempt)
   tour.hosts:begin_round()
   traffic:look()
   local done = traffic.done
-  if traffic:send_until(cell.is_blocked and BLOCKED_US or tour.options.recover,
-    function() return traffic:look() and traffic.done > done end) then
-    cluster:wait_until(function()
-      cluster:sleep "50ms"
-      return traffic:look() and traffic.pending == 0
-    end, REDELIVERY)
-  else
-    cell.is_blocked = true
+  local function await(limit_us, condition)
+    local is_in_time = traffic:send_until(
+      cell.is_blocked and BLOCKED_US or limit_us,
+      function() return traffic:look() and condition() end, true)
+    cell.is_blocked = cell.is_blocked or not is_in_time
+    return is_in_time
+  end
+  if await(tour.options.recover, function() return traffic.done > done end) then
+    await(TAKEOVER_US, function() return traffic.pending == 0 end)
   end
   cluster:resume(attempt.ids)
 end

@@ -16,8 +16,12 @@ local AFTER_US = 400 * 1000 -- a delay that outlasts a read of the effects
 local CUT_US = 600 * 1000 -- for work to reach a cut that a heartbeat has met
 local UNUSED_US = 8 * 1000 * 1000 -- a link that is silent for so long is unused
 local ARMED_US = 600 * 1000 -- between two reads of the effects
-local SETTLE_US = 300 * 1000 -- for the process to finish what it can
-local BACKLOG = 3 -- operations beyond one for each process, to fill a batch
+local POLL_US = 3 * 1000 -- short, since a passed answer holds nobody back
+local SETTLE_US = 250 * 1000 -- for the process to finish what it can
+
+-- Operations beyond one for each process. They fill a batch in the first
+-- attempts of a cell; later ones only need a second job.
+local BACKLOG, BATCH_ATTEMPTS = 3, 6
 
 -- Lists the callers and callees whose steps belong to a cell.
 local function ends_of(tour, cell)
@@ -39,11 +43,21 @@ local function give_backlog(tour, cell)
   if is_paused then
     tour.cluster:pause(ids)
   end
-  tour.traffic:send(#ids + BACKLOG)
+  tour.traffic:send(#ids + (cell.attempts[BATCH_ATTEMPTS] and 1 or BACKLOG))
   if is_paused then
     tour.cluster:sleep "100ms"
     tour.cluster:resume(ids)
   end
+end
+
+-- Disarms the traps afterwards, so that no read waits at a blocked link.
+local function await_step(tour)
+  local hosts, ends = tour.hosts, tour.cluster:now() + ARMED_US
+  while not hosts:blocked_step() and tour.cluster:now() < ends do
+    cycle.sleep(tour.cluster, POLL_US)
+  end
+  hosts:order_steps "armed 0"
+  return hosts:blocked_step()
 end
 
 -- One process waits at a step of a job that the cell has not tested yet. There
@@ -51,31 +65,27 @@ end
 function moments.step(tour, cell, attempt)
   local cluster, hosts, traffic = tour.cluster, tour.hosts, tour.traffic
   local callers, callees = ends_of(tour, cell)
-  local function find_step()
-    return hosts:blocked_step()
-  end
   hosts:begin_round()
-  hosts:trap(callers, callees, cell.steps)
+  hosts:trap(callers, callees, attempt.kinds)
   hosts:order_steps "armed 1"
   give_backlog(tour, cell)
   local done, since = 0, cluster:now()
-  repeat
-    hosts:order_steps "armed 1"
-    traffic:send_until(ARMED_US, find_step)
-    hosts:order_steps "armed 0" -- a read must not wait at a blocked link
-    if not find_step() and traffic:look()
-       and traffic:count_from(attempt.first) > done then
+  local step = await_step(tour)
+  while not step do
+    if traffic:look() and traffic:count_from(attempt.first) > done then
       done, since = traffic:count_from(attempt.first), cluster:now()
     end
-  until find_step() or done >= cell.app.count + BACKLOG + 2
-    or cluster:now() - since > UNUSED_US + 2 * traffic.latency_us
-  local step = find_step()
-  if not step then
-    return false
+    if done >= cell.app.count + BACKLOG + 2
+       or cluster:now() - since > UNUSED_US + 2 * traffic.latency_us then
+      return false
+    end
+    hosts:order_steps "armed 1"
+    traffic:send(2)
+    step = await_step(tour)
   end
   attempt.step, attempt.is_mid_job = step, step.has_job
   attempt.ids = { cell.to[1] and step.caller or step.callee }
-  if cell.fault ~= "pause" then
+  if cell.fault ~= "pause" and step.kind ~= "passed" then
     cycle.sleep(cluster, SETTLE_US)
   end
   cell.is_front = cell.is_front or traffic:calls()[1] ~= nil

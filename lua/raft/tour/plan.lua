@@ -11,12 +11,12 @@ local ordered = require "raft.ordered"
 ---@field app App the part whose jobs are interrupted
 ---@field to string[] the parts for which it waits; empty: it calls nobody
 ---@field victim string? the part whose processes are hit
----@field steps string? the kinds of steps to sweep, see chaos/relay/steps.lua
+---@field sweeps string[] the kinds of steps of each, see chaos/relay/steps.lua
 ---@field has_after boolean? the last attempt comes just after an effect
 ---@field is_unplanned boolean? only the option 'only' can select it
 ---@field attempts Attempt[]
 ---@field is_front boolean? the calls of clients wait for the part
----@field is_blocked boolean? a paused process has kept the others from working
+---@field is_blocked boolean? a pause has waited in vain for the others
 ---@field is_cut_short boolean? its job has more steps than were tested
 
 local plan = {}
@@ -25,6 +25,8 @@ local plan = {}
 -- A pause holds back no request, which a timeout in the kernel might cancel.
 local REQUESTS, ANSWERS = "request delivery", "answer delivery"
 local ALL = "request answer delivery"
+-- A callee that has just answered may not have stored what it has promised.
+local PASSED = "passed"
 
 --- Returns the name of the part that has a process, or "store".
 ---@param tour Tour
@@ -54,10 +56,10 @@ end
 
 local function add_part(tour, cells, app, callees)
   local row, to, is_unplanned = app.name, {}, false
-  local function add(fault, victim, steps, has_after)
+  local function add(fault, victim, sweeps, has_after)
     if not tour.is_kept[victim] then
       table.insert(cells, { row = row, fault = fault, app = app, to = to,
-        name = row .. " " .. fault, victim = victim, steps = steps,
+        name = row .. " " .. fault, victim = victim, sweeps = sweeps,
         has_after = has_after, is_unplanned = is_unplanned, attempts = {} })
     end
   end
@@ -66,25 +68,23 @@ local function add_part(tour, cells, app, callees)
       table.insert(to, callee)
     end
   end
-  local steps = nil
-  if not to[1] then -- the steps of its callers show when it works
-    steps, is_unplanned = ANSWERS, not tour.has_all_parts
-  end
-  add("stop", app.name, steps, true)
-  add("kill", app.name, steps, true)
+  local is_leaf = not to[1] -- the steps of its callers show when it works
+  is_unplanned = is_leaf and not tour.has_all_parts
+  add("stop", app.name, is_leaf and { ANSWERS } or {}, true)
+  add("kill", app.name, is_leaf and { PASSED, ANSWERS } or {}, true)
   if app.disk then
-    add("crash", app.name, steps, true)
+    add("crash", app.name, is_leaf and { PASSED } or {}, true)
   end
   if app.count > 1 then
-    add("pause", app.name, ANSWERS)
+    add("pause", app.name, { ANSWERS })
   end
   for _, callee in ipairs(callees) do
     row, to = app.name .. ">" .. callee, { callee }
     is_unplanned = tour.is_for_reads[row]
-    add("stop", app.name, REQUESTS)
-    add("kill", app.name, ALL)
-    add("reset", nil, ALL, true)
-    add("crash", callee, ALL, true)
+    add("stop", app.name, { REQUESTS })
+    add("kill", app.name, { ANSWERS, "request" })
+    add("reset", nil, { ALL }, true)
+    add("crash", callee, { callee == "store" and ALL or PASSED }, true)
   end
 end
 

@@ -16,6 +16,7 @@ local traffic = require "raft.tour.traffic"
 ---@class Attempt
 ---@field cell PlanCell
 ---@field moment string see tour/moments.lua
+---@field kinds string? the kinds of steps that it may choose from
 ---@field step BlockedStep?
 ---@field ids integer[] the processes that the fault hits
 ---@field first integer the number of its first operation
@@ -62,9 +63,13 @@ local run = {}
 -- option 'recover' is multiplied by this factor.
 local CRASH_FACTOR = 3
 
--- The steps that one cell tests at most. A crash takes seconds to heal, and
--- looks to the caller much like a reset, so it gets a request and an answer.
+-- The steps that one cell tests at most. A crash of the store takes seconds to
+-- heal, and looks to the caller much like a reset, so it gets only two.
 local STEPS_MAX, CRASH_STEPS = 24, 2
+
+-- A kill before a request leaves other parts as one before the previous answer
+-- does. So in a worker without a disk, only a short job gets both.
+local SHORT_JOB = 6
 
 local IDLE_US = 1200 * 1000 -- most polls and heartbeats come more often
 
@@ -93,8 +98,8 @@ local function end_faults(tour)
   tour.cluster:restart(tour.cluster.handle.plan.app_names)
 end
 
-local function new_attempt(tour, cell, moment)
-  return { cell = cell, moment = moment,
+local function new_attempt(tour, cell, moment, kinds)
+  return { cell = cell, moment = moment, kinds = kinds,
     ids = tour.cluster:ids { cell.app.name },
     first = tour.cluster:history():count() + 1,
     limit_us = (cell.fault == "crash" and CRASH_FACTOR or 1)
@@ -123,7 +128,7 @@ local function await_recovery(tour, attempt)
   tour.traffic:drain()
   tour.hosts:order_steps "forget last"
   local cell = attempt.cell
-  local again = new_attempt(tour, cell, attempt.moment)
+  local again = new_attempt(tour, cell, attempt.moment, attempt.kinds)
   moments[again.moment](tour, cell, again)
   faults[cell.fault](tour, cell, again)
   end_faults(tour)
@@ -134,11 +139,11 @@ local function await_recovery(tour, attempt)
 end
 
 -- Returns how the attempt has ended, or nil if its moment has not come.
-local function make_attempt(tour, cell, moment)
+local function make_attempt(tour, cell, moment, kinds)
   local cluster = tour.cluster
   extend_timeout(tour)
   tour.traffic:drain(moment == "step" and cell.attempts[1] ~= nil)
-  local attempt, began = new_attempt(tour, cell, moment), cluster:now()
+  local attempt, began = new_attempt(tour, cell, moment, kinds), cluster:now()
   if not moments[moment](tour, cell, attempt) then
     return nil
   end
@@ -166,21 +171,31 @@ local function hits_other_caller(tour, cell)
   return false
 end
 
--- Returns the ending of the cell's last attempt.
-local function test_cell(tour, cell)
-  local ending = "recovered"
-  tour.hosts:order_steps "forget all"
-  while cell.steps and ending == "recovered" do
-    if #cell.attempts == (cell.fault == "crash" and CRASH_STEPS or STEPS_MAX)
-    then
-      cell.is_cut_short = cell.fault ~= "crash"
-      break
+-- Injects the fault at each step in turn. Returns an ending that is bad.
+local function sweep(tour, cell, kinds)
+  local is_brief = cell.fault == "crash" and cell.victim == "store"
+  while #cell.attempts < (is_brief and CRASH_STEPS or STEPS_MAX) do
+    local ending = make_attempt(tour, cell, "step", kinds)
+    if ending ~= "recovered" then
+      return ending
     end
-    ending = make_attempt(tour, cell, "step")
+  end
+  cell.is_cut_short = not is_brief
+end
+
+-- Returns the ending of the cell's last attempt, if it matters.
+local function test_cell(tour, cell)
+  local ending = nil
+  tour.hosts:order_steps "forget all"
+  for _, kinds in ipairs(cell.sweeps) do
+    if kinds ~= "request" or #cell.attempts <= SHORT_JOB or cell.is_front
+       or cell.app.disk then
+      ending = ending or sweep(tour, cell, kinds)
+    end
   end
   if cell.row ~= cell.app.name and not cell.attempts[1] then
     return make_attempt(tour, cell, "cut")
-  elseif (ending or "recovered") == "recovered" and cell.has_after
+  elseif not ending and cell.has_after
          and not (cell.is_front and hits_other_caller(tour, cell)) then
     return make_attempt(tour, cell, "after")
   end

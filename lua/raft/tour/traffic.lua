@@ -182,7 +182,7 @@ function Traffic:drain(is_brief)
     cluster:sleep "100ms"
     local wait_us = is_brief and 0 or IDLE_US
     if not self:look() or self.pending ~= 0 or self:calls()[1] then
-      wait_us = is_brief and PACE_US
+      wait_us = is_brief and POLL_US
         or self.workload.options.quiet + 2 * self.latency_us
     end
     if self:count_from(1) ~= done then

@@ -25,6 +25,7 @@ local verdict = {}
 local IS_BAD = { lost = true, repeated = true, erased = true, unwanted = true,
   stalled = true }
 
+local WORDS_BYTES = 60
 local FAULTS = { stop = "$who got SIGTERM", kill = "$who was killed",
   pause = "$who was paused", crash = "$victim crashed",
   reset = "the connections to $to were reset" }
@@ -32,6 +33,7 @@ local MOMENTS = { after = "just after an effect",
   cut = "while $from waited for $to",
   request = "before a request of $from reached $to",
   answer = "before an answer of $to reached $from",
+  passed = "just after an answer of $to to $from",
   delivery = "before new data from $to reached $from" }
 
 local function finding(word, attempt, outcome, id)
@@ -42,6 +44,9 @@ local function finding(word, attempt, outcome, id)
       who = #attempt.ids < cell.app.count and "one process of " .. name or name,
       from = cell.to[1] and name or "its caller", victim = cell.victim,
       to = cell.to[2] and "another part" or cell.to[1] or name })
+  if step and step.words ~= "" then
+    text = ('%s (request "%s")'):format(text, step.words:sub(1, WORDS_BYTES))
+  end
   if attempt.is_forced then
     text = text .. ", and was killed since it did not exit (option recover)"
   end

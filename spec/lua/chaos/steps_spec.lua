@@ -24,6 +24,9 @@ describe("the steps of a job #once", function()
     send(1, "", SYN)
     send(2, "", SYN_ACK)
     net:order "steps round 0"
+    for _ = 1, 3 do
+      send(1, "POP jobs nil BOOK key COMMIT POST load save more rows")
+    end
     net:order "steps idle 1"
     for _, exchange in ipairs { { "POP jobs", "nil" }, { "COMMIT", "OK" } } do
       send(1, exchange[1])
@@ -41,7 +44,7 @@ describe("the steps of a job #once", function()
       for i, text in ipairs(job) do
         local payload = text:gsub("#", id)
         if not send(2 - i % 2, payload) then
-          return payload .. " " .. told:match "^step 1 1 2 (.*)"
+          return payload .. " " .. told:match "^step 1 1 2 (%a+ %d)"
         end
       end
     end
@@ -88,6 +91,18 @@ describe("the steps of a job #once", function()
     local rest = (" "):rep(1400)
     assert.equal(2, #sweep("request", { head .. "load", "1",
       head .. "save" .. rest, "", "more rows", "1" }))
+  end)
+
+  it("ignore words that the first jobs did not use", function()
+    net:order "steps round 1"
+    net:order "steps trap 1 2 request"
+    assert.same({ true, false }, { send(1, "BOOK ann"), send(1, "BOOK bob") })
+    assert.equal("step 1 1 2 request 1 BOOK ", told)
+  end)
+
+  it("can be reported without blocking the answer", function()
+    assert.is_nil(play("passed", JOB))
+    assert.matches("^step 1 1 2 passed 1 POP jobs", told)
   end)
 
   it("differ by their size if they have no words", function()

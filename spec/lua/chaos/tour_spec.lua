@@ -29,7 +29,8 @@ local function new_hosts(app, on)
   end
   function hosts.trap(_, _, callees)
     if callees[#callees] == 1 and tested < (on.steps or 1) then
-      step = { caller = 4, callee = 1, kind = "answer", has_job = true }
+      step = { caller = 4, callee = 1, kind = "answer", has_job = true,
+        words = "" }
       tested, app.is_cut = tested + 1, true
     end
   end
@@ -59,6 +60,7 @@ local function with_model(real, app, on)
   local hosts = new_hosts(app, on)
   hosts.count_held, hosts.vanish = cluster.now, cluster.vanish
   cluster.handle = { report_stage = nothing, freeze = nothing,
+    last_output = function() return "" end,
     plan = { apps = { [2] = APPS[1], [3] = APPS[2] }, last_id = 4 },
     apps = { links = { hosts = hosts } } }
   return cluster
@@ -118,7 +120,7 @@ describe("nemesis.tour", function()
   end)
 
   it("says that it has left out steps of a long job", function()
-    local text, result = tour({ KILL }, { steps = 99 })
+    local text, result = tour({ KILL }, { steps = 30 })
     assert.equal(24, result.tour[1].injections)
     assert.matches("untested steps", text)
   end)

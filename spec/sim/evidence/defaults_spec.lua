@@ -28,20 +28,19 @@ end
 
 local COUNTS = "run = function() count = count + 1; assert(count == 1) end"
 
-describe("the defaults of 1.6", function()
+describe("the defaults of a release", function()
   it("never change", function()
-    local names = {}
+    local names = { ["1.6"] = {}, ["1.7"] = {} }
     for _, row in ipairs(defaults.ROWS) do
-      if row.since == "1.6" then
-        table.insert(names, row.rule or row.doubt)
-      end
+      table.insert(names[row.since], row.rule or row.doubt)
     end
     assert.same({ "settings", "fresh_file", "strict_search", "refuses_unused",
       "turns", "prompt_end", "real_endings", "no_write", "no_read",
       "unanswered", "unheard_member", "missed_fault", "no_last_write",
       "refused_read", "idle_fault", "untested_cell", "failed_act",
       "judge_result", "blind_judge", "blind_model", "no_value", "no_check" },
-      names)
+      names["1.6"])
+    assert.same({ "settings", "retypes", "has_all_parts" }, names["1.7"])
     assert.equal(5, defaults.get("1.6", "settings"))
     assert.equal(6, defaults.get("1.7", "settings"))
   end)

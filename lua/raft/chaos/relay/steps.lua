@@ -4,8 +4,10 @@
 -- blocks a link at a step that a tour has not tested yet.
 --
 -- A step is a request or its answer. Requests differ by their words, since
--- numbers and keys change from job to job. What a host also sends and receives
--- while the application is idle, such as a poll or a heartbeat, is no step.
+-- numbers and keys change from job to job. Only words that were frequent in the
+-- first jobs count, which leaves out names and other random text. Requests
+-- without words, as with TLS, differ by their size. What a host also sends and
+-- receives while the application is idle, such as a poll, is no step.
 --
 -- A link is blocked only when a host takes a step for the second time. So the
 -- host is working off its backlog, and the handshakes of a start do not count.
@@ -14,18 +16,21 @@
 ---| "request"
 ---| "answer"
 ---| "delivery" # a poll has got another answer than in the idle application
+---| "passed" # an answer that has gone on; it blocks nothing
 
 ---@class Steps
 ---@field tell fun(line: string)
 ---@field round string? numbers the lines that 'tell' gets; nil: no tour runs
 ---@field is_idle boolean? the application has no work now
 ---@field is_armed boolean? a step may block its link
+---@field words table<string, integer> how often each came in the first jobs
+---@field knows_words boolean? these jobs are over
 ---@field idle table<string, true> the requests and answers without work
 ---@field traps table<string, string> by caller and callee: the kinds of steps
 ---@field counts table<string, integer> of this round, by link and step
 ---@field tested table<string, true> the steps that have blocked a link
 ---@field last string? the latest of these
----@field blocked { from: integer, to: integer }?
+---@field blocked { from: integer?, to: integer? }?
 local Steps = {}
 Steps.__index = Steps
 
@@ -33,15 +38,16 @@ local steps = {}
 
 local HEAD_BYTES = 256 -- later bytes are data, and tell no request from another
 local FULL_BYTES = 1400 -- the next packet continues one of this size
+local WORD_MIN = 3 -- a word that the first jobs use less often is data
 local SIZE_MAX = 128 -- a longer answer may grow with each job
 
 ---@param tell fun(line: string) gets "uses ROUND CALLER CALLEE" and "works
 --- ROUND CALLER CALLEE" once in a round, and "step ROUND CALLER CALLEE KIND"
---- with 1 if a job is in progress there, or else 0
+--- with 1 if a job is in progress there, or else 0, and the request's words
 ---@return Steps
 function steps.new(tell)
   return setmetatable({ tell = tell, idle = {}, traps = {}, counts = {},
-    tested = {} }, Steps)
+    tested = {}, words = {} }, Steps)
 end
 
 --- Carries out one order:
@@ -59,6 +65,7 @@ function Steps:order(line)
     self.traps[link] = kinds
   elseif verb ~= "forget" then
     self["is_" .. verb] = rest == "1"
+    self.knows_words = self.knows_words or self.is_idle
   elseif rest == "all" then
     self.tested, self.last = {}, nil
   elseif self.last then
@@ -66,16 +73,20 @@ function Steps:order(line)
   end
 end
 
--- HTTP headers and hexadecimal digits are no words. A word counts once, however
--- long a list is.
-local function words_of(payload)
+-- Returns the words and the size of a packet, both without HTTP headers. A word
+-- counts once, however long a list is. Hexadecimal digits are no word.
+local function read_packet(self, payload)
   local words, text = " ", payload:gsub("\r\n[%w-]+: [^\r]*", "")
   for word in text:sub(1, HEAD_BYTES):gmatch "%f[%w]%a%a%a+%f[%W]" do
-    if word:find "%X" and not words:find(" " .. word .. " ", 1, true) then
+    if not self.knows_words then
+      self.words[word] = (self.words[word] or 0) + 1
+    end
+    if (self.words[word] or 0) >= WORD_MIN and word:find "%X"
+       and not words:find(" " .. word .. " ", 1, true) then
       words = words .. word .. " "
     end
   end
-  return words
+  return words, words == " " and #text or math.min(#text, SIZE_MAX)
 end
 
 local function is_idle(self, key)
@@ -87,7 +98,7 @@ end
 -- may use a request that jobs use too, such as COMMIT. So an idle request is a
 -- step if it follows one of a job.
 local function classify(self, link, caller, is_request, payload)
-  local words, size = words_of(payload), math.min(#payload, SIZE_MAX)
+  local words, size = read_packet(self, payload)
   if is_request then
     local previous = caller.is_working and caller.request
     caller.request = words == " " and tostring(size) or words
@@ -139,15 +150,19 @@ function Steps:admit(from, to, caller, payload)
   if has_job then
     tell_once(self, "works", link)
   end
-  local step = name and self.is_armed
-    and (self.traps[link] or ""):find(kind, 1, true) and kind .. name
-  if step and not self.tested[step] and count(self, link .. step) == 2 then
-    self.tested[step], self.last = true, step
-    self.blocked = { from = from, to = to }
-    self.tell(("step %s %s %s %d"):format(self.round, link, kind,
-      has_job and 1 or 0))
+  local kinds = name and self.is_armed and self.traps[link] or ""
+  if kinds == "passed" and kind ~= "request" then
+    kind = kinds
   end
-  return not self.blocked
+  local step = kinds:find(kind, 1, true) and kind .. name
+  if not step or self.tested[step] or count(self, link .. step) < 2 then
+    return true
+  end
+  self.tested[step], self.last = true, step
+  self.blocked = kind == "passed" and {} or { from = from, to = to }
+  self.tell(("step %s %s %s %d%s"):format(self.round, link, kind,
+    has_job and 1 or 0, (caller.request or ""):match "^[%a ]*"))
+  return kind == "passed"
 end
 
 return steps
