@@ -74,7 +74,7 @@ function faults.reset(tour, cell, attempt)
     tour.traffic:send(tour.burst)
     tour.cluster:sleep "1500ms" -- for the part's own timeouts
   end
-  tour.cluster:reset(cell.app.name, cell.to)
+  tour.cluster:reset(attempt.ids, cell.to)
 end
 
 -- The tour tests the application, so it spares the disks of the store.

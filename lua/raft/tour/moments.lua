@@ -18,6 +18,7 @@ local UNUSED_US = 8 * 1000 * 1000 -- a link that is silent for so long is unused
 local ARMED_US = 600 * 1000 -- between two reads of the effects
 local POLL_US = 3 * 1000 -- short, since a passed answer holds nobody back
 local SETTLE_US = 250 * 1000 -- for the process to finish what it can
+local IS_PROMPT = { pause = true, reset = true } -- these need no such wait
 
 -- Operations beyond one for each process. They fill a batch in the first
 -- attempts of a cell; later ones only need a second job.
@@ -85,10 +86,10 @@ function moments.step(tour, cell, attempt)
   end
   attempt.step, attempt.is_mid_job = step, step.has_job
   attempt.ids = { cell.to[1] and step.caller or step.callee }
-  if cell.fault ~= "pause" and step.kind ~= "passed" then
+  if not IS_PROMPT[cell.fault] and step.kind ~= "passed" then
     cycle.sleep(cluster, SETTLE_US)
+    cell.is_front = cell.is_front or traffic:calls()[1] ~= nil
   end
-  cell.is_front = cell.is_front or traffic:calls()[1] ~= nil
   return true
 end
 
@@ -121,7 +122,8 @@ function moments.after(tour, cell, attempt)
     if traffic:send_until(share * tour.options.recover, function()
       return traffic:look() and traffic.done > done
     end) then
-      attempt.has_jobs, attempt.is_mid_job = true, has_worked(tour, cell)
+      attempt.has_jobs = true
+      attempt.is_mid_job = cell.to[1] and has_worked(tour, cell)
       break
     end
     delay_us = delay_us / 4

@@ -84,7 +84,8 @@ local function add_part(tour, cells, app, callees)
     add("stop", app.name, { REQUESTS })
     add("kill", app.name, { ANSWERS, "request" })
     add("reset", nil, { ALL }, true)
-    add("crash", callee, { callee == "store" and ALL or PASSED }, true)
+    add("crash", callee, callee == "store" and { ALL } or { ANSWERS, PASSED },
+      true)
   end
 end
 

@@ -25,7 +25,7 @@ describe("the steps of a job #once", function()
     send(2, "", SYN_ACK)
     net:order "steps round 0"
     for _ = 1, 3 do
-      send(1, "POP jobs nil BOOK key COMMIT POST load save more rows")
+      send(1, "POP jobs nil BOOK key beef COMMIT POST load save more rows")
     end
     net:order "steps idle 1"
     for _, exchange in ipairs { { "POP jobs", "nil" }, { "COMMIT", "OK" } } do
@@ -96,13 +96,16 @@ describe("the steps of a job #once", function()
   it("ignore words that the first jobs did not use", function()
     net:order "steps round 1"
     net:order "steps trap 1 2 request"
-    assert.same({ true, false }, { send(1, "BOOK ann"), send(1, "BOOK bob") })
+    assert.same({ true, false },
+      { send(1, "BOOK ann beef"), send(1, "BOOK bob") })
     assert.equal("step 1 1 2 request 1 BOOK ", told)
   end)
 
-  it("can be reported without blocking the answer", function()
-    assert.is_nil(play("passed", JOB))
-    assert.matches("^step 1 1 2 passed 1 POP jobs", told)
+  it("can be reported three times without blocking", function()
+    for _, request in ipairs { "POP", "POP", "POP", "BOOK" } do
+      assert.is_nil(play("passed", JOB))
+      assert.matches("^step 1 1 2 passed 1 " .. request, told)
+    end
   end)
 
   it("differ by their size if they have no words", function()

@@ -26,11 +26,13 @@ local function new_hosts(app, on)
   function hosts.order_steps(_, line)
     tested = ({ ["forget all"] = 0, ["forget last"] = tested - 1 })[line]
       or tested
+    app.knows_polls = app.knows_polls or line == "idle 1"
   end
   function hosts.trap(_, _, callees)
+    assert(app.knows_polls)
     if callees[#callees] == 1 and tested < (on.steps or 1) then
-      step = { caller = 4, callee = 1, kind = "answer", has_job = true,
-        words = "" }
+      step = { caller = 4, callee = 1, kind = "answer", words = "",
+        has_job = not on.is_between_jobs }
       tested, app.is_cut = tested + 1, true
     end
   end
@@ -46,6 +48,9 @@ local function with_model(real, app, on)
   local cluster = { names = { [2] = "stats" }, processes = real.processes,
     recorded = real.recorded, slow_link = nothing, restart = nothing,
     ids = function(_, names) return IDS[names[#names]] end,
+    status = function()
+      return { state = real:now() < app.exits_at and "up" or "down" }
+    end,
     heal = function() app.is_cut = false end,
     cut = function(_, _, to) app.is_cut = app.is_cut or to[1] == "store" end }
   for name in ("now sleep wait_until spawn history client not_applicable")
@@ -60,6 +65,7 @@ local function with_model(real, app, on)
   local hosts = new_hosts(app, on)
   hosts.count_held, hosts.vanish = cluster.now, cluster.vanish
   cluster.handle = { report_stage = nothing, freeze = nothing,
+    terminate = function() app.exits_at = real:now() + SECOND end,
     last_output = function() return "" end,
     plan = { apps = { [2] = APPS[1], [3] = APPS[2] }, last_id = 4 },
     apps = { links = { hosts = hosts } } }
@@ -67,11 +73,14 @@ local function with_model(real, app, on)
 end
 
 local function tour(only, on)
-  local app = { jobs = {}, effects = {}, works_at = 0, pending = 0 }
+  local app = { jobs = {}, effects = {}, works_at = 0, pending = 0,
+    exits_at = 0 }
   local result, cluster = {}, nil
   local workload = raft.workload.exactly_once {
     call = function(_, id)
-      table.insert(app.jobs, id)
+      if cluster:now() >= app.exits_at then -- the bug of a part that stops
+        table.insert(app.jobs, id)
+      end
       app.sent = app.sent + 1
       return not app.code, nil, app.code
     end,
@@ -111,12 +120,20 @@ describe("nemesis.tour", function()
   end)
 
   it("kills one process at each step, and counts the jobs it meets", function()
-    local killed = {}
-    local _, result = tour({ KILL }, { steps = 3,
-      kill = function(_, _, ids) table.insert(killed, ids) end })
-    assert.same({ { 4 }, { 4 }, { 4 } }, killed)
+    local hit = {}
+    local function note(_, _, ids) table.insert(hit, table.concat(ids)) end
+    local _, result = tour({ KILL }, { steps = 3, reset = note, kill = note })
+    assert.equal(("4"):rep(6), table.concat(hit))
     assert.same({ "ok", 3, 3 }, { result.tour[1].verdict,
       result.tour[1].injections, result.tour[1].mid_job })
+  end)
+
+  it("counts no step between two jobs", function()
+    assert.matches("untested", (tour({ KILL }, { is_between_jobs = true })))
+  end)
+
+  it("sends operations while a part shuts down", function()
+    assert.matches("worker +LOST", (tour({ "worker stop" }, {})))
   end)
 
   it("says that it has left out steps of a long job", function()

@@ -28,7 +28,7 @@
 ---@field idle table<string, true> the requests and answers without work
 ---@field traps table<string, string> by caller and callee: the kinds of steps
 ---@field counts table<string, integer> of this round, by link and step
----@field tested table<string, true> the steps that have blocked a link
+---@field tested table<string, integer> how often each step has been chosen
 ---@field last string? the latest of these
 ---@field blocked { from: integer?, to: integer? }?
 local Steps = {}
@@ -38,6 +38,7 @@ local steps = {}
 
 local HEAD_BYTES = 256 -- later bytes are data, and tell no request from another
 local FULL_BYTES = 1400 -- the next packet continues one of this size
+local PASSED_TRIES = 3 -- a fault may come too late after a passed answer
 local WORD_MIN = 3 -- a word that the first jobs use less often is data
 local SIZE_MAX = 128 -- a longer answer may grow with each job
 
@@ -155,10 +156,11 @@ function Steps:admit(from, to, caller, payload)
     kind = kinds
   end
   local step = kinds:find(kind, 1, true) and kind .. name
-  if not step or self.tested[step] or count(self, link .. step) < 2 then
+  if not step or self.tested[step] == (kind == "passed" and PASSED_TRIES or 1)
+     or count(self, link .. step) < 2 then
     return true
   end
-  self.tested[step], self.last = true, step
+  self.tested[step], self.last = (self.tested[step] or 0) + 1, step
   self.blocked = kind == "passed" and {} or { from = from, to = to }
   self.tell(("step %s %s %s %d%s"):format(self.round, link, kind,
     has_job and 1 or 0, (caller.request or ""):match "^[%a ]*"))
