@@ -275,7 +275,8 @@ local function test_all(tour)
     begin_stage(tour, ("%d of %d, %s"):format(number, #tour.cells,
       next_cell.name))
     if test_cell(tour, next_cell) == "stuck" then
-      tour.is_stuck = true
+      -- The run must not wait until all are ready: a part may start slowly.
+      tour.is_stuck, tour.cluster.is_settled = true, true
       return
     end
   end
