@@ -2,10 +2,13 @@
 --
 -- faults.lua - the faults that a tour injects. tour/run.lua ends them.
 
+local cycle = require "raft.nemesis.cycle"
+
 ---@type table<string, fun(tour: Tour, cell: PlanCell, attempt: Attempt)>
 local faults = {}
 
 local TAKEOVER_US = 6 * 1000 * 1000 -- for the others to get a paused job
+local ALONE_US = 300 * 1000 -- beyond the time of a job
 local BLOCKED_US = 2 * 1000 * 1000 -- each wait of a pause, once one was in vain
 
 -- As a container stops: SIGTERM to the first process, then SIGKILL to the rest.
@@ -47,25 +50,25 @@ function faults.kill(tour, cell, attempt)
 end
 
 -- The other processes work on, and may take over the job. The paused one then
--- continues with what it knew before. If a lock outlasts the pause, the others
--- do nothing, which is correct, and the later pauses are short.
+-- continues with what it knew before. It does so alone, since another job might
+-- overwrite a stale write. If a lock outlasts the pause, the others do nothing,
+-- which is correct, and the later pauses are short.
 function faults.pause(tour, cell, attempt)
   local cluster, traffic = tour.cluster, tour.traffic
   cluster:pause(attempt.ids)
   tour.hosts:begin_round()
   traffic:look()
   local done = traffic.done
-  local function await(limit_us, condition)
-    local is_in_time = traffic:send_until(
-      cell.is_blocked and BLOCKED_US or limit_us,
-      function() return traffic:look() and condition() end, true)
-    cell.is_blocked = cell.is_blocked or not is_in_time
-    return is_in_time
-  end
-  if await(tour.options.recover, function() return traffic.done > done end) then
-    await(TAKEOVER_US, function() return traffic.pending == 0 end)
-  end
+  local is_in_time = traffic:send_until(
+    cell.is_blocked and BLOCKED_US or tour.options.recover,
+    function() return traffic:look() and traffic.done > done end, true)
+  is_in_time = is_in_time and cluster:wait_until(function()
+    cluster:sleep "50ms"
+    return traffic:look() and traffic.pending == 0
+  end, ("%dus"):format(cell.is_blocked and BLOCKED_US or TAKEOVER_US))
+  cell.is_blocked = cell.is_blocked or not is_in_time
   cluster:resume(attempt.ids)
+  cycle.sleep(cluster, ALONE_US + traffic.latency_us)
 end
 
 function faults.reset(tour, cell, attempt)

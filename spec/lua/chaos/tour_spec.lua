@@ -63,6 +63,7 @@ local function with_model(real, app, on)
     end
   end
   local hosts = new_hosts(app, on)
+  app.cluster = cluster
   hosts.count_held, hosts.vanish = cluster.now, cluster.vanish
   cluster.handle = { report_stage = nothing, freeze = nothing,
     terminate = function() app.exits_at = real:now() + SECOND end,
@@ -256,6 +257,20 @@ describe("nemesis.tour", function()
       calls = { { 3, 1 } } })
     assert.equal(" 34>34 4>4 34>34 4>4 34>34", steps) -- 34: for a backlog
     assert.matches("worker +ok\n", text)
+  end)
+
+  it("lets a paused process continue before new jobs arrive", function()
+    local sent_soon
+    tour({ "pause" }, { resume = function(app, _, ids)
+      if not ids[2] then
+        app.cluster:spawn(function()
+          local sent = app.sent
+          app.cluster:sleep "250ms"
+          sent_soon = app.sent - sent
+        end)
+      end
+    end })
+    assert.equal(0, sent_soon)
   end)
 
   it("takes no slow redelivery for a loss", function()
