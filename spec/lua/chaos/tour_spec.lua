@@ -28,7 +28,8 @@ local function new_hosts(app, on)
       or tested
     app.knows_polls = app.knows_polls or line == "idle 1"
   end
-  function hosts.trap(_, _, callees)
+  function hosts.trap(_, _, callees, kinds)
+    (on.trap or nothing)(kinds)
     assert(app.knows_polls)
     if callees[#callees] == 1 and tested < (on.steps or 1) then
       step = { caller = 4, callee = 1, kind = "answer", words = "",
@@ -134,7 +135,8 @@ describe("nemesis.tour", function()
   end)
 
   it("sends operations while a part shuts down", function()
-    assert.matches("worker +LOST", (tour({ "worker stop" }, {})))
+    assert.matches("worker +LOST", (tour({ "worker stop" },
+      { kill = function(app) app.exits_at = 0 end })))
   end)
 
   it("says that it has left out steps of a long job", function()
@@ -159,6 +161,12 @@ describe("nemesis.tour", function()
     local remark = result.doubts[#result.doubts]
     assert.matches("left out stats", remark.text)
     assert.is_true(remark.is_remark)
+  end)
+
+  it("kills a part that calls nobody just after an answer", function()
+    local is_tried = {}
+    tour({ "stats kill" }, { trap = function(kind) is_tried[kind] = true end })
+    assert.is_true(is_tried.passed)
   end)
 
   it("leaves out a link that only effects uses, unless it is named", function()
