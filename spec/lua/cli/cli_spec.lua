@@ -131,7 +131,7 @@ describe("luaraft", function()
   it("groups its help by use, and leaves no command out", function()
     local out = select(2, run "--help")
     assert.matches("\nRun members:\n   init .*\n   recover .*"
-      .. "\nTest machines and clusters:\n   sim .*\nLearn:\n   lab ", out)
+      .. "\nTest machines and clusters:\n   test .*\nLearn:\n   lab ", out)
     assert.is_nil(out:find "[cC]ommands:")
   end)
 
