@@ -2,7 +2,7 @@
 local raft = require "raft"
 
 return raft.scenario {
-  defaults = "1.7",
+  defaults = "1.8",
   driver = {
     name = "redis-py", client = { "/usr/bin/python3", "retries.py" },
     ready = "client",

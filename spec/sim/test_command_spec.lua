@@ -139,7 +139,7 @@ describe("luaraft test #once", function()
     project:write("scenarios/old.lua",
       SCENARIO:format('defaults = "1.6", ' .. fails))
     local _, _, err = test()
-    assert.matches("new.lua %-%-seed 1 %-%-defaults 1.7 %-%-strict", err)
+    assert.matches("new.lua %-%-seed 1 %-%-defaults 1.8 %-%-strict", err)
     assert.matches("old.lua %-%-seed 1 %-%-defaults 1.6 %-%-strict", err)
     assert.equal("scenarios/new.lua scenarios/old.lua\n", listed "scenarios/*")
   end)

@@ -9,7 +9,7 @@
 local defaults = {}
 
 --- The values of the option 'defaults', oldest first.
-defaults.VERSIONS = { "1.6", "1.7" }
+defaults.VERSIONS = { "1.6", "1.7", "1.8" }
 
 ---@class DefaultsRow
 ---@field since string the first version that has the row
@@ -47,6 +47,8 @@ defaults.ROWS = {
   { since = "1.7", rule = "has_all_parts",
     text = "A tour also tests parts that call nobody. Jobs that only wait in a"
       .. " queue no longer dispel `untested_cell`." },
+  { since = "1.8", rule = "settings", value = 7,
+    text = "Simulated members have settings 7, unless you choose others." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },

@@ -10,7 +10,7 @@ local page = {}
 local HEAD = [[
 # Defaults of tests
 
-Write `defaults = "1.7"` in each new scenario, or give `--defaults 1.7` to
+Write `defaults = "1.8"` in each new scenario, or give `--defaults 1.8` to
 `luaraft sim` or `luaraft chaos`. The test then has the rules below, and later
 releases add none to it. A saved failure keeps the defaults of its run: neither
 the flag nor the file that `of` names changes them.]]
