@@ -14,6 +14,8 @@
 ** is high. */
 #define CLIENT_DIAL_US RAFT_SECOND
 #define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
+/* The pause at an address that keeps accepting and closing connections. */
+#define CLIENT_CLOSED_US (300 * RAFT_MILLISECOND)
 /* maximum number of times that the pause between retries is doubled */
 #define CLIENT_DOUBLINGS 5
 /* Replaces CLIENT_DOUBLINGS for retries after "not leader". It is lower because

@@ -2,6 +2,8 @@
 **
 ** forward.c - lets a follower serve in the place of an unreachable leader. */
 
+#include <string.h>
+
 #include "client/inside.h"
 #include "wire/value.h"
 
@@ -77,7 +79,7 @@ void client_forward_on_check (struct client *client, unsigned endpoint,
   if (rpc->error == RAFT_OK && at->checked != RAFT_ID_NONE
       && leader != CLIENT_NO_ENDPOINT && !is_responsive (client, leader)) {
     set_forwarding (client, endpoint, at->checked);
-    client->lost_at = 0;
+    memset (client->refused_at, 0, sizeof client->refused_at);
     at->is_leaving = false;
     if (client->target == leader) { /* the round begins again */
       client->target = CLIENT_NO_ENDPOINT;
@@ -86,7 +88,7 @@ void client_forward_on_check (struct client *client, unsigned endpoint,
   }
   at->checked = RAFT_ID_NONE;
   if (rpc->error != RAFT_OK && at->state == ENDPOINT_CONNECTED) {
-    client_maybe_change_address (client, endpoint);
+    client_on_unserved (client, endpoint, WIRE_READ_FOLLOWER);
   }
 }
 
@@ -112,7 +114,8 @@ void client_forward_on_success (struct client *client, unsigned endpoint) {
 
 static bool has_sent_commands (const struct client *client) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
-  while (request != NULL && request->kind != CLIENT_PROPOSE) {
+  while (request != NULL && (request->kind != CLIENT_PROPOSE
+                             || request->endpoint >= CLIENT_PARKED)) {
     request = client_next (client, request);
   }
   return request != NULL;

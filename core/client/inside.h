@@ -32,6 +32,7 @@
 #include "client/forward.h"
 #include "client/lanes.h"
 #include "client/learned.h"
+#include "client/reconnect.h"
 #include "client/timeout.h"
 #include "client/trial.h"
 
@@ -70,8 +71,9 @@ struct client {
   struct client_search for_target;
   unsigned hops;          /* redirects followed to reach 'target' */
   struct client_forward forward;
-  /* Since when no member has served or named a reachable leader, or 0. */
-  raft_time lost_at;
+  /* By kind of call: the first refusal since the last success, or 0. */
+  raft_time refused_at[CLIENT_WRITES + 1];
+  raft_time left_at;      /* when it last left a refusing or slow member */
   /* the endpoint for reads that any member can answer */
   unsigned reader;
   struct client_search for_reader;
@@ -204,8 +206,6 @@ void client_endpoint_failed (struct client *client, unsigned endpoint,
 void client_endpoint_succeeded (struct client *client, unsigned endpoint);
 /* Calls port_dial.skip_address, if the runtime has it. */
 bool client_skip_address (struct client *client, unsigned endpoint);
-/* Leaves a member that cannot serve, if its address may lead to another. */
-void client_maybe_change_address (struct client *client, unsigned endpoint);
 void client_endpoints_on_time (struct client *client);
 raft_time client_endpoints_deadline (const struct client *client);
 raft_time client_pause (struct client *client, unsigned tries);

@@ -110,8 +110,12 @@ static void send_one (struct client *client, struct client_call *request,
   request->tries++;
   request->unresolved_tries++;
   request->sent_at = client->now;
-  request->check_at = client_silence_end (client, request);
-  due = client_sent_due (client, request);
+  request->check_at = RAFT_TIME_MAX;
+  if (client_may_resend (client, request)
+      || (request->kind == CLIENT_PROPOSE && client->options.leaves_early)) {
+    request->check_at = client_silence_end (client, request);
+  }
+  due = client_sent_due (request);
   client->sent_due = due < client->sent_due ? due : client->sent_due;
   client_request_move (client, request, CLIENT_SENT);
   if (request->may_pass && client->in_lane[CLIENT_LANE_PLAIN] > 0) {

@@ -52,10 +52,10 @@ static void on_no_response (struct client *client,
     return;
   }
   be_patient (client, request->endpoint);
-  if (client_may_hang_up (client, request->endpoint)) {
-    client_hang_up (client, request->endpoint, "no response");
-  } else {
-    client_endpoint_failed (client, request->endpoint, "no response");
+  if (!client_may_resend (client, request)) {
+    request->check_at = RAFT_TIME_MAX;
+    (void)client_leave_silent (client, request->endpoint);
+  } else if (!client_leave_silent (client, request->endpoint)) {
     client_retry (client, request, 0);
   }
 }
@@ -92,13 +92,8 @@ static void time_out (struct client *client, struct client_call *request) {
       && client->endpoints[endpoint].forwards_to != RAFT_ID_NONE) {
     client->target = CLIENT_NO_ENDPOINT; /* a follower has served this read */
   }
-  if (request->kind == CLIENT_INVOKE || !is_silent (client, endpoint)) {
-    return;
-  }
-  if (client_may_hang_up (client, endpoint)) {
-    client_hang_up (client, endpoint, "no response");
-  } else {
-    client_endpoint_failed (client, endpoint, "no response");
+  if (request->kind != CLIENT_INVOKE && is_silent (client, endpoint)) {
+    (void)client_leave_silent (client, endpoint);
   }
 }
 
@@ -122,8 +117,7 @@ static void on_time_list (struct client *client,
       time_out (client, request);
     } else if (request->deadline <= client->now) {
       client_expire (client, request);
-    } else if (place == CLIENT_SENT && request->check_at <= client->now
-               && client_may_resend (client, request)) {
+    } else if (place == CLIENT_SENT && request->check_at <= client->now) {
       on_no_response (client, request);
     }
     /* Closing a connection takes all of its requests out of the list. */
@@ -140,21 +134,20 @@ void client_on_time (struct client *client) {
   on_time_list (client, CLIENT_QUEUED_URGENT);
   on_time_list (client, CLIENT_QUEUED);
   client_cancels_send (client);
+  client_close_parked (client);
   client_leave_on_time (client);
 }
 
-raft_time client_sent_due (const struct client *client,
-                           const struct client_call *request) {
-  return request->check_at < request->deadline
-             && client_may_resend (client, request)
-           ? request->check_at : request->deadline;
+raft_time client_sent_due (const struct client_call *request) {
+  return request->check_at < request->deadline ? request->check_at
+                                               : request->deadline;
 }
 
 static raft_time sent_deadline (const struct client *client) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   raft_time deadline = RAFT_TIME_MAX;
   for (; request != NULL; request = client_next (client, request)) {
-    raft_time due = client_sent_due (client, request);
+    raft_time due = client_sent_due (request);
     deadline = due < deadline ? due : deadline;
   }
   return deadline;

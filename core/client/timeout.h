@@ -37,8 +37,7 @@ raft_time client_silence_end (const struct client *client,
                               const struct client_call *request);
 /* Returns the time at which a sent request reaches its deadline or its
 ** connection has to be checked for silence, whichever is earlier. */
-raft_time client_sent_due (const struct client *client,
-                           const struct client_call *request);
+raft_time client_sent_due (const struct client_call *request);
 
 RAFT_HIDDEN_END
 

@@ -65,6 +65,8 @@ struct port_dial {
   /* Closes the connection. Queued messages are still sent if that is possible
   ** without waiting. */
   void (*disconnect) (struct port_dial *dial, unsigned endpoint);
+  /* Gives the open connection of 'from' to the unused endpoint 'to'. */
+  void (*move) (struct port_dial *dial, unsigned from, unsigned to);
   /* Makes the endpoint's next connection go to another IP address than the
   ** present one. Returns false if its host has only one. NULL in a runtime
   ** without host names. */

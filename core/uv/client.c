@@ -535,6 +535,7 @@ int real_client_init (struct real_client *caller,
   inner->cancels_queries = true;
   inner->cancels_commands = true;
   inner->hosts_change = true;
+  inner->leaves_early = true;
   if (options->cluster != NULL) {
     inner->is_own = true;
     (void)snprintf (inner->cluster, sizeof inner->cluster, "%s",

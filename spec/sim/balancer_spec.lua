@@ -87,6 +87,41 @@ describe("sim: a client behind a balancer", function ()
     end
   end
 
+  it("leaves a frozen follower, and still gets its late answer", function ()
+    run({ balancer = true, settings = settings.V1_8 }, function (cluster)
+      local follower, late = follower_of(cluster), nil
+      local client = cluster:client(follower, { session = false })
+      write_and_read(client, 1)
+      cluster:pause(follower)
+      cluster:spawn(function () late = client:propose { "add", "y", 1 } end)
+      cluster:sleep "500ms"
+      write_and_read(client, 2)
+      cluster:resume(follower)
+      assert(cluster:wait_until(function () return late end))
+      assert.equal(1, client:query { "get", "y" })
+    end, "raft.kv")
+  end)
+
+  it("leaves a slow leader that has handed over", function ()
+    run({ balancer = true, settings = settings.V1_8 }, function (cluster)
+      local slow = cluster:await_leader()
+      local client, took = cluster:client(slow), 0
+      cluster:disk(slow, { slow = "300ms" })
+      for i = 1, 100 do
+        client:propose { "set", "x", i }
+        local began = cluster:now()
+        client:query { "get", "x" }
+        took = cluster:now() - began
+      end
+      assert(took < 50 * 1000, took)
+    end)
+  end)
+
+  it("fails no run in which only an unhealed leader can serve", function ()
+    local result = sim.run(sim.mix(sim.profiles.balancer, { seed = 12200609 }))
+    assert(result.ok, result.violation and result.violation.text)
+  end)
+
   it("gets large results, and the leader stays", function ()
     run({ balancer = true, settings = 6, loss = 2 }, function (cluster)
       local follower, name = follower_of(cluster), ("x"):rep(400 * 1000)

@@ -16,11 +16,15 @@ static bool is_healthy (const struct sim_member *member) {
   const struct simulation *sim = member->sim;
   struct raft_status status;
   if (!sim_member_is_up (member) || member->is_paused
-      || sim_member_is_witness (member) || sim_is_unhealed (sim, member->id)
+      || sim_member_is_witness (member)
       || sim_net_is_blocked (sim->net, 0, member->id)) {
     return false;
   }
   raft_get_status (replica_raft (member->replica), &status);
+  if (sim_is_unhealed (sim, member->id)) {
+    return status.leader == member->id
+           && sim->options.settings >= SIM_SETTINGS_1_8;
+  }
   return status.leader != RAFT_ID_NONE;
 }
 

@@ -71,7 +71,7 @@ struct real_dialer {
   ** that its host name resolves to. The index advances when connecting fails,
   ** and with port_dial.skip_address. */
   uint32_t choices[CLIENT_ENDPOINTS_MAX];
-  unsigned endpoint_count; /* 1 + the highest endpoint index dialled so far */
+  unsigned endpoint_count; /* above every endpoint index used so far */
   bool has_errors; /* real_dialer_report has errors to report */
   /* Set if a connection attempt or a write was started since the loop last ran.
   ** libuv will not watch that socket until the loop runs again. */
