@@ -11,6 +11,7 @@
 #include "port/machine.h"
 #include "port/net.h"
 #include "raft/raft.h"
+#include "replica/abandoned.h"
 #include "replica/past.h"
 #include "wire/version.h"
 
@@ -60,6 +61,7 @@ struct replica_options {
   bool is_punctual;
   /* serve --upgrade: refuse commands and queries until the request "admit". */
   bool awaits_upgrade;
+  enum replica_abandoned abandoned;
   unsigned old_rules;           /* see raft/old_rules.h; 0: production */
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */

@@ -127,6 +127,7 @@ struct cluster {
   uint64_t hash_interval;
   bool has_tls;    /* the members apply the rules of a cluster with TLS */
   raft_id witness; /* or 0 */
+  enum replica_abandoned abandoned;
   struct cluster_queue messages;
   struct cluster_queue answers;
   /* With 'holds_forwards', the messages FORWARD wait here for the spec. */

@@ -67,9 +67,8 @@ static void set_limits (lua_State *L, struct cluster *cluster) {
 }
 
 static int cluster_make (lua_State *L) {
-  struct field_table options = field_open (
-    L, 1, "cluster",
-    "members voters seed hash_interval traces limits tls witness ");
+  struct field_table options = field_open (L, 1, "cluster",
+    "members voters seed hash_interval traces limits tls witness abandoned ");
   raft_id count = (raft_id)field_number (&options, "members", 1,
                                          CLUSTER_MEMBERS_MAX);
   struct cluster_handle *handle = lua_newuserdata (L, sizeof *handle);
@@ -90,6 +89,7 @@ static int cluster_make (lua_State *L) {
     = field_number (&options, "hash_interval", 0, RAFT_INDEX_MAX);
   handle->cluster->has_tls = field_boolean (&options, "tls");
   handle->cluster->witness = field_number (&options, "witness", 0, count);
+  handle->cluster->abandoned = field_number (&options, "abandoned", 0, 2);
   if (field_boolean (&options, "traces")) {
     handle->cluster->tracer.levels = RAFT_TRACE_ALL
       & ~(unsigned)RAFT_TRACE_WIRE;

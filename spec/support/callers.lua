@@ -8,6 +8,7 @@ local core = require "raft.core"
 local harness = require "spec.support.harness"
 
 local STEP_US = 10000 -- the time of one call
+local ABANDONED = { last = 0, keep = 1, drop = 2 } -- enum replica_abandoned
 
 local Callers = {}
 Callers.__index = Callers
@@ -24,18 +25,22 @@ end
 
 --- Starts a cluster. With several members, the callers use a follower.
 ---@param members integer? default: 1
+---@param abandoned string? the option of the members
 ---@return table callers
-function Callers.new(members)
+function Callers.new(members, abandoned)
   local made = harness.new({ members = members,
+    abandoned = ABANDONED[abandoned],
     limits = { connections = 50000, key_expire_us = 10e6 } }, 2)
   local id = harness.leader(made, members) % (members or 1) + 1
   return new(made, id, id)
 end
 
 --- Starts a cluster whose follower forwards the callers' commands.
+---@param abandoned string? the option of the members
 ---@return table callers
-function Callers.through_follower()
-  local cluster = Forwarding.new { connections = 50000 }
+function Callers.through_follower(abandoned)
+  local cluster = Forwarding.new({ connections = 50000 },
+    { abandoned = ABANDONED[abandoned] })
   return new(cluster.made, cluster.follower, cluster.leader)
 end
 
@@ -64,7 +69,8 @@ end
 ---@param group table 'rate' calls a second, or 'workers' that each make one
 --- call at a time; 'patience' in seconds; 'method' and 'params'; 'client' if
 --- all share a connection; 'leave' names how a caller gives up: "cancel",
---- "hang_up" or "end_of_file"
+--- "hang_up" or "end_of_file". 'params' may be a function that returns them.
+--- 'on_answer' is called after each success.
 ---@return table group
 function Callers:add(group)
   group.good, group.lost, group.owed, group.idle = 0, 0, 0, {}
@@ -76,8 +82,11 @@ function Callers:add(group)
 end
 
 local function send(self, group, client)
-  local request = assert(client:send(group.method or "propose",
-    group.params or { "work" }))
+  local params = group.params or { "work" }
+  if type(params) == "function" then
+    params = params()
+  end
+  local request = assert(client:send(group.method or "propose", params))
   local call = { group = group, client = client, request = request,
     name = ("%d/%d"):format(client.connection, request) }
   local step = self.step + math.floor(group.patience * 100 + 0.5)
@@ -91,6 +100,9 @@ local function finish(self, call, is_good)
   local count = is_good and "good" or "lost"
   self.calls[call.name] = nil
   group[count] = group[count] + 1
+  if is_good and group.on_answer then
+    group.on_answer()
+  end
   if group.workers then
     group.idle[#group.idle + 1] = call.client
   elseif is_good and not group.client then

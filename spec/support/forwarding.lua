@@ -21,7 +21,7 @@ Forwarding.FEATURES = harness.FORMAT_2 + 8192
 function Forwarding.new(limits, more)
   more = more or {}
   local made = probe.cluster { members = 3, limits = limits, traces = true,
-    tls = more.tls, witness = more.witness }
+    tls = more.tls, witness = more.witness, abandoned = more.abandoned }
   assert(made:init())
   for id = 1, 3 do
     made:set_version(id, 1, 1, Forwarding.FEATURES + (more.features or 0))

@@ -135,7 +135,8 @@ static void send_piece (struct replica *replica, const struct channel *channel,
   }
   if (channel->is_at_leader) {
     message.flags |= WIRE_FORWARD_FROM_LEADER;
-    if (replica_overload_met (replica, OVERLOAD_COMMANDS, replica->now)) {
+    if (replica_was_overloaded_since (replica, OVERLOAD_COMMANDS,
+                                      replica->now)) {
       message.flags |= WIRE_FORWARD_OVERLOADED;
     }
   }

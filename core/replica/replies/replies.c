@@ -38,7 +38,7 @@ void replica_replies_map (const struct replica *replica,
   map_number (map, "denied", replies->denials.count);
   if ((replica->options.old_rules & RAFT_OLD_OVERLOAD) == 0) {
     map_boolean (map, "overloaded",
-                 replica_overload_met_any (replica, replica->now));
+                 replica_had_any_overload_since (replica, replica->now));
   }
   replica_outcomes_map (&replies->proposed, map, "commands",
                         "propose_us", "propose_total_us");

@@ -30,6 +30,9 @@ struct replica_command {
   uint64_t sequence;
   raft_index index; /* the first entry with this command */
   struct replica_retry *retries; /* NULL: none */
+  /* For requests/lanes.c: the latest attempt was cancelled. Its client cannot
+  ** cancel an earlier attempt, whose connection has closed. */
+  bool is_cancelled;
 };
 
 struct replica_commands {

@@ -94,6 +94,7 @@ void replica_work_remove (struct replica *replica,
   struct work_class *class = &work->classes[caller->work_class];
   if (caller->work_class != 0) {
     raft_assert (class->pending > 0);
+    raft_assert (work->pending_ns >= cost_ns (class));
     class->pending--;
     work->pending_ns -= cost_ns (class);
     work->changes++;
