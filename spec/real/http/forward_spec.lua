@@ -44,6 +44,15 @@ describe("HTTP with the option forward #once", function ()
       { BALANCER, "Luaraft-Forward: 0" }, { BALANCER }))
   end)
 
+  it("says if it redirects because of the header Host", function ()
+    local url, body = follower .. "/propose", '["add","x",1]'
+    local asked = web.post(url, body, "-H", "Luaraft-Forward: 0").json
+    local plain = web.post(url, body).json
+    assert.matches(asked.message .. "; --forward does not apply, because Host",
+      plain.message, 1, true)
+    assert.same({ "not_leader", asked.detail }, { plain.error, plain.detail })
+  end)
+
   it("takes its port for HTTP as its own address", function ()
     assert.equal("307:1 200:0",
       statuses(cluster.host .. ":8082", {}, { BALANCER }))
