@@ -148,7 +148,7 @@ static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
   }
   ends[1].on_readable = on_first;
   ends[1].on_secured = has_tls ? NULL : forbid;
-  (void)real_stream_secure (&ends[0], has_tls ? folder : NULL, 1, ignore);
+  (void)real_stream_secure (&ends[0], has_tls ? folder : NULL, 1, NULL, ignore);
   real_stream_flush (&ends[0]);
   while (has_tls && tls_session_state (ends[0].tls) != TLS_STATE_OPEN) {
     (void)uv_run (&loop, UV_RUN_ONCE);
@@ -245,7 +245,7 @@ static void send_to_member (struct raft_slice bytes, size_t step,
   raft_assert (TEMP_FAILURE_RETRY (connect (
     fd, (struct sockaddr *)&member_address, sizeof member_address)) == 0);
   if (has_tls) {
-    struct tls_session *tls = tls_session_connect (folder, 1);
+    struct tls_session *tls = tls_session_connect (folder, 1, NULL);
     send_handshake (fd, tls);
     raft_assert (tls_session_write (tls, &bytes, 1)
                  && tls_session_output (tls, &bytes) == RAFT_OK);

@@ -55,6 +55,21 @@ bool real_address_numeric (const struct real_address *address,
                          (struct sockaddr_in6 *)(void *)found) == 0;
 }
 
+const char *real_address_server_name (const char *text,
+                                      struct real_address *address) {
+  struct sockaddr_storage found;
+  char *dot;
+  if (real_address_parse (text, address, NULL) != RAFT_OK
+      || real_address_numeric (address, &found)) {
+    return NULL;
+  }
+  dot = strrchr (address->host, '.');
+  if (dot != NULL && dot[1] == '\0') {
+    *dot = '\0';
+  }
+  return address->host;
+}
+
 bool real_address_is_loopback (const struct sockaddr_storage *found) {
   if (found->ss_family == AF_INET) {
     const struct sockaddr_in *four = (const void *)found;

@@ -18,6 +18,10 @@
 /* Maximum size of a numeric address as text, including the final zero. */
 #define REAL_ADDRESS_TEXT 64
 
+#define REAL_ANSWERS_IN_HTTP \
+  "invalid response: the address answers in HTTP, but this client needs a " \
+  "balancer that passes TCP through"
+
 struct real_address {
   char host[REAL_HOST_MAX]; /* without brackets */
   uint16_t port;
@@ -50,6 +54,11 @@ int real_address_parse (const char *text, struct real_address *address,
 ** false if the host is a name. */
 bool real_address_numeric (const struct real_address *address,
                            struct sockaddr_storage *found);
+
+/* Returns the host of the address 'text' as TLS names a server (RFC 6066, 3),
+** or NULL if the host is numeric. The result points into *address. */
+const char *real_address_server_name (const char *text,
+                                      struct real_address *address);
 
 /* Converts an address, whose host is numeric or a name, to the socket address
 ** *found. Blocks while a name is resolved. A name may have several IP

@@ -7,6 +7,12 @@
 ** resolves the address, connects, sends the greeting and then receives
 ** messages. Retries and timeouts are up to the client.
 **
+** A TLS handshake names the host (SNI), because an ingress may route by name.
+** Another proxy may pass only handshakes without a name. So a failed handshake
+** is repeated once in the other form, which later attempts then begin with.
+** Once the name has worked, only a refused certificate causes that repetition.
+** The wrong form may reach a foreign server, so 'denied' needs two refusals.
+**
 ** Invariant: the dialer calls the callbacks in struct real_dialer from the
 ** event loop or from real_dialer_report, never from inside the functions of
 ** port_dial. After the client has called 'disconnect' for an endpoint, the
@@ -32,10 +38,20 @@ struct real_attempt {
   uint64_t began_ms; /* when the lookup began */
   uv_connect_t connecting;
   struct real_stream stream;
+  bool may_repeat; /* a first handshake with a named host is in progress */
+  /* During the repetition: how the first handshake has ended. */
+  enum { REAL_FIRST_NONE, REAL_FIRST_FAILED, REAL_FIRST_DENIED } first;
   int refused; /* a libuv error that is not reported yet */
   /* Bytes that the peer had acknowledged (in TCP) at the last
   ** real_dialer_check. */
   uint64_t acknowledged;
+};
+
+/* What the handshakes with one endpoint have shown. */
+struct real_handshakes {
+  struct raft_detail problem; /* the last failure */
+  bool omits_name;
+  char named[WIRE_ADDRESS_MAX]; /* the address, if its name has worked */
 };
 
 struct real_dialer {
@@ -58,7 +74,7 @@ struct real_dialer {
   ** stream.h). */
   void (*congested) (void *owner);
   struct tls_folder *tls;       /* NULL: plain text */
-  struct raft_detail *problems; /* the last TLS failure of each endpoint */
+  struct real_handshakes *handshakes; /* by endpoint; only with TLS */
   uint8_t *chunk;
   struct raft_buffer greeting; /* the encoded greeting */
   /* The current attempt of each endpoint, or NULL. */

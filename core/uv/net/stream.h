@@ -137,9 +137,9 @@ int real_stream_start (struct real_stream *stream);
 ** connection. Call this after real_stream_start. The next flush sends the first
 ** handshake message. 'folder' holds the certificates; NULL means no TLS. Calls
 ** 'on_secured' when the handshake is complete, or at once without TLS. Returns
-** 0 or UV_ENOMEM. */
+** 0 or UV_ENOMEM. 'host' is as for tls_session_connect. */
 int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
-                        raft_id member,
+                        raft_id member, const char *host,
                         void (*on_secured) (struct real_stream *stream));
 
 /* Stops or resumes reading. Returns 0 or a libuv error. */

@@ -311,9 +311,12 @@ struct tls_session *tls_session_accept (struct tls_folder *folder) {
 }
 
 struct tls_session *tls_session_connect (struct tls_folder *folder,
-                                         raft_id member) {
+                                         raft_id member, const char *host) {
   struct tls_session *session = session_new (folder);
   if (session != NULL) {
+    if (host != NULL) {
+      (void)SSL_set_tlsext_host_name (session->ssl, host);
+    }
     session->expected = member;
     SSL_set_connect_state (session->ssl);
     shake_hands (session);

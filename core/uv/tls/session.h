@@ -33,10 +33,11 @@ RAFT_HIDDEN_BEGIN
 
 /* These functions start a session as the TLS server, or as a client that
 ** expects to reach 'member' (0: any member). Both reload changed certificate
-** files. They return NULL if memory runs out. */
+** files. They return NULL if memory runs out. The client sends 'host' as the
+** server's name (SNI), unless it is NULL. That name is not verified. */
 struct tls_session *tls_session_accept (struct tls_folder *folder);
 struct tls_session *tls_session_connect (struct tls_folder *folder,
-                                         raft_id member);
+                                         raft_id member, const char *host);
 void tls_session_free (struct tls_session *session); /* NULL is allowed */
 
 /* Passes bytes received from the peer to the session, which copies them.
