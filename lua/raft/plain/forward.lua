@@ -20,7 +20,8 @@ end
 local function has_leader(call, at)
   local sockets = call.client.sockets
   local now = sockets.now()
-  local check = setmetatable({ role = false, may_resend = false,
+  local check = setmetatable({ role = false, kind = false, may_resend = false,
+    is_command = false,
     deadline = now + math.min(CHECK_US, (call.deadline - now) / 2) },
     { __index = call })
   local response = sockets.isolate(exchange.run, check, at, "check_read",

@@ -117,7 +117,7 @@ local function load(self)
   return true
 end
 
---- Starts TLS on a new connection. The results are those of Sockets:connect.
+--- Starts TLS on a new connection. Returns it and true, or nil and a reason.
 ---@param connection any
 ---@param at raft.plain.Endpoint
 ---@param shake_hands fun(wrapped: any): any, string?

@@ -19,6 +19,11 @@ local address = require "raft.support.address"
 --- attempt here gets no response
 ---@field is_down boolean? the last attempt could not connect
 ---@field is_denied boolean? one side has refused the other's certificate
+---@field generation integer how often the client has left its connections
+---@field closes integer new connections in a row that ended without a response
+---@field is_left boolean? the pool of nginx has connections that were left
+---@field gate raft.plain.Gate?
+---@field sni "works"|"omitted"|nil what handshakes have shown about the name
 
 --- What a role has tried since its last success.
 ---@class raft.plain.Search
@@ -43,7 +48,8 @@ local address = require "raft.support.address"
 ---@field last table<string, integer> by role: the position that was chosen last
 ---@field hops integer redirects since the last success
 ---@field trip_us number how long the latest redirect took
----@field lost_at number? since when no member has served
+---@field refused_since table<string, number?> by kind of call
+---@field left_at number when refusals or slowness last made the client leave
 ---@field unreached raft.plain.Endpoint? the leader that followers stand in for
 ---@field forwarders table<raft.plain.Endpoint, integer?> those followers, with
 --- the id of that leader
@@ -59,6 +65,7 @@ local HOPS_MAX = 3
 local LEARNED_MAX = 32
 -- A silent member may be a leader that has only stalled, so this is short.
 local AVOID_US = 400 * 1000
+local CLOSED_PAUSE_US = 300 * 1000 -- for a balancer without a healthy member
 
 -- The program's math.random stays untouched. The time is mixed in, because the
 -- workers of nginx inherit one state.
@@ -81,7 +88,7 @@ local function endpoint_of(text, cluster)
   local parsed = address.parse(text)
   return parsed and { address = text, host = parsed.host, port = parsed.port,
     failures = 0, pause_until = 0, silent_until = 0, skipped = {},
-    cluster = cluster }
+    generation = 0, closes = 0, cluster = cluster }
 end
 
 local function position_of(self, text)
@@ -233,14 +240,17 @@ end
 
 ---@param at raft.plain.Endpoint
 ---@param reason string
----@param how "down"|"denied"|"silent"|nil
+---@param how "down"|"denied"|"silent"|"closed"|nil
 function Members:failed(at, reason, how)
   local now = self.now()
   at.reason, at.is_down, at.is_denied = reason, how == "down", how == "denied"
   if at.pause_until <= now then -- concurrent calls count as one failure
     at.pause_until, at.failures = now + self:pause(at.failures), at.failures + 1
   end
-  if how == "silent" then
+  at.closes = how == "closed" and at.closes + 1 or 0
+  if at.closes >= 2 then
+    at.pause_until = math.max(at.pause_until, now + CLOSED_PAUSE_US)
+  elseif how == "silent" then
     at.silent_until = now + AVOID_US
   end
   if self.current.leader == at then
@@ -255,7 +265,7 @@ end
 ---@param reason string? its error
 function Members:answered(at, reason)
   at.reason, at.is_down, at.is_denied, at.silent_until = reason, false, false, 0
-  at.named_by = nil
+  at.named_by, at.closes = nil, 0
   if at == self.unreached then
     self.unreached, self.forwarders = nil, {}
   end
@@ -313,6 +323,7 @@ function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
     chance = 1.0, current = {}, hops = 0, given = #addresses, searches = {},
     trial_at = 0, forwarders = {}, probe_at = 0, trip_us = 0,
+    refused_since = {}, left_at = -math.huge,
     last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
   for i, text in ipairs(addresses) do
     self.list[i] = endpoint_of(text)

@@ -23,6 +23,10 @@ local request = {}
 ---@field is_urgent boolean? it helps even if late, as a lock's release does
 ---@field may_resend boolean whether a second attempt is always safe
 ---@field role string? see raft.plain.Members
+---@field kind string? "write", or the kind of read
+---@field refused_since number? see reconnect.lua
+---@field at raft.plain.Endpoint? of the latest attempt
+---@field generation integer? of 'at', when that attempt began
 ---@field only raft.plain.Endpoint? the one member that is asked, once
 ---@field deadline number
 ---@field silence_us number how long a member may send nothing
@@ -206,7 +210,7 @@ local function session_for(command)
     return client.session
   end
   local call = new(command.task, command.deadline - now(),
-    { role = "leader", may_resend = true })
+    { role = "leader", kind = "write", may_resend = true })
   while not client.session do
     local response, message, code
     if client.opening_until > now() and now() < call.deadline
@@ -295,7 +299,8 @@ function request.propose(task, command, timeout, key, lane)
   end
   local has_session = task.client.has_session and not key
   local call = new(task, timeout, { role = "leader", is_command = true,
-    may_resend = has_session or key ~= nil, is_urgent = lane == "urgent" })
+    kind = "write", may_resend = has_session or key ~= nil,
+    is_urgent = lane == "urgent" })
   if has_session then
     return propose_in_session(call, body)
   end
@@ -317,7 +322,7 @@ function request.query(task, question, read, timeout, ...)
     return nil, message, code
   end
   local now = task.client.sockets.now
-  local call = new(task, timeout, { may_resend = true,
+  local call = new(task, timeout, { may_resend = true, kind = read,
     role = (read == "stale" or read == "follower") and "reader" or "leader" })
   local wait_until = wait and wait > 0 and now() + wait
   call.deadline = call.deadline + (wait or 0)

@@ -24,6 +24,7 @@ local function rig(answer, given)
     is_exiting = function() return seen.is_exiting end,
     is_in_timer = function() return seen.is_in_timer end,
     isolate = function(fn, ...) return fn(...) end,
+    leave = function() end, has_other_address = function() end,
     is_allowed = function() return true end }
   function sockets.sleep(_, us)
     time = time + math.ceil(us)

@@ -193,6 +193,35 @@ describe("raft.plain in nginx #once #all", function()
     end
   end)
 
+  -- The first calls are killed while they connect, or wait for their turn.
+  local CROWD = [[location /crowd { content_by_lua_block {
+    local client, tcp, count = require("site").client, ngx.socket.tcp, 0
+    ngx.socket.tcp = function() count = count + 1 return tcp() end
+    local threads, served = {}, 0
+    for i = 1, 300 do
+      threads[i] = ngx.thread.spawn(client.query, client, { "get", "x" })
+    end
+    ngx.say(count < 100 and "few" or count, " connect at once")
+    for i, thread in ipairs(threads) do
+      if i <= 10 then
+        ngx.thread.kill(thread)
+      elseif select(2, ngx.thread.wait(thread)) then
+        served = served + 1
+      end
+    end
+    local at = client.members.list[1]
+    client.sockets:leave(at)
+    local _, is_new = client.sockets:connect(at, 60e6)
+    ngx.print(served, " served; a new connection after leaving: ", is_new)
+  } }]]
+
+  it("serves a crowd with few handshakes at once", function()
+    start_named()
+    serve((page_on(8081, CROWD):gsub("ngx.timer.at", "type")))
+    assert.equal("few connect at once\n290 served; a new connection after"
+      .. " leaving: true", (get(8081, "/crowd")))
+  end)
+
   local COUNTER = [[
     lua_package_path "%s/lua/?.lua;;";
     lua_socket_log_errors off;

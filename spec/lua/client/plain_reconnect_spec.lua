@@ -1,0 +1,110 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests when raft.plain connects again, with a scripted balancer and a virtual
+-- clock.
+
+local core = require "raft.core"
+local plain = require "raft.plain"
+
+local SLOW = "\147\2\165alive\145\164slow"
+
+describe("raft.plain behind a balancer", function()
+  local client, time, opened, idle
+
+  -- answer(number of the connection, method) returns "ok", "slow", "timeout",
+  -- "closed" or an error code. A result is the number of its connection.
+  local function start(answer, pooled)
+    client = assert(plain { "balancer:1", session = false })
+    time, opened, idle = 1, 0, {}
+    local sockets = client.sockets
+    local function open()
+      opened = opened + 1
+      return { number = opened, close = function() end }
+    end
+    function sockets.now() return time end
+    function sockets.sleep(_, us) time = time + math.ceil(us) end
+    function sockets.keep(_, _, connection) table.insert(idle, connection) end
+    function sockets.leave() idle = {} end
+    function sockets.connect()
+      local connection = table.remove(idle)
+      return connection or open(), not connection
+    end
+    function sockets.send(_, connection, bytes)
+      local at = bytes:find("\148\0", 1, true)
+      connection.request = at and select(2, assert(core.decode(bytes:sub(at))))
+      return true
+    end
+    function sockets.receive(_, connection, us)
+      local got = answer(connection.number, connection.request[3])
+      if got == "timeout" or got == "closed" then
+        time = time + (got == "timeout" and us or 1)
+        return nil, got
+      end
+      local problem = core.null
+      if got ~= "ok" and got ~= "slow" then
+        problem = { math.abs(core.errors[got].number), got }
+      end
+      return (got == "slow" and SLOW or "") .. select(2,
+        core.encode { 1, connection.request[2], problem, connection.number })
+    end
+    client.members.now = sockets.now
+    for i = 1, pooled or 0 do
+      idle[i] = open()
+    end
+  end
+
+  for refused, served in pairs { propose = "query", query = "propose" } do
+    it("leaves a member that serves only " .. served, function()
+      start(function(number, method)
+        return number <= 9 and method == refused and "not_leader" or "ok"
+      end, 9)
+      for _ = 1, 5 do
+        assert.is_nil((client[refused](client, "x", { timeout = "100ms" })))
+        assert.same({ true, 9 }, { client[served](client, "x") })
+      end
+      assert.same({ true, 10 },
+        { client[refused](client, "x", { timeout = "100ms" }) })
+    end)
+  end
+
+  it("leaves although other connections serve the same kind", function()
+    start(function(number)
+      if number == 2 then
+        assert(client:query "x")
+      end
+      return number == 2 and "not_leader" or "ok"
+    end, 2)
+    assert.same({ true, 3 }, { client:query "x" })
+  end)
+
+  it("leaves all idle connections after one silent attempt", function()
+    start(function(number) return number <= 30 and "timeout" or "ok" end, 30)
+    assert.same({ true, 31 }, { client:query "x" })
+  end)
+
+  it("leaves while a command without a session goes on waiting", function()
+    local later
+    start(function(number)
+      if number == 9 and time > 1e6 then
+        later = { client:propose "y" }
+        return "ok"
+      end
+      return number <= 9 and "timeout" or "ok"
+    end, 9)
+    assert.same({ true, 9 }, { client:propose "x" })
+    assert.same({ true, 10 }, later)
+    assert.same({ true, 10 }, { client:propose "z" })
+  end)
+
+  for answer, count in pairs { ok = 1, overloaded = 1, slow = 3,
+      not_leader = 19, too_stale = 18, closed = 31 } do
+    it(("opens %d connections in 9 s of %s"):format(count, answer), function()
+      start(function() return answer end)
+      while time < 9e6 do
+        client:query("x", { timeout = "100ms" })
+        time = time + 10000
+      end
+      assert.near(count, opened, count / 10)
+    end)
+  end
+end)
