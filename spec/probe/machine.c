@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "bindings/machine/machine.h"
-#include "bindings/machine/memory/spare.h"
+#include "os/memory.h"
 
 void raft_probe_machine (lua_State *L);
 
@@ -13,7 +13,7 @@ void raft_probe_machine (lua_State *L);
 ** according to the files in proc/ and sys/ under the directory 'root'. */
 static int spare_memory (lua_State *L) {
   lua_pushnumber (L,
-                  (lua_Number)machine_spare_memory (luaL_checkstring (L, 1)));
+                  (lua_Number)os_spare_memory (luaL_checkstring (L, 1)));
   return 1;
 }
 

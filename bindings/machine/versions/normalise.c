@@ -14,7 +14,7 @@
 #include "bindings/machine/versions/normalise.h"
 
 #include "bindings/machine/life.h"
-#include "bindings/machine/memory/spare.h"
+#include "os/memory.h"
 
 #define ROUND_TRIPS 2
 
@@ -86,7 +86,7 @@ static bool is_wanted (const struct lua_machine *running,
   return request->operation == MACHINE_SNAPSHOT && request->status == RAFT_OK
          && request->state.must_normalise && !request->state.is_forked
          && running->options.sandbox
-         && machine_spare_memory ("") / 2 > running->bytes;
+         && os_spare_memory ("") / 2 > running->bytes;
 }
 
 static void end (struct lua_machine **trial) {

@@ -16,6 +16,15 @@ struct http_daemon;
 
 /* Smaller answers do not count towards http_unread_bytes (server/unsent.h). */
 #define HTTP_LARGE_BYTES (32 * RAFT_KIB)
+/* The answers in the queue, and the responses, may each take this much even if
+** the host reports no spare memory. */
+#define HTTP_GRANTED_BYTES (32 * RAFT_MIB)
+/* Beyond that, the spare memory is measured at this interval. */
+#define HTTP_MEASURE_NS (5 * 1000 * 1000)
+/* With less spare memory than this: */
+#define HTTP_DEFER_BYTES (96 * RAFT_MIB) /* queries with large answers wait */
+#define HTTP_EVICT_BYTES (64 * RAFT_MIB) /* the oldest responses are dropped */
+#define HTTP_DROP_BYTES (32 * RAFT_MIB)  /* no large answer enters the queue */
 
 /* An HTTP connection as both threads see it. The struct is valid from the
 ** HTTP_OPEN message until the HTTP_RELEASE message (queue.h). */

@@ -193,5 +193,37 @@ def read_in_reverse() -> list[str]:
     return sorted({outcome(stream) for stream in reversed(streams)})
 
 
-print(json.dumps({"leave": callers_leave, "unread": nobody_reads,
+def hold(path: str, count: int) -> list[socket.socket]:
+    """Each answer begins before the next request."""
+    streams = []
+    for _ in range(count):
+        streams.append(large(path))
+        until(lambda: bool(begun(streams[-1:], 0.002)))
+    return streams
+
+
+def hold_commands() -> list[str]:
+    streams = hold("/propose", 80)
+    return [outcome(streams[0]), outcome(streams[-1])]
+
+
+def hold_queries() -> dict:
+    """38 answers take the 32 MiB that are always granted."""
+    streams = hold("/query", 38)
+    return {"next": outcome(large()),
+            "has closed": "closed" in map(outcome, streams)}
+
+
+def repeat_in_crowd() -> list[str]:
+    """The second query is repeated while no more connections can be polled."""
+    streams = hold("/query", 1)
+    for _ in range(260):
+        streams.append(large())
+        status()
+    return [outcome(stream) for stream in streams[:2]]
+
+
+print(json.dumps({"commands": hold_commands, "queries": hold_queries,
+                  "crowd": repeat_in_crowd,
+                  "leave": callers_leave, "unread": nobody_reads,
                   "reverse": read_in_reverse}[story]()))

@@ -34,7 +34,8 @@ function Machine:restore(applied) self.applied = applied end
 return Machine
 ]]
 
-local function play(story, has_tls, limits)
+-- The further arguments are those of Cluster:preload.
+local function play(story, has_tls, limits, ...)
   local cluster = Cluster.new { count = 1, tls = has_tls,
     member = { sandbox = false, format = 2, limits = limits } }
   finally(function ()
@@ -44,6 +45,9 @@ local function play(story, has_tls, limits)
   assert(web.run { "mkfifo", gate })
   cluster.member.machine = cluster.dir .. "/machine.lua"
   web.write(cluster.member.machine, MACHINE:format(gate))
+  if ... then
+    cluster:preload(...)
+  end
   cluster:start_all()
   cluster:ready()
   return web.python("overload", story, cluster.addresses[1], cluster.dir)
@@ -72,8 +76,35 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
       }, play("unread", has_tls, { http_unread_bytes = 1700000 }))
     end)
 
+    it("defers large queries if the host lacks memory #all", function ()
+      assert.same({ next = "200", ["has closed"] = true },
+        play("queries", has_tls, nil, "small_host", "SPEC_MIB=0"))
+    end)
+
+    it("evicts the oldest answer if the host lacks memory #all", function ()
+      assert.same({ "closed", "200" },
+        play("commands", has_tls, nil, "small_host", "SPEC_MIB=0"))
+    end)
+
     it("by default lets a client read large answers in any order", function ()
       assert.same({ "200" }, play("reverse", has_tls, { http_bytes = 1700000 }))
     end)
   end)
 end
+
+describe("HTTP #all", function ()
+  it("closes no late reader of commands while memory is left", function ()
+    assert.same({ "200", "200" },
+      play("commands", false, nil, "small_host", "SPEC_MIB=2000"))
+  end)
+
+  it("closes no late reader of queries while memory is left", function ()
+    assert.same({ next = "200", ["has closed"] = false },
+      play("queries", false, nil, "small_host", "SPEC_MIB=2000"))
+  end)
+
+  it("suspends no connection when it repeats a query", function ()
+    assert.same({ "200", "200" },
+      play("crowd", false, { http_unread_bytes = 1 }, "suspensions", ""))
+  end)
+end)

@@ -3,12 +3,15 @@
 ** unsent.h - limits the memory of large responses that clients have yet to
 ** read.
 **
-** While these responses fill http_unread_bytes, a further large answer to a
-** query is discarded, and the query is "deferred": it is repeated once there is
-** room. The answer to a command cannot be had again, so it is always kept.
+** While these responses fill http_unread_bytes, or most of the spare memory
+** (bridge.h), a further large answer to a query is discarded, and the query is
+** "deferred": it is repeated once there is room.
 ** If a deferred query finds no room, or twice the limit is taken, the member's
 ** thread closes the connections whose clients read nothing
 ** (incoming/connection.c).
+**
+** The answer to a command cannot be had again, so it is kept. If memory is
+** about to run out, the oldest responses are evicted for it.
 **
 ** Deferred queries keep their order, because one program may read many
 ** connections in turn. But once a client has failed to read, others are likely
@@ -35,6 +38,10 @@ struct http_unsent_total {
   unsigned deferred; /* connections */
   uint64_t moved_ms; /* when a large response was last completed */
   bool is_newest_first;
+  /* By the latest measurement of the spare memory: the 'bytes' at which queries
+  ** are deferred, and at which responses are evicted. */
+  uint64_t room, ceiling, measured_ns;
+  uint64_t untrimmed; /* bytes counted or released since os_trim_memory */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -48,6 +55,9 @@ bool http_unsent_has_room (const struct http_connection *connection,
 void http_unsent_defer (struct http_connection *connection, size_t size);
 /* Repeats the deferred queries for which there is room now. */
 void http_unsent_resume (struct http_daemon *daemon);
+/* Closes the connections with the oldest responses while memory is about to run
+** out. The newest response stays. Returns false if there is enough memory. */
+bool http_unsent_evict (struct http_daemon *daemon);
 /* Updates link->must_read. Call it regularly for each connection. */
 void http_unsent_check (struct http_connection *connection);
 /* Called when the connection fails or is cut, whatever it has sent. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** spare.c - how much memory is left for a child process.
+** memory.c - how much memory the host or container has left.
 **
 ** fork() succeeds even if memory is short, because pages are copied lazily. If
 ** memory runs out later, the OOM killer kills a process, or possibly every
@@ -8,11 +8,14 @@
 ** they fork.
 ** Sources: proc(5), cgroups(7). */
 
-#include "bindings/machine/memory/spare.h"
+#include "os/memory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#if __has_include (<malloc.h>)
+#include <malloc.h>
+#endif
 
 #define TEXT_BYTES 1024 /* maximum size of a line or a path */
 
@@ -86,10 +89,17 @@ static void limit_by (const char *root, const struct hierarchy *names,
   }
 }
 
-uint64_t machine_spare_memory (const char *root) {
+uint64_t os_spare_memory (const char *root) {
   uint64_t kib = number (root, "proc/meminfo", "MemAvailable:", UINT64_MAX);
   uint64_t spare = kib < UINT64_MAX / 1024 ? kib * 1024 : UINT64_MAX;
   limit_by (root, &hierarchies[0], &spare);
   limit_by (root, &hierarchies[1], &spare);
   return spare;
+}
+
+/* By itself, glibc returns only the free memory at the end of an arena. */
+void os_trim_memory (void) {
+#ifdef M_TRIM_THRESHOLD
+  (void)malloc_trim (0);
+#endif
 }
