@@ -134,6 +134,23 @@ def callers_leave() -> dict:
     return seen
 
 
+def later_one_passes() -> dict:
+    """Callers leave during an overload, and another command passes theirs."""
+    patient = [command("stop")]
+    with open(f"{directory}/gate", "w"):
+        patient += [command("patient") for _ in range(24)]
+        left = [command("left") for _ in range(5)]
+        until(lambda: any(["overloaded" in outcome(stream) for stream in [
+            command("impatient", "300ms") for _ in range(10)]]))
+        for stream in left:
+            stream.close()
+        patient.append(command("later"))
+        outcome(command("impatient", "100ms"))  # all of that has arrived now
+    assert {outcome(stream) for stream in patient} == {"200"}
+    outcome(command("last"))
+    return receive(send("/query", ["applied"]))[1]["result"]
+
+
 def large(path: str = "/query") -> socket.socket:
     return send(path + "?timeout=1min", ["large"])
 
@@ -224,6 +241,6 @@ def repeat_in_crowd() -> list[str]:
 
 
 print(json.dumps({"commands": hold_commands, "queries": hold_queries,
-                  "crowd": repeat_in_crowd,
+                  "crowd": repeat_in_crowd, "passed": later_one_passes,
                   "leave": callers_leave, "unread": nobody_reads,
                   "reverse": read_in_reverse}[story]()))

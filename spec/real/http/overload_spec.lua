@@ -34,10 +34,13 @@ function Machine:restore(applied) self.applied = applied end
 return Machine
 ]]
 
+local RULE_OF_STORY = { passed = "drop" }
+
 -- The further arguments are those of Cluster:preload.
 local function play(story, has_tls, limits, ...)
   local cluster = Cluster.new { count = 1, tls = has_tls,
-    member = { sandbox = false, format = 2, limits = limits } }
+    member = { sandbox = false, format = 2, limits = limits,
+      abandoned = RULE_OF_STORY[story] } }
   finally(function ()
     cluster:close()
   end)
@@ -65,6 +68,11 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
         applied = { stop = 1, logged = 1, patient = 24, half = 1, left = 20,
           last = 1 },
       }, play("leave", has_tls, { connections = 64 }))
+    end)
+
+    it("drops a passed command with abandoned = drop #all", function ()
+      assert.same({ stop = 1, patient = 24, later = 1, last = 1 },
+        play("passed", has_tls))
     end)
 
     it("limits unread answers, and fails no client that reads", function ()
