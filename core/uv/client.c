@@ -534,6 +534,7 @@ int real_client_init (struct real_client *caller,
   inner->starts_at_first = options->starts_at_first;
   inner->cancels_queries = true;
   inner->cancels_commands = true;
+  inner->flushes_cancels = true;
   inner->hosts_change = true;
   inner->leaves_early = true;
   if (options->cluster != NULL) {

@@ -213,6 +213,42 @@ describe("client: a command that is given up", function()
     assert.equal("timeout", runtime:completed_one().code)
   end)
 
+  local function actions(runtime)
+    local names = {}
+    for i, action in ipairs(runtime:did()) do
+      names[i] = action[1] == "send" and action[3].method or action[1]
+    end
+    return table.concat(names, " ")
+  end
+
+  local function cancel_one()
+    local runtime = Runtime.ready { cancels = true }
+    local call = runtime.client:propose(encode "cancelled")
+    runtime:did()
+    runtime.client:cancel(call)
+    return runtime
+  end
+
+  it("is told before the next command", function()
+    local runtime = cancel_one()
+    runtime.client:propose(encode "next")
+    assert.equal("cancel propose", actions(runtime))
+  end)
+
+  it("is told before the client closes", function()
+    local runtime = cancel_one()
+    runtime.client:free()
+    assert.equal("cancel close_session disconnect", actions(runtime))
+  end)
+
+  it("is told before the client leaves a silent member", function()
+    local runtime = Runtime.ready { cancels = true }
+    runtime.client:propose(encode "late", 1e6)
+    runtime:did()
+    runtime.client:advance(1e6)
+    assert.equal("cancel disconnect connect", actions(runtime))
+  end)
+
   it("names an overload that the member has reported meanwhile", function()
     local runtime, endpoint = Runtime.ready()
     local function detail_after(params)
