@@ -84,7 +84,7 @@ describe("sim: a third too many commands", function ()
     for _, clients in ipairs { 1, 10 } do
       it("are answered at the machine's rate: " .. clients .. WAYS[balancer],
       function ()
-        local during, after = rates(6, balancer, clients)
+        local during, after = rates(7, balancer, clients)
         assert(during >= 22.5 and after >= 11.5, during .. ", " .. after)
       end)
     end
@@ -116,7 +116,7 @@ describe("sim: retries after a change of leader", function ()
 
   for balancer = 0, 1 do
     it("are answered" .. WAYS[balancer], function ()
-      local rate = rate_afterwards(6, balancer)
+      local rate = rate_afterwards(7, balancer)
       assert(rate >= 19, rate)
     end)
   end
@@ -126,7 +126,7 @@ describe("sim: an overloaded leader", function ()
   for balancer = 0, 1 do
     it("renews locks, runs timers, stays, and obeys an operator"
       .. WAYS[balancer], function ()
-      run(6, balancer, function (cluster, leader)
+      run(7, balancer, function (cluster, leader)
         local term = cluster:status(leader).term
         local lock = assert(cluster:client():lock("held", { ttl = "1s" }))
         local other = cluster:client()
