@@ -61,6 +61,26 @@ paths:
         4XX: {$ref: "#/components/responses/refused"}
         "503": {$ref: "#/components/responses/unavailable"}
         5XX: {$ref: "#/components/responses/failed"}
+  /cancel:
+    post:
+      operationId: cancel
+      summary: Give up the commands with these idempotency keys
+      description: Each is then applied before all later commands, or never.
+      parameters:
+        - $ref: "#/components/parameters/forward"
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: array, maxItems: 256, items: {type: string}}
+            example: [order-4709]
+      responses:
+        "200": {$ref: "#/components/responses/result"}
+        "307": {$ref: "#/components/responses/redirect"}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+        5XX: {$ref: "#/components/responses/failed"}
   /query:
     post:
       operationId: query

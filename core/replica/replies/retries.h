@@ -33,6 +33,7 @@ struct replica_command {
   /* For requests/lanes.c: the latest attempt was cancelled. Its client cannot
   ** cancel an earlier attempt, whose connection has closed. */
   bool is_cancelled;
+  uint64_t cancelled_up_to; /* "cancel_keys" came after this arrival */
 };
 
 struct replica_commands {

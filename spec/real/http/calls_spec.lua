@@ -150,10 +150,20 @@ describe("HTTP", function ()
     end
   end)
 
+  it("cancels a command by its key", function ()
+    assert.equal("400 malformed", outcome(post(leader .. "/cancel", '"gone"')))
+    assert.equal("200", outcome(post(follower .. "/cancel", '["gone"]',
+      "-H", "Luaraft-Forward: 1")))
+    for _, expected in ipairs { "504 unknown", "200" } do
+      assert.equal(expected,
+        outcome(post(propose, '["get","x"]', "-H", "Idempotency-Key: gone")))
+    end
+  end)
+
   it("is what docs/openapi.yaml describes #once #all", function ()
     local read = "200 200 400"
     assert.same({ ["/propose"] = "200 307 400 422 409",
-      ["/forget"] = "200 400 400",
+      ["/forget"] = "200 400 400", ["/cancel"] = "200 307 400 200",
       ["/query"] = "200 307 400 422", ["/health"] = read, ["/status"] = read,
       ["/members"] = read, ["/cluster"] = read, ["/metrics"] = read,
       ["/events"] = "422 400 400", ["/follow"] = "422 400 400", ["/"] = read },

@@ -44,6 +44,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
         request.fail(status, error);
       },
       drop: () => incoming.socket.destroy() };
+    if (incoming.url.startsWith("/cancel")) return request.answer(true);
     seen.push(request);
     handle(request);
   });

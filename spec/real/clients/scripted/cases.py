@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: MIT
+"""cases.py CASE INTERPRETER DRIVER [ARGUMENT] - plays the member for a client.
+
+A driver reads a list of orders from each line. [method, arguments, options]
+starts a call, and "cancel" cancels the latest. It prints each call's outcome.
+"""
+
+import atexit
+import http.server
+import json
+import os
+import queue
+import subprocess
+import sys
+import threading
+import types
+
+WAIT = 30
+requests, connections = queue.Queue(), []
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+    def handle(self):
+        connections.append(self)
+        super().handle()
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        requests.put(types.SimpleNamespace(
+            path=self.path.split("?")[0], body=json.loads(body), link=self,
+            key=self.headers.get("Idempotency-Key", "")[1:-1],
+            forwards=self.headers["Luaraft-Forward"] == "1"))
+
+
+class Server(http.server.ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def handle_error(self, *_):
+        pass  # a client may reset its connection
+
+
+def start(timeout=300, host="127.0.0.1"):
+    global driver
+    driver = subprocess.Popen(
+        [*sys.argv[2:4], f"{host}:{server.server_port}", str(timeout),
+         *sys.argv[4:]], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        text=True, env={**os.environ, "PYTHONPATH": "bindings/python"})
+    atexit.register(driver.kill)
+
+
+def order(*orders):
+    print(json.dumps(orders), file=driver.stdin, flush=True)
+
+
+def propose(command="x", **options):
+    return ["propose", [command], options]
+
+
+def outcomes(count=1):
+    return sorted(driver.stdout.readline().strip() for _ in range(count))
+
+
+def receive(path=None):
+    request = requests.get(timeout=WAIT)
+    assert path in (None, request.path), request
+    return request
+
+
+def answer(request, status=200, error=None, headers=()):
+    """An error status without a code is a page of a proxy."""
+    body = '{"result":true}' if status == 200 else "<html>"
+    if error:
+        body = json.dumps({"error": error, "message": error})
+    lines = [f"HTTP/1.1 {status} X", f"Content-Length: {len(body)}", *headers]
+    request.link.wfile.write("\r\n".join([*lines, "", body]).encode())
+
+
+# ---- abandoned commands ----------------------------------------------------
+
+def send_old(timeout=300):
+    start(timeout)
+    order(propose("old"))
+    return receive("/propose")
+
+
+def next_command(*response):
+    """Answers /cancel until a command arrives, and returns the named keys."""
+    keys = set()
+    while (request := receive()).path == "/cancel":
+        keys.update(request.body)
+        answer(request, *response)
+    answer(request)
+    return keys
+
+
+def before_next():
+    old = send_old()
+    order("cancel", propose("new"))
+    for _ in range(3):
+        answer(receive("/cancel"), 503, "not_leader")
+    assert next_command() == {old.key}
+    assert outcomes(2) == ["cancelled", "ok"]
+
+
+def without_next():
+    old = send_old()
+    order("cancel")
+    assert receive("/cancel").body == [old.key]
+
+
+def timed_out():
+    old = request = send_old(timeout=3)
+    while request.path == "/propose":
+        request = receive()
+    assert request.body == [old.key]
+
+
+def before_close():
+    old = send_old()
+    order("cancel", ["close", [], {}])
+    assert receive("/cancel").body == [old.key]
+
+
+def only_close():
+    send_old()
+    order(["close", [], {}])
+    assert outcomes(2) == ["cancelled", "ok"]
+    driver.stdin.close()
+    assert driver.wait(WAIT) == 0 and requests.empty()
+
+
+def old_member(status=404, error="not_found"):
+    old = send_old()
+    order("cancel", propose("new"))
+    assert next_command(status, error) == {old.key}
+    assert outcomes(2) == ["cancelled", "ok"]
+
+
+def strict_proxy():
+    old_member(503, None)
+
+
+server = Server(("127.0.0.1", 0), Handler)
+threading.Thread(target=server.serve_forever, daemon=True).start()
+globals()[sys.argv[1]]()

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: MIT
+//
+// driver.mjs ADDRESS TIMEOUT: runs the orders of cases.py.
+
+import { createInterface } from "node:readline";
+import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
+
+const client = new Client(process.argv[2], { timeout: process.argv[3] * 1000 });
+let latest;
+
+for await (const line of createInterface({ input: process.stdin })) {
+  for (const order of JSON.parse(line)) {
+    if (order === "cancel") {
+      latest.abort();
+    } else {
+      const [method, values, options] = order;
+      latest = new AbortController();
+      client[method](...values, { ...options, signal: latest.signal })
+        .then(() => "ok", (error) => error.code).then(console.log);
+    }
+  }
+}

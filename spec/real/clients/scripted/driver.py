@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: MIT
+"""driver.py ADDRESS TIMEOUT [asyncio] - runs the orders of cases.py."""
+
+import asyncio
+import json
+import sys
+
+from luaraft_client import AsyncClient, Cancel, Client, Error
+
+address, timeout, is_async = sys.argv[1], float(sys.argv[2]), sys.argv[3:]
+client = (AsyncClient if is_async else Client)(address, timeout=timeout)
+
+
+async def run(method, arguments, options, cancel):
+    call, outcome = getattr(client, method), "ok"
+    try:
+        if is_async:
+            await call(*arguments, **options)
+        else:
+            if arguments:
+                options["cancel"] = cancel
+            await asyncio.to_thread(call, *arguments, **options)
+    except Error as error:
+        outcome = error.code
+    except asyncio.CancelledError:
+        outcome = "cancelled"
+    print(outcome, flush=True)
+
+
+async def main():
+    started = []
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        for order in json.loads(line):
+            if order != "cancel":
+                cancel = Cancel()
+                task = asyncio.create_task(run(*order, cancel))
+                started.append((task, cancel))
+            elif is_async:
+                started[-1][0].cancel()
+                await started[-1][0]
+            else:
+                started[-1][1].set()
+
+
+asyncio.run(main())
