@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** pattern.c - see pattern.h.
+** pattern.c - matches Lua's patterns, and takes steps for backtracking.
 **
 ** An attempt walks the pattern from left to right. Each quantifier leaves a
 ** choice on a stack, and a mismatch returns to the latest choice. As in Lua, a
@@ -22,6 +22,13 @@
 #endif
 #define PREPAID_STEPS 8
 #define COMPARED_BYTES 64 /* for one unit of work */
+/* After a "lump" of this much work at once, a payment can exceed PREPAID_STEPS.
+** No shortcut contains a lump, so it makes exactly the payments of its walk. */
+#define LUMP_WORK (PATTERN_WORK_PER_STEP - PATTERN_WORK_PER_ITEM)
+#define SLOW_WORK_PER_BYTE 16 /* paid work that makes up for creating rows */
+
+_Static_assert (SHORTCUT_ROWS < DEPTH_MAX && SHORTCUT_ROWS < LUMP_WORK,
+                "a shortcut hides no excess of depth, and a set is no lump");
 
 /* The other lengths that an item with a quantifier can have. */
 struct choice {
@@ -29,6 +36,7 @@ struct choice {
   const char *shortest, *tried; /* ends of the item in the subject */
   int depth, count;
   uint32_t open;
+  int64_t mark; /* work_done before 'tried' was tried; 0: unknown */
 };
 
 struct attempt {
@@ -41,11 +49,70 @@ struct attempt {
   struct choice *top; /* the first unused one */
 };
 
-void machine_pattern_pay (lua_State *L, struct pattern_search *search) {
-  int64_t steps = PREPAID_STEPS - search->credit / PATTERN_WORK_PER_STEP;
-  search->credit += steps * PATTERN_WORK_PER_STEP;
-  machine_steps_take (L, &search->dialect->machine->steps, (uint64_t)steps);
+/* ---- paying ------------------------------------------------------------ */
+
+static inline struct machine_shortcuts *shortcuts_of (
+  const struct pattern_search *search) {
+  return &search->dialect->machine->shortcuts;
 }
+
+static inline int64_t work_done (const struct pattern_search *search) {
+  return shortcuts_of (search)->paid - search->credit;
+}
+
+/* The next machine_pattern_work pays for this work too. */
+static inline void owe_work (struct pattern_search *search, int64_t work) {
+  search->credit -= work;
+  if (search->is_slow && work >= LUMP_WORK) {
+    shortcuts_of (search)->lump_at = work_done (search);
+  }
+}
+
+static void pay_steps (lua_State *L, struct pattern_search *search,
+                       int64_t steps) {
+  search->credit += steps * PATTERN_WORK_PER_STEP;
+  shortcuts_of (search)->paid += steps * PATTERN_WORK_PER_STEP;
+  if (!search->is_free) {
+    machine_steps_take (L, &search->dialect->machine->steps, (uint64_t)steps);
+  }
+}
+
+/* Pays for a shortcut, and returns its length. */
+static ptrdiff_t take_shortcut (lua_State *L, struct pattern_search *search,
+                                struct shortcut_sum sum) {
+  search->credit -= sum.work;
+  while (search->credit < 0) {
+    pay_steps (L, search, PREPAID_STEPS);
+  }
+  return (ptrdiff_t)sum.bytes;
+}
+
+/* With a back reference, a mismatch depends on more than item and position. */
+static bool allows_shortcuts (const struct pattern_search *search) {
+  if (search->pattern_end - search->pattern > SHORTCUT_ROWS) {
+    return false;
+  }
+  for (const char *at = search->pattern; at < search->pattern_end; at++) {
+    if (*at == '%' && at[1] >= '0' && at[1] <= '9') {
+      return false;
+    }
+  }
+  return true;
+}
+
+void machine_pattern_pay (lua_State *L, struct pattern_search *search) {
+  struct machine_shortcuts *shortcuts = shortcuts_of (search);
+  pay_steps (L, search, PREPAID_STEPS - search->credit / PATTERN_WORK_PER_STEP);
+  if (!search->is_slow
+      && shortcuts->paid / SLOW_WORK_PER_BYTE > search->end - search->subject
+      && allows_shortcuts (search)) {
+    machine_shortcuts_clear (shortcuts);
+    shortcuts->owner = search;
+    search->is_slow = true;
+  }
+}
+
+/* ---- errors ------------------------------------------------------------ */
 
 void machine_pattern_refuse (lua_State *L, const char *pattern) {
   const struct pattern_dialect *dialect = lua_touserdata (L, PATTERN_DIALECT);
@@ -163,16 +230,24 @@ static inline void deepen (struct attempt *self) {
 }
 
 static const char *run_end (lua_State *L, struct pattern_search *search,
-                            const char *item, const char *end,
-                            const char *start) {
-  const char *at = start;
+                            const char *item, const char *end, const char *at) {
+  struct shortcut *here;
   if (*item == '.') {
     return search->end;
+  }
+  while (search->is_slow
+         && (here = machine_shortcut_at (search, item, at)) != NULL) {
+    ptrdiff_t bytes = take_shortcut (L, search, machine_shortcut_sum (here));
+    int64_t mark = work_done (search);
+    if (!item_has (L, search, item, end, at + bytes)) {
+      return at + bytes;
+    }
+    here[bytes] = (struct shortcut){ 1, (uint32_t)(work_done (search) - mark) };
+    at += bytes + 1;
   }
   while (item_has (L, search, item, end, at)) {
     at++;
   }
-  search->credit -= at - start;
   return at;
 }
 
@@ -194,21 +269,49 @@ static inline bool pass_bytes (struct attempt *self, const char *end) {
   } else if (*end == '?') {
     self->at++;
   } else if (*end != '-') {
+    int64_t work;
     self->at = run_end (self->L, self->search, item, end, self->at + 1);
+    work = *item == '.' ? 0 : self->at - shortest - 1;
     shortest += *end == '+';
     /* No shorter run reaches the subject's end. Paying for them untried makes a
     ** slow trim fail sooner. */
     if (end[1] == '$' && end + 2 == self->search->pattern_end
         && self->at != self->search->end) {
-      self->search->credit
-        -= PATTERN_WORK_PER_ITEM * (int64_t)(self->at - shortest);
+      work += PATTERN_WORK_PER_ITEM * (int64_t)(self->at - shortest);
       shortest = self->at;
     }
+    owe_work (self->search, work);
   }
   deepen (self);
   *self->top++ = (struct choice){ item, end, shortest, self->at, self->depth,
-                                  self->match->count, self->match->open };
+                                  self->match->count, self->match->open, 0 };
   return true;
+}
+
+/* Records that the length 'tried' has failed. Then skips the further lengths
+** that are known to fail. */
+static void skip_failures (lua_State *L, struct pattern_search *search,
+                           struct choice *choice) {
+  struct shortcut *here
+    = machine_shortcut_at (search, choice->quantifier, choice->tried);
+  int32_t direction = *choice->quantifier == '-' ? 1 : -1;
+  ptrdiff_t least = choice->shortest - choice->tried;
+  int64_t work = work_done (search) - choice->mark;
+  struct shortcut_sum sum;
+  if (here == NULL) {
+    return;
+  }
+  if (choice->mark > 0 && choice->mark > shortcuts_of (search)->lump_at
+      && work <= UINT32_MAX) {
+    here[-direction] = (struct shortcut){ direction, (uint32_t)work };
+  }
+  sum = machine_shortcut_sum (here);
+  if (sum.bytes < least) { /* the chain leads beyond the shortest length */
+    sum.bytes = least;
+    sum.work -= machine_shortcut_sum (here + least).work;
+  }
+  choice->tried += take_shortcut (L, search, sum);
+  choice->mark = work_done (search);
 }
 
 /* Continues with the next length of the latest choice. If it has no more, drops
@@ -216,6 +319,9 @@ static inline bool pass_bytes (struct attempt *self, const char *end) {
 static inline bool backtrack (struct attempt *self) {
   struct choice *choice = self->top - 1;
   bool is_lazy = *choice->quantifier == '-';
+  if (self->search->is_slow && *choice->quantifier != '?') {
+    skip_failures (self->L, self->search, choice);
+  }
   if (is_lazy ? !item_has (self->L, self->search, choice->item,
                            choice->quantifier, choice->tried)
               : choice->tried == choice->shortest) {
@@ -268,20 +374,28 @@ static bool pass_closing (struct attempt *self) {
 
 static bool pass_balanced (struct attempt *self) {
   const char *pair = self->item + 2, *at = self->at, *end = self->search->end;
+  const struct shortcut *known;
   size_t unclosed = 1;
   if (self->search->pattern_end - pair < 2) {
     return refuse_like (self->L, "%b");
   } else if (at == end || *at != pair[0]) {
     return false;
   }
-  for (at++; at < end && unclosed > 0; at++) {
+  at++;
+  if (self->search->is_slow
+      && (known = machine_shortcut_of_brackets (self->search, self->item, at))
+           != NULL) {
+    unclosed = known->bytes > 0 ? 0 : 1;
+    at = known->bytes > 0 ? at + known->bytes : end;
+  }
+  for (; at < end && unclosed > 0; at++) {
     if (*at == pair[1]) {
       unclosed--;
     } else if (*at == pair[0]) {
       unclosed++;
     }
   }
-  self->search->credit -= (at - self->at) / 2;
+  owe_work (self->search, (at - self->at) / 2);
   self->at = at;
   self->item = pair + 2;
   return unclosed == 0;
@@ -375,6 +489,9 @@ bool machine_pattern_next (lua_State *L, struct pattern_search *search,
                            struct pattern_match *match) {
   struct choice choices[DEPTH_MAX];
   const char *last = search->is_anchored ? search->from : search->end;
+  if (search->is_slow && shortcuts_of (search)->owner != search) {
+    search->is_slow = false; /* it has lost them since its last match */
+  }
   for (const char *start = search->from; start <= last; start++) {
     struct attempt self = { L, search, match, start, search->pattern, 0,
                             choices };
@@ -404,6 +521,7 @@ void machine_pattern_begin (struct pattern_search *search, size_t offset,
                             bool may_anchor) {
   search->from = search->subject + offset;
   search->previous = NULL;
+  search->is_slow = search->is_free = false;
   search->credit
     = PATTERN_WORK_PER_STEP * PREPAID_STEPS
       + PATTERN_FREE_WORK_PER_BYTE * (int64_t)(search->end - search->from);

@@ -30,7 +30,8 @@ struct pattern_dialect {
   bool repeats_empty; /* an empty match may directly follow another match */
 };
 
-/* Both strings belong to Lua, so a zero byte follows each. */
+/* Both strings belong to Lua, so a zero byte follows each. An iterator of
+** gmatch has this struct in Lua's memory, so its size must not change. */
 struct pattern_search {
   const struct pattern_dialect *dialect;
   const char *subject, *end;
@@ -38,6 +39,8 @@ struct pattern_search {
   const char *from;     /* the next match begins here or later */
   const char *previous; /* the end of the latest match, or NULL */
   bool is_anchored;
+  bool is_slow;   /* it uses shortcuts (shortcuts.h) */
+  bool is_free;   /* its work takes no steps */
   int64_t credit; /* work that is free, or paid for */
 };
 

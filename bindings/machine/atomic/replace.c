@@ -225,7 +225,7 @@ int machine_atomic_gsub (lua_State *L) {
     make_saved (L);
     self.writable = self.size;
     self.is_second_pass = true;
-    self.search.credit = INT64_MAX; /* the first pass has paid */
+    self.search.is_free = true; /* the first pass has paid */
     (void)run_pass (&self, &done, most);
   }
   luaL_pushresult (&self.buffer);
