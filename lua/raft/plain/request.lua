@@ -25,7 +25,7 @@ local request = {}
 ---@field role string? see raft.plain.Members
 ---@field kind string? "write", or the kind of read
 ---@field refused_since number? see reconnect.lua
----@field at raft.plain.Endpoint? of the latest attempt
+---@field at raft.plain.Endpoint of the latest attempt that has connected
 ---@field generation integer? of 'at', when that attempt began
 ---@field only raft.plain.Endpoint? the one member that is asked, once
 ---@field deadline number

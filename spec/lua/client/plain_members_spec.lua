@@ -75,7 +75,8 @@ describe("raft.plain: a leader's address", function()
 
   it("gets more time if the follower is distant too", function()
     local members, time, patience, id = aged(0), 0, nil, nil
-    local sockets = { now = function() return time end, keep = function() end }
+    local sockets = { now = function() return time end, keep = function() end,
+      has_other_address = function() end }
     function sockets.connect(_, _, us)
       patience = us
       return { close = function() end }

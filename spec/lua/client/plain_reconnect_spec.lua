@@ -96,7 +96,13 @@ describe("raft.plain behind a balancer", function()
     assert.same({ true, 10 }, { client:propose "z" })
   end)
 
-  for answer, count in pairs { ok = 1, overloaded = 1, slow = 3,
+  it("closes only the connection to a slow member", function()
+    start(function(number) return number == 9 and "slow" or "ok" end, 9)
+    assert.same({ true, 9 }, { client:query "x" })
+    assert.same({ true, 8 }, { client:query "x" })
+  end)
+
+  for answer, count in pairs { ok = 1, overloaded = 1, slow = 19,
       not_leader = 19, too_stale = 18, closed = 31 } do
     it(("opens %d connections in 9 s of %s"):format(count, answer), function()
       start(function() return answer end)
