@@ -15,8 +15,9 @@ int wire_forward_read (struct wire_cursor *cursor, struct wire_message *message,
                        struct raft_detail *detail) {
   struct wire_forward *forward = &message->forward;
   const struct { uint64_t *field, most; } numbers[] = {
-    { &forward->flags, UINT32_MAX }, { &forward->follower_end, UINT64_MAX },
-    { &forward->leader_end, UINT64_MAX }, { &forward->offset, RAFT_INDEX_MAX },
+    { &forward->flags, UINT32_MAX }, { &forward->id_at_follower, UINT64_MAX },
+    { &forward->id_at_leader, UINT64_MAX },
+    { &forward->offset, RAFT_INDEX_MAX },
     { &forward->received, RAFT_INDEX_MAX } };
   int status = RAFT_OK;
   for (size_t i = 0; i < 5 && status == RAFT_OK; i++) {

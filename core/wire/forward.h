@@ -29,7 +29,7 @@ struct wire_forward {
   uint64_t flags;
   /* The ids that the two ends have given to the channel. The leader's is 0 in
   ** the message that opens the channel. */
-  uint64_t follower_end, leader_end;
+  uint64_t id_at_follower, id_at_leader;
   uint64_t offset;   /* of 'bytes' in the sender's stream */
   uint64_t received; /* how much of the receiver's stream has arrived */
   struct wire_view bytes;

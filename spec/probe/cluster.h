@@ -133,6 +133,7 @@ struct cluster {
   /* With 'holds_forwards', the messages FORWARD wait here for the spec. */
   struct cluster_queue forwards;
   bool holds_forwards;
+  bool holds_flushes; /* events follow each other within one loop iteration */
   struct raft_buffer traces; /* lines of text */
   uint64_t refused; /* number of messages and greetings that were refused */
   int init_status;

@@ -122,6 +122,12 @@ static int cluster_l_hold_forwards (lua_State *L) {
   return 0;
 }
 
+/* cluster:hold_flushes (yes) */
+static int cluster_l_hold_flushes (lua_State *L) {
+  cluster_at (L)->holds_flushes = lua_toboolean (L, 2);
+  return 0;
+}
+
 /* cluster:take_forward () removes the oldest held message. Returns its sender,
 ** its receiver and its bytes, or nothing. */
 static int cluster_l_take_forward (lua_State *L) {
@@ -189,6 +195,7 @@ void cluster_damage_add_methods (lua_State *L) {
     { "write_snapshot", cluster_l_write_snapshot },
     { "rot", cluster_l_rot },
     { "append", cluster_l_append },
+    { "hold_flushes", cluster_l_hold_flushes },
     { "hold_forwards", cluster_l_hold_forwards },
     { "take_forward", cluster_l_take_forward },
     { "post", cluster_l_post },

@@ -22,7 +22,7 @@ void raft_probe_cluster_run (lua_State *L) {
 
 static void flush (struct cluster *cluster, struct cluster_member *member) {
   struct raft_guard guard;
-  if (member->replica != NULL) {
+  if (member->replica != NULL && !cluster->holds_flushes) {
     CLUSTER_CALL (cluster, guard, replica_flush (member->replica));
   }
 }

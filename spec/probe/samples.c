@@ -194,7 +194,7 @@ static int sample_record (struct raft_buffer *out) {
 
 static int sample_forward (struct raft_buffer *out) {
   struct wire_forward forward = { .term = 5, .flags = WIRE_FORWARD_PING,
-    .follower_end = UINT64_C (0x7edcba9876543210), .leader_end = 9,
+    .id_at_follower = UINT64_C (0x7edcba9876543210), .id_at_leader = 9,
     .offset = 70000, .received = 300, .bytes = command_view };
   return wire_forward_encode (out, 7, 1, 2, &forward);
 }

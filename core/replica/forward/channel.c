@@ -10,18 +10,30 @@
 #include "replica/replies/overload.h"
 
 #define PIECE_BYTES (CHANNEL_WINDOW / 4) /* in one message */
-#define PATIENCE_LEAST_US RAFT_SECOND
-#define PINGS 8 /* within the patience */
+#define TIMEOUT_MIN_US RAFT_SECOND
+#define PINGS 8 /* within the timeout */
 /* After its link has ended, a peer gets this part of an election timeout. Its
 ** last answers arrive on another connection than that news. */
 #define UNLINKED_PART 8
 
+/* Checks the order of the offsets in our stream:
+**
+**   base       acknowledged      next            sent          channel_end
+**    | may be freed | in flight   | to be resent  | never sent  |            */
+static void check_offsets (const struct channel *channel) {
+  raft_assert (channel->base <= channel->acknowledged);
+  raft_assert (channel->acknowledged <= channel->next);
+  raft_assert (channel->next <= channel->sent);
+  raft_assert (channel->sent <= channel_end (channel));
+  raft_assert (channel->sent - channel->acknowledged <= CHANNEL_WINDOW);
+}
+
 void channel_init (struct replica *replica, struct channel *channel,
                    raft_id peer) {
-  raft_time patience = 2 * replica_election_us (replica);
+  raft_time timeout = 2 * replica_election_us (replica);
   *channel = (struct channel){
     .peer = peer, .must_send = true,
-    .patience_us = patience > PATIENCE_LEAST_US ? patience : PATIENCE_LEAST_US,
+    .timeout_us = timeout > TIMEOUT_MIN_US ? timeout : TIMEOUT_MIN_US,
     .ping_at = RAFT_TIME_MAX, .silent_at = RAFT_TIME_MAX };
   raft_buffer_init (&channel->out, replica->memory);
   raft_buffer_init (&channel->in, replica->memory);
@@ -59,7 +71,7 @@ static void take_bytes (struct replica *replica, struct channel *channel,
                         uint64_t offset, struct wire_view bytes) {
   if (offset > channel->received) {
     if (replica->now >= channel->gap_at) {
-      channel->gap_at = replica->now + channel->patience_us / PINGS / 2;
+      channel->gap_at = replica->now + channel->timeout_us / PINGS / 2;
       channel->flags |= WIRE_FORWARD_GAP;
       channel->must_send = true;
     }
@@ -79,6 +91,7 @@ void channel_receive (struct replica *replica, struct channel *channel,
   if ((message->flags & WIRE_FORWARD_GAP) != 0) {
     channel->next = channel->acknowledged;
   }
+  check_offsets (channel);
   take_bytes (replica, channel, message->offset, message->bytes);
   if ((message->flags & WIRE_FORWARD_PING) != 0
       || channel->received - channel->reported >= PIECE_BYTES) {
@@ -99,7 +112,7 @@ bool channel_is_linked (const struct replica *replica, raft_id peer) {
 
 bool channel_watch (struct replica *replica, struct channel *channel,
                     bool is_waiting) {
-  raft_time silent_at = replica->now + channel->patience_us;
+  raft_time silent_at = replica->now + channel->timeout_us;
   if (!is_waiting) {
     channel->ping_at = channel->silent_at = RAFT_TIME_MAX;
     return true;
@@ -110,7 +123,7 @@ bool channel_watch (struct replica *replica, struct channel *channel,
     channel->ping_at = RAFT_TIME_MAX;
   }
   if (channel->ping_at == RAFT_TIME_MAX) {
-    channel->ping_at = replica->now + channel->patience_us / PINGS;
+    channel->ping_at = replica->now + channel->timeout_us / PINGS;
   }
   if (!channel_is_linked (replica, channel->peer)) {
     silent_at = replica->now + replica_election_us (replica) / UNLINKED_PART;
@@ -127,9 +140,11 @@ static void send_piece (struct replica *replica, const struct channel *channel,
                         uint64_t flags, size_t size) {
   struct wire_forward message = {
     .term = replica->term, .flags = flags,
-    .follower_end = channel->follower_end, .leader_end = channel->leader_end,
+    .id_at_follower = channel->id_at_follower,
+    .id_at_leader = channel->id_at_leader,
     .offset = channel->next, .received = channel->received };
   if (size > 0) {
+    raft_assert (channel->id_at_leader != 0);
     message.bytes.data = channel->out.data + (channel->next - channel->base);
     message.bytes.size = size;
   }
@@ -152,7 +167,7 @@ static void send_piece (struct replica *replica, const struct channel *channel,
 static size_t next_piece_size (const struct channel *channel) {
   uint64_t size = channel_end (channel) - channel->next;
   uint64_t room = channel->acknowledged + CHANNEL_WINDOW - channel->next;
-  if (channel->leader_end == 0) {
+  if (channel->id_at_leader == 0) {
     return 0;
   }
   size = size < room ? size : room;
@@ -171,6 +186,7 @@ void channel_flush (struct replica *replica, struct channel *channel) {
     if (channel->next > channel->sent) {
       channel->sent = channel->next;
     }
+    check_offsets (channel);
     channel->reported = channel->received;
     channel->flags = 0;
     channel->must_send = false;

@@ -26,7 +26,7 @@ struct replica;
 struct channel {
   raft_id peer;
   bool is_at_leader; /* the peer has opened it */
-  uint64_t follower_end, leader_end; /* as in struct wire_forward */
+  uint64_t id_at_follower, id_at_leader; /* as in struct wire_forward */
   /* Offsets in our stream. 'out' has its bytes from 'base' on. 'next' is sent
   ** next, and no byte from 'sent' on has ever left. */
   uint64_t base, acknowledged, next, sent;
@@ -34,7 +34,7 @@ struct channel {
   struct raft_buffer out, in;  /* 'in' has the bytes that were not consumed */
   bool must_send;
   uint64_t flags; /* for the next message */
-  raft_time patience_us;
+  raft_time timeout_us;
   raft_time ping_at, silent_at; /* RAFT_TIME_MAX: not set */
   raft_time gap_at;             /* no gap is reported before this time */
 };

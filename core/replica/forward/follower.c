@@ -81,6 +81,7 @@ static int enqueue (struct replica *replica, struct service_request *request,
   replica_connection_admit (replica, request->connection, &request->caller,
                             request->size);
   slot = &channel->slots[record.id - 1];
+  raft_assert (slot->caller.connection == 0);
   channel->first_free = slot->next_free;
   *slot = (struct forward_slot){ .caller = request->caller,
                                  .end = channel_end (&channel->stream) };
@@ -120,6 +121,7 @@ bool follower_is_late (const struct replica *replica,
 static struct replica_caller take_slot (struct forward_channel *channel,
                                         size_t index) {
   struct replica_caller caller = channel->slots[index].caller;
+  raft_assert (caller.connection != 0 && channel->count > 0);
   channel->slots[index]
     = (struct forward_slot){ .next_free = channel->first_free };
   channel->first_free = (uint32_t)index + 1;
@@ -167,6 +169,7 @@ bool follower_on_record (struct replica *replica,
 void follower_close (struct replica *replica, struct forward_channel *channel,
                      int status) {
   for (size_t i = 0; channel->count > 0; i++) {
+    raft_assert (i < channel->slot_count);
     if (channel->slots[i].caller.connection != 0) {
       bool was_sent = channel->slots[i].end <= channel->stream.sent;
       struct replica_caller caller = take_slot (channel, i);

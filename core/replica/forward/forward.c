@@ -50,16 +50,17 @@ struct forward_channel *forward_open (struct replica *replica, raft_id peer,
   struct replica_forwarding *state = replica->forwarding;
   struct forward_channel *channel
     = raft_allocate_zeroed (replica->memory, sizeof *channel);
+  raft_assert (forward_find (replica, peer, is_at_leader) == NULL);
   if (channel != NULL) {
     struct channel *stream = &channel->stream;
     channel_init (replica, stream, peer);
     stream->is_at_leader = is_at_leader;
     if (is_at_leader) {
       do {
-        stream->leader_end = new_id (replica);
+        stream->id_at_leader = new_id (replica);
       } while (leader_channel_of (replica, leader_number (channel, 0)) != NULL);
     } else {
-      stream->follower_end = new_id (replica);
+      stream->id_at_follower = new_id (replica);
     }
     channel->term = replica->term;
     channel->last_large = &channel->first_large;
@@ -93,6 +94,7 @@ static void free_channel (struct replica *replica,
   struct forward_channel *channel = *link;
   *link = channel->next;
   leader_drop_large (replica, channel, 0);
+  raft_assert (channel->large_bytes == 0);
   channel_free (&channel->stream);
   raft_release (replica->memory, channel->slots,
                 channel->slot_capacity * sizeof *channel->slots);
@@ -104,10 +106,10 @@ static void free_channel (struct replica *replica,
 /* Handles the message that opens a channel. The follower has given up its
 ** earlier channel, unless this message is a late one. */
 static void accept_channel (struct replica *replica, raft_id from,
-                            uint64_t follower_end) {
+                            uint64_t id_at_follower) {
   struct forward_channel *channel = forward_find (replica, from, true);
   if (channel != NULL
-      && channel->stream.follower_end - follower_end <= UINT32_MAX) {
+      && channel->stream.id_at_follower - id_at_follower <= UINT32_MAX) {
     channel->stream.must_send = true;
     return;
   }
@@ -116,7 +118,7 @@ static void accept_channel (struct replica *replica, raft_id from,
   }
   channel = forward_open (replica, from, true);
   if (channel != NULL) {
-    channel->stream.follower_end = follower_end;
+    channel->stream.id_at_follower = id_at_follower;
   }
 }
 
@@ -154,22 +156,22 @@ bool replica_on_forward (struct replica *replica, raft_id from,
   bool is_reset = (message->flags & WIRE_FORWARD_RESET) != 0;
   struct forward_channel *channel = forward_find (replica, from, is_at_leader);
   bool is_known = channel != NULL
-                  && channel->stream.follower_end == message->follower_end;
-  if (message->leader_end == 0) {
+                  && channel->stream.id_at_follower == message->id_at_follower;
+  if (message->id_at_leader == 0) {
     if (is_at_leader && !is_reset) {
-      accept_channel (replica, from, message->follower_end);
+      accept_channel (replica, from, message->id_at_follower);
     }
     return true;
   }
-  if (is_known && channel->stream.leader_end == 0 && !is_reset) {
-    channel->stream.leader_end = message->leader_end;
+  if (is_known && channel->stream.id_at_leader == 0 && !is_reset) {
+    channel->stream.id_at_leader = message->id_at_leader;
   }
-  if (!is_known || channel->stream.leader_end != message->leader_end) {
+  if (!is_known || channel->stream.id_at_leader != message->id_at_leader) {
     if (!is_reset) {
       channel_reset (replica, &(struct channel){
         .peer = from, .is_at_leader = is_at_leader,
-        .follower_end = message->follower_end,
-        .leader_end = message->leader_end });
+        .id_at_follower = message->id_at_follower,
+        .id_at_leader = message->id_at_leader });
     }
   } else if (is_reset) {
     channel->is_broken = true;
@@ -231,6 +233,9 @@ void replica_process_forwarding (struct replica *replica) {
       link = &(*link)->next;
     }
   }
+  /* No connection outlives its channel. */
+  raft_assert (replica->forwarding->channels != NULL
+               || replica_forwarded_connections (replica) == 0);
   if (!is_busy) {
     end_drain (replica);
   }

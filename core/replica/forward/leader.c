@@ -25,7 +25,7 @@ struct forward_response {
 uint64_t leader_number (const struct forward_channel *channel,
                         uint64_t serial) {
   return REPLICA_FORWARDED
-         | (channel->stream.leader_end << 40 & (REPLICA_FORWARDED - 1))
+         | (channel->stream.id_at_leader << 40 & (REPLICA_FORWARDED - 1))
          | (serial & FORWARD_SERIAL_MASK);
 }
 
@@ -45,6 +45,7 @@ static void close_connection (struct replica *replica,
                               uint64_t number) {
   if (replica_connection_of (replica, number) != NULL) {
     replica_give_up_connection (replica, number, true);
+    raft_assert (channel->count > 0);
     replica_connection_close (replica, number);
     channel->count--;
   }
@@ -134,6 +135,7 @@ void replica_reply_to_follower (struct replica *replica, uint64_t number,
   struct forward_channel *channel = leader_channel_of (replica, number);
   struct forward_response *large;
   struct wire_rpc rpc;
+  raft_assert (channel != NULL && channel->count > 0);
   if (status != RAFT_OK) {
     channel->is_broken = true;
     return;

@@ -85,6 +85,23 @@ describe("replica: a channel for forwarded requests", function ()
     assert.equal(1, cluster:status(follower).forwarded_unanswered)
   end)
 
+  it("says 'unknown' of a request that waits to be sent again", function ()
+    made:hold_forwards(true)
+    client:propose "a"
+    local first = cluster:take()
+    client:propose "b"
+    cluster:post(cluster:take())
+    local gap = cluster:take()[1]
+    cluster:post(first)
+    assert.same({ "first", "a" }, cluster:applied())
+    made:close(leader)
+    local reset = table.remove(cluster:take())
+    made:hold_flushes(true)
+    cluster:post { gap, reset }
+    made:hold_flushes(false)
+    assert.same({ "unknown", "unknown" }, cluster:outcomes(client))
+  end)
+
   it("refuses a request that has never left", function ()
     made:link_down(follower, leader, "ended")
     made:hold_forwards(true)

@@ -12,20 +12,21 @@ local pack, split = canonical.encode, forwarded.split
 local GROUP = 0
 local FORWARD = 72 -- WIRE_MESSAGE_FORWARD in core/wire/message.h
 local STANDING = 64 + 2048 -- the features by which a witness makes itself known
-local LEADER_END = 5 -- a position in the body of the message
+local ID_AT_LEADER = 5 -- a position in the body of the message
 
 -- Opens a channel from member 'id', and sends one request in it. Returns the
 -- leader's response, as bytes.
 local function forward(cluster, id, name, method, params)
-  local function exchange(leader_end, bytes)
+  local function exchange(id_at_leader, bytes)
     cluster.made:post(id, cluster.leader, forwarded.message(GROUP, id,
-      cluster.leader, { pack(FORWARD), pack(1), pack(0), pack(7), leader_end,
+      cluster.leader, { pack(FORWARD), pack(1), pack(0), pack(7), id_at_leader,
         pack(0), pack(0), bytes }))
     local message = cluster:take()[1][3]
     return split(split(probe.message_params(message))[5])
   end
   cluster.made:hold_forwards(true)
-  local answer = exchange(exchange(pack(0), "")[LEADER_END], forwarded.record {
+  local opened = exchange(pack(0), "")
+  local answer = exchange(opened[ID_AT_LEADER], forwarded.record {
     kind = 0, connection = 1, id = 1, time_ms = 0, name = name,
     body = pack { 0, 1, method, params } })
   return answer[#answer]
