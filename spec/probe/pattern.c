@@ -5,11 +5,13 @@
 #include <limits.h>
 
 #include "bindings/machine/atomic/pattern.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/atomic/shortcuts.h"
+#include "bindings/machine/call/steps.h"
 
 void raft_probe_pattern (lua_State *L);
 
-static struct lua_machine machine;
+static struct machine_steps steps;
+static struct machine_shortcuts shortcuts;
 static uint32_t hash;
 
 static void note (int64_t number) {
@@ -30,7 +32,7 @@ static int find_all (lua_State *L) {
       note (span.end != NULL ? span.end - span.start : -1);
     }
     note (search.credit);
-    note (machine.steps.until_depth_check);
+    note (steps.until_depth_check);
     if (search.is_anchored) {
       break;
     }
@@ -43,13 +45,13 @@ static int find_all (lua_State *L) {
 ** pattern, with memory for 'rows' rows of shortcuts. Returns a description of
 ** the matches and payments, and the number of rows that it has used. */
 static int search_pattern (lua_State *L) {
-  struct pattern_dialect dialect = { .machine = &machine };
+  struct pattern_dialect dialect = { .steps = &steps, .shortcuts = &shortcuts };
   size_t row_bytes = (lua_rawlen (L, 1) + 1) * sizeof (struct shortcut);
   size_t taken
     = SHORTCUT_BYTES_MAX - (size_t)luaL_checkinteger (L, 4) * row_bytes;
   int status;
-  machine.shortcuts = (struct machine_shortcuts){ .bytes = taken };
-  machine.steps = (struct machine_steps){
+  shortcuts = (struct machine_shortcuts){ .bytes = taken };
+  steps = (struct machine_steps){
     .is_counting = true, .allowed = (uint64_t)luaL_checkinteger (L, 3),
     .until_depth_check = INT_MAX, .has_raised = true };
   hash = 0;
@@ -60,11 +62,10 @@ static int search_pattern (lua_State *L) {
   status = lua_pcall (L, 2, 0, 0);
   lua_pushfstring (L, "%s, %d steps in %d payments, hash %d",
                    status == LUA_OK ? "ok" : lua_tostring (L, -1),
-                   (int)machine.steps.used,
-                   INT_MAX - machine.steps.until_depth_check, (int)hash);
-  lua_pushinteger (
-    L, (lua_Integer)((machine.shortcuts.bytes - taken) / row_bytes));
-  machine_shortcuts_clear (&machine.shortcuts);
+                   (int)steps.used,
+                   INT_MAX - steps.until_depth_check, (int)hash);
+  lua_pushinteger (L, (lua_Integer)((shortcuts.bytes - taken) / row_bytes));
+  machine_shortcuts_clear (&shortcuts);
   return 2;
 }
 

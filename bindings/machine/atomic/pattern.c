@@ -51,29 +51,24 @@ struct attempt {
 
 /* ---- paying ------------------------------------------------------------ */
 
-static inline struct machine_shortcuts *shortcuts_of (
-  const struct pattern_search *search) {
-  return &search->dialect->machine->shortcuts;
-}
-
 static inline int64_t work_done (const struct pattern_search *search) {
-  return shortcuts_of (search)->paid - search->credit;
+  return search->dialect->shortcuts->paid - search->credit;
 }
 
 /* The next machine_pattern_work pays for this work too. */
 static inline void owe_work (struct pattern_search *search, int64_t work) {
   search->credit -= work;
   if (search->is_slow && work >= LUMP_WORK) {
-    shortcuts_of (search)->lump_at = work_done (search);
+    search->dialect->shortcuts->lump_at = work_done (search);
   }
 }
 
 static void pay_steps (lua_State *L, struct pattern_search *search,
                        int64_t steps) {
   search->credit += steps * PATTERN_WORK_PER_STEP;
-  shortcuts_of (search)->paid += steps * PATTERN_WORK_PER_STEP;
+  search->dialect->shortcuts->paid += steps * PATTERN_WORK_PER_STEP;
   if (!search->is_free) {
-    machine_steps_take (L, &search->dialect->machine->steps, (uint64_t)steps);
+    machine_steps_take (L, search->dialect->steps, (uint64_t)steps);
   }
 }
 
@@ -101,7 +96,7 @@ static bool allows_shortcuts (const struct pattern_search *search) {
 }
 
 void machine_pattern_pay (lua_State *L, struct pattern_search *search) {
-  struct machine_shortcuts *shortcuts = shortcuts_of (search);
+  struct machine_shortcuts *shortcuts = search->dialect->shortcuts;
   pay_steps (L, search, PREPAID_STEPS - search->credit / PATTERN_WORK_PER_STEP);
   if (!search->is_slow
       && shortcuts->paid / SLOW_WORK_PER_BYTE > search->end - search->subject
@@ -301,7 +296,7 @@ static void skip_failures (lua_State *L, struct pattern_search *search,
   if (here == NULL) {
     return;
   }
-  if (choice->mark > 0 && choice->mark > shortcuts_of (search)->lump_at
+  if (choice->mark > 0 && choice->mark > search->dialect->shortcuts->lump_at
       && work <= UINT32_MAX) {
     here[-direction] = (struct shortcut){ direction, (uint32_t)work };
   }
@@ -489,7 +484,7 @@ bool machine_pattern_next (lua_State *L, struct pattern_search *search,
                            struct pattern_match *match) {
   struct choice choices[DEPTH_MAX];
   const char *last = search->is_anchored ? search->from : search->end;
-  if (search->is_slow && shortcuts_of (search)->owner != search) {
+  if (search->is_slow && search->dialect->shortcuts->owner != search) {
     search->is_slow = false; /* it has lost them since its last match */
   }
   for (const char *start = search->from; start <= last; start++) {

@@ -25,6 +25,8 @@
 /* What may differ between two builds of one version of Lua. */
 struct pattern_dialect {
   struct lua_machine *machine;
+  struct machine_steps *steps; /* these two are parts of the machine */
+  struct machine_shortcuts *shortcuts;
   bool has_g, has_z;  /* these classes */
   bool clamps_start;  /* a start beyond the subject means its end */
   bool repeats_empty; /* an empty match may directly follow another match */

@@ -37,7 +37,7 @@ static inline void add_bytes (struct replacing *self, const char *start,
     return;
   }
   self->size += (uint64_t)(end - start);
-  machine_steps_admit (self->L, &self->search.dialect->machine->steps,
+  machine_steps_admit (self->L, self->search.dialect->steps,
                        self->size, STEP_COPIED_BYTES);
   if (before == self->written && self->size <= self->writable) {
     luaL_addlstring (&self->buffer, start, (size_t)(end - start));
@@ -200,7 +200,7 @@ static lua_Integer read_arguments (lua_State *L, struct replacing *self) {
 int machine_atomic_gsub (lua_State *L) {
   struct replacing self;
   lua_Integer most = read_arguments (L, &self), count;
-  struct machine_steps *steps = &self.search.dialect->machine->steps;
+  struct machine_steps *steps = self.search.dialect->steps;
   struct checkpoint done = { .from = self.search.subject };
   uint64_t size = (uint64_t)(self.search.end - self.search.subject);
 #ifdef LUA_JITLIBNAME

@@ -117,7 +117,7 @@ static int search_once (lua_State *L, bool is_find) {
     steps += match_steps (&search, &match, offset, credit - search.credit);
   }
   steps += scan_steps (offset, scanned);
-  machine_steps_take (L, &search.dialect->machine->steps,
+  machine_steps_take (L, search.dialect->steps,
                       steps + (uint64_t)results);
   return results;
 }
@@ -152,7 +152,7 @@ static int search_gmatch (lua_State *L) {
   }
   machine_pattern_begin (&search, offset, false);
   machine_steps_take (
-    L, &search.dialect->machine->steps,
+    L, search.dialect->steps,
     1 + (uint64_t)(search.end - search.subject) / STEP_SCANNED_BYTES);
   lua_pushvalue (L, PATTERN_DIALECT);
   lua_pushvalue (L, PATTERN_GSUB);
@@ -178,6 +178,8 @@ int machine_atomic_set_patterns (lua_State *L) {
   };
   struct pattern_dialect *dialect = lua_newuserdata (L, sizeof *dialect);
   dialect->machine = lua_touserdata (L, lua_upvalueindex (1));
+  dialect->steps = &dialect->machine->steps;
+  dialect->shortcuts = &dialect->machine->shortcuts;
   dialect->has_g = has_trait (L, "has_g");
   dialect->has_z = has_trait (L, "has_z");
   dialect->clamps_start = has_trait (L, "clamps_start");

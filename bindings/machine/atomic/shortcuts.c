@@ -18,7 +18,7 @@ void machine_shortcuts_clear (struct machine_shortcuts *self) {
 
 struct shortcut *machine_shortcut_at (const struct pattern_search *search,
                                       const char *item, const char *at) {
-  struct machine_shortcuts *self = &search->dialect->machine->shortcuts;
+  struct machine_shortcuts *self = search->dialect->shortcuts;
   struct shortcut **row = &self->rows[item - search->pattern];
   size_t count = (size_t)(search->end - search->subject) + 1;
   raft_assert (self->owner == search);
