@@ -129,6 +129,16 @@ def failed_forget():
         assert (job.value, job.attempt, failures) == (LARGE, 2, [])
 
 
+def old_tls():
+    luaraft_client.ssl.HAS_TLSv1_3 = False
+    try:
+        luaraft_client._Tls.new_context(None, None)
+    except ValueError as error:
+        assert "expected a Python with TLS 1.3" in str(error)
+    else:
+        raise AssertionError("expected an error")
+
+
 def crowded():
     def refuse(_link, _call, query, *_):
         if "wait=" not in query:

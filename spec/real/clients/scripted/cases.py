@@ -10,9 +10,12 @@ import http.server
 import json
 import os
 import queue
+import socket
+import ssl
 import subprocess
 import sys
 import threading
+import time
 import types
 
 WAIT = 30
@@ -35,7 +38,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
+    request_queue_size, context = 128, None
+
+    def finish_request(self, stream, peer):
+        if self.context:
+            stream = self.context.wrap_socket(stream, server_side=True)
+        super().finish_request(stream, peer)
 
     def handle_error(self, *_):
         pass  # a client may reset its connection
@@ -140,6 +148,128 @@ def old_member(status=404, error="not_found"):
 
 def strict_proxy():
     old_member(503, None)
+
+
+# ---- connecting again ------------------------------------------------------
+
+def query(read="linear"):
+    return ["query", ["x"], {"read": read}]
+
+
+def burst(count):
+    """Returns the connections of that many concurrent calls."""
+    order(*[propose()] * count)
+    held = [receive() for _ in range(count)]
+    for request in held:
+        answer(request)
+    assert outcomes(count) == ["ok"] * count
+    return {request.link for request in held}
+
+
+def bursts():
+    start()
+    assert burst(30) == burst(30)
+
+
+def silence():
+    start(timeout=6)
+    pool = burst(4)
+    order(propose())
+    assert receive().link in pool
+    assert receive().link not in pool
+
+
+def refusal():
+    """Writes succeed all the time, and one waits on a connection."""
+    start()
+    pool = burst(4)
+    order(propose())
+    busy = receive()
+    order(query())
+    while (request := receive()).link in pool:
+        burst(1)
+        answer(request, 503, "machine")
+    answer(request)
+    answer(busy)
+    assert outcomes(2) == ["ok", "ok"]
+    assert not pool & burst(4)
+
+
+def overloaded():
+    start()
+    order(propose())
+    for _ in range(16):
+        answer(receive(), 503, "overloaded")
+    assert len(connections) == 1
+
+
+def slow():
+    start()
+    began = time.monotonic()
+    for _ in range(5):
+        order(query("follower"))
+        answer(receive(), headers=["Luaraft-Slow: 1"])
+        outcomes()
+    assert 2 <= len(connections) <= 2 + (time.monotonic() - began) / 0.5
+
+
+def no_leader():
+    start()
+    order(propose())
+    request, began = receive(), time.monotonic()
+    for error in ["not_leader", None] * 3:
+        answer(request, 503, error, ["Connection: close"])
+        request = receive()
+    assert time.monotonic() - began > 1
+
+
+def keeps_forwarding():
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        start()
+        order(propose())
+        answer(receive(), 307, "not_leader",
+               ["Location: http://%s:%d/propose" % closed.getsockname()])
+        for _ in range(3):
+            request = receive()
+            assert request.forwards
+            answer(request)
+            outcomes()
+            order(propose())
+
+
+def server_name(wanted="localhost"):
+    """Any other name gets the certificate of another cluster."""
+    def context_of(folder):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        stem = f"{os.environ['SPEC_DIR']}/{folder}/member-1"
+        context.load_cert_chain(stem + ".crt", stem + ".key")
+        return context
+
+    def choose(stream, name, _context):
+        names.append(name)
+        if name == wanted:
+            stream.context = own
+
+    names, own, server.context = [], context_of("own"), context_of("other")
+    server.context.sni_callback = choose
+    os.environ["LUARAFT_TLS"] = os.environ["SPEC_DIR"] + "/own"
+    start(host="localhost")
+    if wanted == "elsewhere":
+        order(propose())
+        assert outcomes() == ["denied"]
+    else:
+        burst(1)
+        burst(3)
+        assert names[0] == "localhost" and set(names[1:]) == {wanted}, names
+
+
+def no_server_name():
+    server_name(None)
+
+
+def other_cluster():
+    server_name("elsewhere")
 
 
 server = Server(("127.0.0.1", 0), Handler)

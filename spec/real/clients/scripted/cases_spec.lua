@@ -8,14 +8,9 @@ local rig = require "spec.real.clients.rig"
 
 local HERE = " spec/real/clients/scripted/"
 local PYTHON = rig.LANGUAGES[1].command .. HERE .. "driver.py"
+local JAVASCRIPT = rig.LANGUAGES[2].command .. HERE .. "driver.mjs"
 
-local CLIENTS = {
-  { "Python", PYTHON },
-  { "asyncio", PYTHON .. " asyncio" },
-  { "JavaScript", rig.LANGUAGES[2].command .. HERE .. "driver.mjs" },
-}
-
-local CASES = {
+local CANCELLING = {
   { "before_next", "sends no command before the leader knows of a cancel" },
   { "without_next", "cancels a command although no other follows" },
   { "timed_out", "cancels a command that has timed out #full" },
@@ -25,14 +20,47 @@ local CASES = {
   { "strict_proxy", "goes on if a proxy refuses /cancel" },
 }
 
-for _, client in ipairs(CLIENTS) do
-  describe(("the client for %s #once #all"):format(client[1]), function ()
-    for _, case in ipairs(CASES) do
-      it(case[2], function ()
-        assert.same({ 0, "" }, { Cluster.sh(
-          ("timeout 60 /usr/bin/python3%scases.py %s %s")
-            :format(HERE, case[1], client[2])) })
-      end)
+local CONNECTING = {
+  { "bursts", "keeps the connections that a burst needs" },
+  { "silence", "leaves all connections after one silent attempt" },
+  { "refusal", "leaves a member that serves only its writes" },
+  { "overloaded", "stays at a member that has reached a limit" },
+  { "slow", "leaves a slow member at its only address, but seldom" },
+  { "no_leader", "pauses between connections that are closed" },
+  { "keeps_forwarding", "still asks for forwarding after the leader's answer" },
+  { "server_name", "sends the host's name in the handshake" },
+  { "no_server_name", "does without a name that leads elsewhere" },
+  { "other_cluster", "denies another cluster with and without the name" },
+}
+
+describe("#once #all the client for", function ()
+  local dir
+
+  lazy_setup(function ()
+    dir = Cluster.folder()
+    for _, name in ipairs { "own", "other" } do
+      for _, what in ipairs { "authority --name " .. name,
+        "member 1 --host localhost", "client ann --role write" } do
+        rig.sh("%s cert %s --tls %s/%s", Cluster.COMMAND, what, dir, name)
+      end
     end
   end)
-end
+
+  lazy_teardown(function () rig.sh("rm -r %s", dir) end)
+
+  local function add(name, driver, cases)
+    for _, case in ipairs(cases) do
+      it(name .. " " .. case[2], function ()
+        assert.same({ 0, "" }, { Cluster.sh(
+          ("env SPEC_DIR=%s timeout 60 /usr/bin/python3%scases.py %s %s")
+            :format(dir, HERE, case[1], driver)) })
+      end)
+    end
+  end
+
+  add("Python", PYTHON, CANCELLING)
+  add("Python", PYTHON, CONNECTING)
+  add("asyncio", PYTHON .. " asyncio", CANCELLING)
+  add("JavaScript", JAVASCRIPT, CANCELLING)
+  add("JavaScript", JAVASCRIPT, CONNECTING)
+end)

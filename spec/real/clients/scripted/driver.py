@@ -4,6 +4,7 @@
 import asyncio
 import json
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 from luaraft_client import AsyncClient, Cancel, Client, Error
 
@@ -29,6 +30,7 @@ async def run(method, arguments, options, cancel):
 
 async def main():
     started = []
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(64))
     while line := await asyncio.to_thread(sys.stdin.readline):
         for order in json.loads(line):
             if order != "cancel":
