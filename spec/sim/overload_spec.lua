@@ -149,3 +149,33 @@ describe("sim: an overloaded leader", function ()
     end)
   end
 end)
+
+describe("sim: an overload with settings 6 #recorded", function ()
+  local function story(cluster)
+    cluster:await_leader()
+    for i = 1, 60 do
+      local client = cluster:client()
+      local options = { timeout = i % 7 == 0 and "10s" or "500ms" }
+      cluster:spawn(function ()
+        for _ = 1, 8 do
+          if i % 2 == 0 then
+            client:try("propose", WORK, options)
+          else
+            client:try("query", { "get", "x" }, options)
+          end
+        end
+      end)
+    end
+    cluster:sleep "5s"
+  end
+
+  local function hash(settings)
+    return raft.scenario { members = 3, machine = "raft.kv", run = story,
+      sim_options = { settings = settings, apply_byte_us = 200,
+        query_us = 40000 } }:run { seed = 1 }.trace_hash
+  end
+
+  it("has the trace of 1.7.0", function ()
+    assert.equal("8aa6f4aa98671d6f", hash(6))
+  end)
+end)

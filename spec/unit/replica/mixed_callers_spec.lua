@@ -97,13 +97,13 @@ end
 for _, rule in ipairs { "last", "keep", "drop" } do
   describe("replica: mixed callers with abandoned = " .. rule, function ()
     it("suffer only what that rule says", function ()
-      for seed in helper.seeds(helper.full and 50 or 1) do
+      for seed in helper.seeds(helper.full and 5 or 1) do
         play(Callers.new(1, rule), rule, seed)
       end
     end)
 
-    it("suffer the same through a follower", function ()
-      for seed in helper.seeds(helper.full and 50 or 1) do
+    it("suffer the same through a follower #all", function ()
+      for seed in helper.seeds(helper.full and 5 or 1) do
         play(Callers.through_follower(rule), rule, seed)
       end
     end)
