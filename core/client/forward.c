@@ -88,7 +88,9 @@ void client_forward_on_check (struct client *client, unsigned endpoint,
   }
   at->checked = RAFT_ID_NONE;
   if (rpc->error != RAFT_OK && at->state == ENDPOINT_CONNECTED) {
-    client_on_unserved (client, endpoint, WIRE_READ_FOLLOWER);
+    const struct client_call *waits = client_first (client, CLIENT_WAITING);
+    client_on_unserved (client, endpoint,
+                        waits != NULL ? client_kind_of (waits) : CLIENT_WRITES);
   }
 }
 
@@ -99,11 +101,14 @@ static bool is_forwarding (const struct client *client, unsigned endpoint) {
 }
 
 void client_forward_on_success (struct client *client, unsigned endpoint) {
-  if (client->forward.leader == CLIENT_NO_ENDPOINT || endpoint != client->target
-      || (is_forwarding (client, endpoint)
-          && endpoint != client->forward.leader)) {
-    return;
+  if (client->forward.leader != CLIENT_NO_ENDPOINT && endpoint == client->target
+      && (!is_forwarding (client, endpoint)
+          || endpoint == client->forward.leader)) {
+    client_forward_end (client);
   }
+}
+
+void client_forward_end (struct client *client) {
   client->forward.leader = client->forward.follower = CLIENT_NO_ENDPOINT;
   for (unsigned i = 0; i < client->endpoint_count; i++) {
     if (is_forwarding (client, i)) {

@@ -39,6 +39,8 @@ void client_forward_on_check (struct client *client, unsigned endpoint,
                               const struct wire_rpc *rpc);
 /* Called when a request that needs the leader has succeeded. */
 void client_forward_on_success (struct client *client, unsigned endpoint);
+/* Forgets the leader, and lets all followers redirect again. */
+void client_forward_end (struct client *client);
 /* Makes the leader the target once it is reachable. Returns false while
 ** requests must wait for the follower's last commands. */
 bool client_forward_maybe_return (struct client *client);

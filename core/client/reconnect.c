@@ -8,9 +8,11 @@
 #define STAY_US (500 * RAFT_MILLISECOND)
 /* A slow member still serves, and its address may lead to no other. */
 #define SLOW_STAY_US (5 * RAFT_SECOND)
+/* New calls wait for a command on the old connection until it is this old. */
+#define DRAIN_US RAFT_SECOND
 
-/* Takes along the calls that cannot be repeated. At a member that responds,
-** running queries stay too, since a long one might otherwise never end. */
+/* Takes along the calls that cannot be repeated. At a member that responds, all
+** but waiting queries stay, since a long call might otherwise never end. */
 static void maybe_park (struct client *client, unsigned endpoint,
                         bool is_responsive) {
   struct client_call *request = client_first (client, CLIENT_SENT);
@@ -47,17 +49,22 @@ void client_close_parked (struct client *client) {
   }
 }
 
-bool client_leave_silent (struct client *client, unsigned endpoint) {
-  client_endpoint_failed (client, endpoint, "no response");
-  if (!client->endpoints[endpoint].is_leaving) { /* or it has been skipped */
-    (void)client_skip_address (client, endpoint);
-  }
-  maybe_park (client, endpoint, false);
+static bool try_to_leave (struct client *client, unsigned endpoint,
+                          bool is_responsive) {
+  maybe_park (client, endpoint, is_responsive);
   if (!client_may_hang_up (client, endpoint)) {
     return false;
   }
   client_reconnect (client, endpoint);
   return true;
+}
+
+bool client_leave_silent (struct client *client, unsigned endpoint) {
+  client_endpoint_failed (client, endpoint, "no response");
+  if (!client->endpoints[endpoint].is_leaving) { /* or it has been skipped */
+    (void)client_skip_address (client, endpoint);
+  }
+  return try_to_leave (client, endpoint, false);
 }
 
 bool client_finish_leaving (struct client *client, unsigned endpoint) {
@@ -67,14 +74,14 @@ bool client_finish_leaving (struct client *client, unsigned endpoint) {
     return true;
   }
   for (; request != NULL; request = client_next (client, request)) {
+    bool is_recent = request->endpoint == endpoint
+                     && client->now < request->sent_at + DRAIN_US;
     if (request->kind != CLIENT_QUERY
-        && (request->endpoint == endpoint || !client->options.leaves_early)) {
+        && (is_recent || !client->options.leaves_early)) {
       return false;
     }
   }
-  maybe_park (client, endpoint, true);
-  client_reconnect (client, endpoint);
-  return true;
+  return try_to_leave (client, endpoint, true);
 }
 
 unsigned client_kind_of (const struct client_call *request) {

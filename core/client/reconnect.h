@@ -25,7 +25,7 @@ void client_on_slow (struct client *client, unsigned endpoint);
 /* Closes or parks a silent connection. Returns false if it has to stay. */
 bool client_leave_silent (struct client *client, unsigned endpoint);
 /* Returns false while the client is leaving the endpoint's connection, and new
-** calls must wait so that they overtake none of its commands. */
+** calls must wait so that they overtake none of its recent commands. */
 bool client_finish_leaving (struct client *client, unsigned endpoint);
 /* Closes the parked connections that no call needs any more. */
 void client_close_parked (struct client *client);

@@ -64,6 +64,24 @@ describe("a client of a server that never answers", function ()
       { code, message, ok })
   end)
 
+  it("without a session still takes a late answer", function ()
+    client = raft.client { host .. ":7101", deadline = "60s", session = false }
+    local sockets, result = {}, nil
+    client:propose("first", function (_, answer) result = answer end)
+    while #sockets < 2 and not result do
+      client:propose("later", function () end)
+      client:step "20ms"
+      sockets[#sockets + 1] = probe.socket_accept(listener, 0) or nil
+    end
+    probe.socket_send(sockets[1], "\148\1\1\192\7") -- [1, 1, nil, 7]
+    while not result do
+      client:step "20ms"
+    end
+    assert.equal(7, result)
+    probe.socket_close(sockets[1])
+    probe.socket_close(sockets[2])
+  end)
+
   it("replaces the silent connection", function ()
     client = raft.client { host .. ":7101", deadline = "60s" }
     local call = client:send_query { "get", "x" }

@@ -138,6 +138,14 @@ describe("client: connecting again", function()
     answer_first_at_parked()
   end)
 
+  it("does not wait for a command that a former leader holds", function()
+    start { linear = "not_leader" }
+    client:propose(X)
+    call_for(1200, { "linear" })
+    assert.equal(2, counts.connect)
+    answer_first_at_parked()
+  end)
+
   it("parks eight connections at most, until their deadlines", function()
     start {}
     for _ = 1, 12 do
