@@ -63,6 +63,7 @@ describe("a search with shortcuts equals one without", function()
     { ("("):rep(900) .. ("a)"):rep(400), "%b()", rows = 1 },
     { "x" .. (" "):rep(90) .. "x", ".-%s*$", rows = 3 },
     { ((" "):rep(99) .. "y x"):rep(20), "%s+x", rows = 2 },
+    { "x" .. (" "):rep(200) .. "x", ".-%s+$", rows = 3 }, -- has lumps
     { ("a"):rep(99) .. "bab", "(a+).-b%1b", rows = 0 },
     { ("a"):rep(300), "[" .. ("x"):rep(600) .. "a]+b", rows = 0 },
   } do
