@@ -96,6 +96,9 @@ function failure.why_unanswered(call)
       .. members:describe(call.only), "timeout"
   elseif denial and not call.only then
     return denial, "denied"
+  elseif call.is_crowded_out then
+    return "no member could be reached in time, nothing was sent: too many"
+      .. " calls wait for a connection", "unreachable"
   end
   return "no member could be reached in time, nothing was sent: "
     .. members:describe(call.only), "unreachable"

@@ -1,19 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- gate.lua - limits the TLS handshakes of an nginx worker with one address.
+-- gate.lua - limits the TLS handshakes of one pool of connections.
 --
 -- Many handshakes at once delay the responses on open connections. Those calls
 -- then hang up, and shake hands too. So calls wait in order for an idle
 -- connection, or for one of a few slots for a handshake.
 --
--- nginx may drop a call at any wait. So a slot expires, and each waiter also
+-- The host may drop a call at any wait. So a slot expires, and each waiter also
 -- wakes by itself.
-
-local semaphore = require "ngx.semaphore"
 
 ---@class raft.plain.Gate
 ---@field now fun(): number
----@field idle integer connections in the pool, unless nginx has closed them
+---@field new_waiter fun(): any
+---@field idle integer connections in the pool, unless they were closed
 ---@field kept_at number when a connection last returned to the pool
 ---@field slots number[] when each slot becomes free
 ---@field fastest_us number? the shortest handshake
@@ -30,7 +29,8 @@ local gate = {}
 local SLOTS_MIN, SLOTS_MAX, US_PER_SLOT = 4, 64, 4000
 local SLOT_US = 250 * 1000 -- the longest use of a slot, and the longest rest
 local REST_FACTOR = 4
-local WAKE_S = 0.05
+-- A waiter far back wakes seldom, so that a long queue costs little CPU time.
+local WAKE_S, WAKE_S_PER_PLACE, WAKE_MAX_S = 0.05, 0.002, 1
 
 local function free_slot(self)
   local count = SLOTS_MIN + (self.fastest_us or 0) / US_PER_SLOT
@@ -46,9 +46,10 @@ local function has_room(self)
   return self.idle > 0 or free_slot(self) ~= nil
 end
 
--- Wakes the first call that still waits. Returns whether there was one.
-local function wake(self)
-  while self.first <= self.last do
+-- Wakes the first call that still waits, but none behind the waiter 'before'.
+-- Returns whether there was one.
+local function wake(self, before)
+  while self.first <= self.last and self.queue[self.first] ~= before do
     local waiter = self.queue[self.first]
     self.queue[self.first], self.first = nil, self.first + 1
     if waiter:count() < 0 then
@@ -67,14 +68,14 @@ function Gate:wait(ends, is_over)
   if has_room(self) and not wake(self) then
     return true
   end
-  local waiter = semaphore.new()
-  self.last = self.last + 1
-  self.queue[self.last] = waiter
+  local waiter, place = self.new_waiter(), self.last + 1
+  self.queue[place], self.last = waiter, place
   while true do
     local left_s = math.max(0.001, (ends - self.now()) / 1e6)
-    local is_woken = waiter:wait(math.min(WAKE_S, left_s))
+    local wake_s = WAKE_S + WAKE_S_PER_PLACE * math.max(0, place - self.first)
+    local is_woken = waiter:wait(math.min(wake_s, WAKE_MAX_S, left_s))
     local has_failed = self.now() >= ends or is_over()
-    if has_room(self) then
+    if has_room(self) and (is_woken or not wake(self, waiter)) then
       wake(self) -- there may be room for more
       return not has_failed
     elseif has_failed then
@@ -118,17 +119,12 @@ function Gate:on_kept(pool_size)
   wake(self)
 end
 
-local gates = setmetatable({}, { __mode = "v" })
-
---- Returns the gate of a pool. It lives while a caller refers to it.
----@param pool string the pool's name
 ---@param now fun(): number
+---@param new_waiter fun(): any makes something like a semaphore of nginx
 ---@return raft.plain.Gate
-function gate.of(pool, now)
-  local found = gates[pool] or setmetatable({ now = now, idle = 0, kept_at = 0,
-    slots = {}, queue = {}, first = 1, last = 0 }, Gate)
-  gates[pool] = found
-  return found
+function gate.new(now, new_waiter)
+  return setmetatable({ now = now, new_waiter = new_waiter, idle = 0,
+    kept_at = 0, slots = {}, queue = {}, first = 1, last = 0 }, Gate)
 end
 
 return gate

@@ -36,6 +36,7 @@ local request = {}
 ---@field is_heard boolean? a member has sent a keep-alive
 ---@field is_slow boolean? the member of the last attempt says that it is slow
 ---@field is_overloaded boolean? or that it is overloaded
+---@field is_crowded_out boolean? it got no turn to connect (gate.lua)
 ---@field forwards_to integer? the leader that the last attempt has bypassed
 ---@field refusal raft.plain.Response? the latest
 ---@field due number the next attempt does not begin earlier
@@ -137,7 +138,8 @@ local function advance(call, method, params_of)
       return response
     end
     call.due = sockets.now() + move_on(call, at, response)
-  elseif call.sent_at or call.task:is_over() then
+  elseif call.sent_at or call.task:is_over()
+     or call.only and call.is_crowded_out then
     return false, failure.why_unanswered(call)
   elseif at.is_denied and (call.only or members:is_hopeless()) then
     return false, at.reason, "denied"

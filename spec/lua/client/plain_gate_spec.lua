@@ -84,9 +84,7 @@ describe("raft.plain: the gate of a pool", function()
 
   before_each(function()
     time, calls, pooled, handshake_ms = 1, {}, 0, 200
-    package.loaded["ngx.semaphore"] = { new = new_semaphore }
-    package.loaded["raft.plain.gate"] = nil
-    gate = require("raft.plain.gate").of("pool", now)
+    gate = require("raft.plain.gate").new(now, new_semaphore)
   end)
 
   it("gives connections to the living waiters, in order", function()
@@ -98,6 +96,17 @@ describe("raft.plain: the gate of a pool", function()
     end
     assert.same({ 1, 2, 3, 4 }, those "shakes_hands")
     assert.same({ 5, 7, 8 }, those "is_connected")
+  end)
+
+  it("keeps the order if a later waiter finds the free slot", function()
+    handshake_ms = math.huge
+    start(4)
+    run(40)
+    start(4)
+    run(20)
+    start(4)
+    run(240)
+    assert.same({ 1, 2, 3, 4, 5, 6, 7, 8 }, those "shakes_hands")
   end)
 
   it("notices that nginx has closed the idle connections", function()

@@ -102,6 +102,18 @@ describe("raft.plain behind a balancer", function()
     assert.same({ true, 8 }, { client:query "x" })
   end)
 
+  it("blames no member if a call gets no turn to connect", function()
+    start(function() return "ok" end)
+    local waits = 0
+    function client.sockets.gate_of()
+      return { wait = function(_, ends) time, waits = ends, waits + 1 end }
+    end
+    local _, message, code = client:propose "x"
+    assert.matches("nothing was sent: too many calls wait", message)
+    assert.same({ "unreachable", 1, 0, 0 },
+      { code, waits, opened, client.members.list[1].failures })
+  end)
+
   for answer, count in pairs { ok = 1, overloaded = 1, slow = 19,
       not_leader = 19, too_stale = 18, closed = 31 } do
     it(("opens %d connections in 9 s of %s"):format(count, answer), function()

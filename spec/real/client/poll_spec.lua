@@ -77,6 +77,23 @@ describe("the option poll", function()
       end)
     end
 
+    spec("lets few calls of raft.plain connect at once", function()
+      open "raft.plain"
+      local connect, begun, at_once = client.sockets.connect, 0, nil
+      function client.sockets.connect(...)
+        begun = begun + 1
+        poll(nil, nil, 0.001)
+        at_once = at_once or begun
+        return connect(...)
+      end
+      run(function(spawn)
+        for _ = 1, 60 do
+          spawn(function() assert(client:query { "get", "x" }) end)
+        end
+      end)
+      assert.is_true(at_once < 30, at_once)
+    end)
+
     for _, module in ipairs(Cluster.CLIENTS) do
       spec("lets many coroutines wait for each other: " .. module, function()
         open(module)
