@@ -1,45 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs the configurations of haproxy and nginx that
--- docs/reference/balancers.md shows.
+-- docs/reference/balancers.md shows, with plain HTTP callers.
+-- spec/real/situations runs luaraft's clients behind them.
 
 local Cluster = require "spec.real.cluster"
+local routes = require "spec.real.situations.routes"
+local socket = require "socket"
 local web = require "spec.real.http.web"
 
-local NGINX = [[
-load_module /usr/lib/nginx/modules/ngx_stream_module.so;
-daemon off; master_process off; pid nginx.pid;
-events {}
-]]
-
-local NGINX_HTTP = [[
-http {
-  access_log off;
-  client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .;
-  uwsgi_temp_path .; scgi_temp_path .;
-  %s
-}
-]]
-
-local START = {
-  haproxy = function (path, text)
-    return "haproxy -db -f " .. web.write(path, text)
-  end,
-  nginx = function (path, text)
-    return ("nginx -e stderr -p %s -c %s"):format(path:match "^.*/",
-      web.write(path, NGINX .. text))
-  end,
-}
-
-local PAGE = web.read "docs/reference/balancers.md"
-
-local TO_ANY = { haproxy = PAGE:match "```haproxy\n(.-)```",
-  nginx = PAGE:match "```nginx\n(.-)```" }
+local STREAM = "load_module /usr/lib/nginx/modules/ngx_stream_module.so;\n"
+  .. routes.NGINX:format "" .. routes.recipe("A balancer", "nginx")
 
 local TO_LEADER = {
-  haproxy = TO_ANY.haproxy:gsub("option httpchk %S+",
-    PAGE:match "`(option httpchk .-)`"),
-  nginx = NGINX_HTTP:format(PAGE:match ".*```nginx\n(.-)```"),
+  haproxy = routes.by_name.tcp.text:gsub("[^\n]*backup[^\n]*", "")
+    :gsub("option httpchk %S+",
+      web.read "docs/reference/balancers.md":match "`(option httpchk .-)`"),
+  nginx = routes.NGINX:format(routes.recipe("Route to the leader", "nginx")),
 }
 
 -- A status, and how often its command may have been applied.
@@ -56,10 +33,11 @@ describe("docs/reference/balancers.md #once #all", function ()
       cluster:start(id)
     end
     cluster:ready()
-    balancer = select(2, Cluster.sh(("PATH=$PATH:/usr/sbin timeout 300 %s"
-      .. " > %s/balancer.log 2>&1 & echo $!"):format(
-      START[name](cluster.dir .. "/balancer",
-        (text:gsub("127[%d.]+", cluster.host))), cluster.dir)))
+    local path = web.write(cluster.dir .. "/balancer",
+      (text:gsub("127[%d.]+", cluster.host)))
+    web.write(path .. ".log", "")
+    balancer = select(2, Cluster.sh(("timeout 300 %s > %s.log 2>&1 & echo $!")
+      :format(table.concat(routes[name](path), " "), path)))
     return cluster.host .. ":8080"
   end
 
@@ -87,29 +65,65 @@ describe("docs/reference/balancers.md #once #all", function ()
     end
   end
 
+  it("lets nginx serve with TLS while leaders die", function ()
+    local at = start("nginx", STREAM, { tls = true,
+      member = { machine = "raft.kv", forward = true } })
+    local statuses = {}
+    for round = 1, 2 do
+      local id = cluster:ready()
+      for key, status in pairs(web.python("balanced", at, cluster.member.tls,
+        tostring(round), cluster.pids[id])) do
+        statuses[key] = status
+      end
+      cluster:wait_end(id)
+      cluster:start(id)
+    end
+    local client, acknowledged = cluster:client(), 0
+    for key, status in pairs(statuses) do
+      local count = select(2, assert(client:query { "get", key })) or 0
+      assert(IS_TRUE[status .. " " .. count],
+        ("%s got %s, and was applied %d times"):format(key, status, count))
+      acknowledged = acknowledged + (status == "200" and 1 or 0)
+    end
+    client:close()
+    assert.is_true(acknowledged >= 120)
+  end)
+
+  it("lets haproxy reach members that all fail their checks", function ()
+    local at = start("haproxy", routes.by_name.tcp.text:gsub("/health", "/no"),
+      { steady = true, member = { machine = "raft.kv", forward = true } })
+    cluster:wait("three failed checks", function ()
+      local log = web.read(cluster.dir .. "/balancer.log")
+      return select(2, log:gsub("is DOWN", "")) == 3
+    end)
+    expect_leader(1, at)
+  end)
+
   for _, name in ipairs { "haproxy", "nginx" } do
-    it("lets " .. name .. " serve with TLS while leaders die", function ()
-      local at = start(name, TO_ANY[name], { tls = true,
-        member = { machine = "raft.kv", forward = true } })
-      local statuses = {}
-      for round = 1, 2 do
-        local id = cluster:ready()
-        for key, status in pairs(web.python("balanced", at, cluster.member.tls,
-          tostring(round), cluster.pids[id])) do
-          statuses[key] = status
-        end
-        cluster:wait_end(id)
-        cluster:start(id)
+    it("lets " .. name .. " forward, and tell that a caller left", function ()
+      local at = start(name, routes.by_name["http_" .. name].text,
+        { steady = true, member = { machine = "raft.services", format = 2,
+          forward = true } })
+      local function await_waiting(count)
+        cluster:wait(count .. " waiting queries", function ()
+          local sum = 0
+          for id = 1, 3 do
+            sum = sum + (cluster:status(id).waiting_reads or 0)
+          end
+          return sum == count
+        end)
       end
-      local client, acknowledged = cluster:client(), 0
-      for key, status in pairs(statuses) do
-        local count = select(2, assert(client:query { "get", key })) or 0
-        assert(IS_TRUE[status .. " " .. count],
-          ("%s got %s, and was applied %d times"):format(key, status, count))
-        acknowledged = acknowledged + (status == "200" and 1 or 0)
-      end
-      client:close()
-      assert.is_true(acknowledged >= 120)
+      cluster:wait_slowly("a forwarded command", function ()
+        local response = web.post(at .. "/propose", '["set","x",1]')
+        return response.status == 200 and response.headers["luaraft-leader"]
+      end)
+      local caller = assert(socket.connect(cluster.host, routes.PORT))
+      assert(caller:send("POST /query?wait=4min HTTP/1.1\r\nHost: " .. at
+        .. "\r\nContent-Type: application/json\r\nContent-Length: 16\r\n\r\n"
+        .. '["holder","a",0]'))
+      await_waiting(1)
+      caller:close()
+      await_waiting(0)
     end)
 
     it("lets " .. name .. " follow the leader, without redirects", function ()

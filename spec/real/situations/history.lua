@@ -19,6 +19,7 @@
 
 ---@class spec.situations.History
 ---@field name string
+---@field overlaps boolean whether the program's calls overlap
 ---@field path string
 ---@field offset integer how much of the file has been read
 ---@field calls table<string, spec.situations.Call[]> by kind
@@ -31,10 +32,10 @@
 local History = {}
 History.__index = History
 
-function History.new(name, path)
+function History.new(name, overlaps, path)
   return setmetatable({ name = name, path = path, offset = 0, acknowledged = 0,
     calls = { write = {}, read = {} }, connects = {}, held_until = 0,
-    other = {} }, History)
+    other = {}, overlaps = overlaps }, History)
 end
 
 local function add(self, line)
@@ -138,11 +139,12 @@ function History:failures(from, to)
   return found
 end
 
---- Counts the attempts to connect from 'from' to 'to'.
-function History:connections(from, to)
+--- Counts the attempts to connect from 'from' to 'to', to 'port' if given.
+function History:connections(from, to, port)
   local count = 0
   for _, connect in ipairs(self.connects) do
-    if connect.time > from and connect.time < to then
+    if connect.time > from and connect.time < to
+       and connect.port == (port or connect.port) then
       count = count + 1
     end
   end

@@ -12,6 +12,9 @@ local routes = {}
 --- The ingress's host name, which spec/fixture/one_name.c resolves.
 routes.NAME = "raft.test"
 
+--- The port of every recipe.
+routes.PORT = 8080
+
 --- A configuration of nginx, without the content of its block http.
 routes.NGINX = [[
 daemon off; master_process off; pid nginx.pid; error_log stderr warn;
@@ -41,6 +44,13 @@ function routes.recipe(heading, language)
     language)), heading))
 end
 
+-- A later recipe for HAProxy replaces one section of the first.
+local function haproxy_with(heading)
+  local section = routes.recipe(heading, "haproxy")
+  return (routes.recipe("A balancer", "haproxy")
+    :gsub(section:match "%l+" .. ".-\n\n", section, 1))
+end
+
 ---@class spec.situations.Route
 ---@field balancer (fun(path: string): string[])? nil: a list of the members
 ---@field text string? the balancer's configuration
@@ -55,11 +65,11 @@ routes.by_name = {
   tcp = { balancer = routes.haproxy,
     text = routes.recipe("A balancer", "haproxy") },
   http_haproxy = { balancer = routes.haproxy, is_http = true,
-    text = routes.recipe("An HTTP proxy", "haproxy") },
+    text = haproxy_with "An HTTP proxy" },
   http_nginx = { balancer = routes.nginx, is_http = true, drops = true,
     text = routes.NGINX:format(routes.recipe("An HTTP proxy", "nginx")) },
   ingress = { balancer = routes.haproxy, has_tls = true, drops = true,
-    text = (routes.recipe("An ingress that routes by name", "haproxy")
+    text = (haproxy_with "An ingress that routes by name"
       :gsub("raft%.example%.com", routes.NAME)) },
 }
 

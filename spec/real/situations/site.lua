@@ -22,7 +22,7 @@ local whole_file = require "spec.support.whole_file"
 local Site = { TTL = 30, PAUSE = 0.25, now = socket.gettime }
 Site.__index = Site
 
-local BALANCER_PORT, DEAD_PORT = 8080, 7109
+local DEAD_PORT = 7109
 
 --- Starts nothing yet. The caller must call close().
 ---@param route spec.situations.Route
@@ -83,10 +83,10 @@ local function start_balancer(self)
   spawn(self, "balancer", "pin", route.balancer(whole_file.write(
     self.dir .. "/balancer.conf", (route.text:gsub("127[%d.]+", host)))))
   self.cluster:wait_slowly("the balancer", function ()
-    local connection = socket.connect(host, BALANCER_PORT)
+    local connection = socket.connect(host, routes.PORT)
     return connection and connection:close()
   end)
-  return (route.has_tls and routes.NAME or host) .. ":" .. BALANCER_PORT
+  return (route.has_tls and routes.NAME or host) .. ":" .. routes.PORT
 end
 
 local function start_client(self, client, to)
@@ -96,7 +96,7 @@ local function start_client(self, client, to)
       local plan = { name = name, to = to, tls = self.cluster.member.tls,
         host = client.host, options = client.options, ttl = Site.TTL,
         pause = Site.PAUSE, burst = 6, overlaps = pace == "overlapping" }
-      table.insert(self.histories, History.new(name,
+      table.insert(self.histories, History.new(name, plan.overlaps,
         spawn(self, name, "firewall", client.command(plan, self.cluster))))
     end
   end

@@ -15,6 +15,7 @@ local OUTAGE_MAX = 5
 local ATTEMPT = 3.5 -- what a silent member costs a client with its defaults
 local SLACK = 1 -- for the pauses between calls, and the start of the fault
 local QUICK = 0.3 -- half of a slow member's sync
+local CONNECTIONS_MAX = 4 -- per second, for a call that waits for a leader
 local STREAK = 8 -- so many calls in a row show that a client is served
 
 local Run = {}
@@ -44,16 +45,31 @@ function Run:expect_streak(what, count, most)
   end)
 end
 
+-- Overlapping calls may need any number of connections. Tries of the leader's
+-- own address, which a balancer's client cannot reach, do not count.
+function Run:limit_connections(since, per_second, when)
+  local seconds = Site.now() - since
+  for _, history in ipairs(self.site.histories) do
+    local count = history:connections(since, math.huge,
+      self.site.route.balancer and routes.PORT)
+    if not history.overlaps and count > 2 + per_second * seconds then
+      self:complain(history, ("opened %d connections in %.1f s %s"):format(
+        count, seconds, when))
+    end
+  end
+end
+
 -- A timed run ends this just before the first renewal of a lock.
 function Run:warm_up()
   local site = self.site
   self:expect_streak("the first calls", 2)
   if self.is_timed then
-    local due = math.huge
+    local since, due = Site.now(), math.huge
     self:expect("the first renewal", function (history)
       due = math.min(due, history.held_until - Site.TTL * 2 / 3)
       return Site.now() > due - 1.5
     end)
+    self:limit_connections(since, 0, "of a healthy cluster")
   end
   site.cluster:transfer(1) -- a busy host may have caused an election
   self:expect_streak("calls before the fault", 2)
@@ -91,16 +107,27 @@ function Run:check_times(began, allowed, deadline)
   end
 end
 
+local function jobs_of(client, queue)
+  local jobs, page = {}, {}
+  repeat
+    page = select(2, assert(client:query { "jobs", queue,
+      { after = page.after or 0 } }))
+    for _, job in ipairs(page.jobs) do
+      table.insert(jobs, job)
+    end
+  until not page.after
+  return jobs
+end
+
 -- Compares what the programs have said with the state of the cluster.
 function Run:check_truth()
   local client = self.site.cluster:client { session = false }
   for _, history in ipairs(self.site.histories) do
     local _, holder = assert(client:query { "holder", history.name })
-    local _, page = assert(client:query { "jobs", history.name })
     if history.has_lost_lock or holder.token ~= history.token then
       self:complain(history, "has lost its lock")
     end
-    self.complaints[history] = history:untruth(page.jobs)
+    self.complaints[history] = history:untruth(jobs_of(client, history.name))
       or self.complaints[history]
   end
   client:close()
@@ -116,7 +143,7 @@ function Run:suffer(fault)
   end
   if self.is_timed then
     self:check_times(began, allowed, struck + allowed)
-    -- An HTTP proxy sends every third request to a slow member.
+    -- An HTTP proxy may choose the slow member for any request.
     if not (site.route.is_http and fault.name == "slow") then
       self:expect("quick calls", function (history)
         return history:has_streak(struck + allowed, STREAK, QUICK)
@@ -133,6 +160,23 @@ function Run:suffer(fault)
     fault.heal(site, site.victim)
     self:expect_streak("calls after the fault", 4)
   end
+end
+
+-- A program has two calls waiting: its own, and one for its lock.
+function Run:lose_all()
+  local site = self.site
+  site:unpin()
+  site.cluster:kill(3)
+  for id, when in ipairs { "without a leader", "without a member" } do
+    site.cluster:kill(id)
+    local since = Site.now() + 1
+    site:await(5, function () end)
+    self:limit_connections(since, 2 * CONNECTIONS_MAX, when)
+  end
+  for id = 1, 3 do
+    site:start_member(id)
+  end
+  self:expect_streak("calls after the outage", STREAK)
 end
 
 function Run:report(began)
@@ -154,7 +198,8 @@ function Run:report(began)
   end
 end
 
-local function run(route, victim, fault, is_timed)
+-- 'story' is a method of Run, which gets the 'fault'.
+local function run(route, victim, is_timed, story, fault)
   local site = Site.new(route, victim)
   local self = setmetatable({ site = site, is_timed = is_timed,
     complaints = {} }, Run)
@@ -162,7 +207,7 @@ local function run(route, victim, fault, is_timed)
     site:start()
     self:warm_up()
     local began = Site.now()
-    self:suffer(fault)
+    story(self, fault)
     self:check_truth()
     self:report(began)
   end)
@@ -170,7 +215,7 @@ local function run(route, victim, fault, is_timed)
   assert(ok, message)
 end
 
---- Defines the specs of a route. Each is timed, and has the tag #full.
+--- Defines the specs of a route. All but the sample have the tag #full.
 ---@param it function of busted
 ---@param name string of the route
 ---@param sample string? the situation that also runs untimed, with #all
@@ -182,14 +227,19 @@ function situation.define(it, name, sample)
     for _, fault in ipairs(faults) do
       local title = fault.name .. " " .. role
       it("recover in time from a " .. title .. " #full", function ()
-        run(route, victim, fault, true)
+        run(route, victim, true, Run.suffer, fault)
       end)
       if title == sample then
         it("outlast a " .. title .. " #all", function ()
-          run(route, victim, fault, false)
+          run(route, victim, false, Run.suffer, fault)
         end)
       end
     end
+  end
+  if route.balancer then
+    it("open few connections in an outage #full", function ()
+      run(route, 2, false, Run.lose_all)
+    end)
   end
 end
 
