@@ -138,12 +138,11 @@ local function advance(call, method, params_of)
       return response
     end
     call.due = sockets.now() + move_on(call, at, response)
-  elseif call.sent_at or call.task:is_over()
-     or call.only and call.is_crowded_out then
+  elseif call.sent_at or call.task:is_over() then
     return false, failure.why_unanswered(call)
   elseif at.is_denied and (call.only or members:is_hopeless()) then
     return false, at.reason, "denied"
-  elseif call.only then
+  elseif call.only and not call.is_crowded_out then
     return false, members:describe(at), "unreachable"
   elseif not call.may_resend and call.unresolved > 0 then
     return false, "the connection was closed before a response arrived",
