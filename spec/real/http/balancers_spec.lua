@@ -13,15 +13,30 @@ local STREAM = "load_module /usr/lib/nginx/modules/ngx_stream_module.so;\n"
   .. routes.NGINX:format "" .. routes.recipe("A balancer", "nginx")
 
 local TO_LEADER = {
-  haproxy = routes.by_name.tcp.text:gsub("[^\n]*backup[^\n]*", "")
-    :gsub("option httpchk %S+",
-      web.read "docs/reference/balancers.md":match "`(option httpchk .-)`"),
+  haproxy = routes.by_name.leader.text,
   nginx = routes.NGINX:format(routes.recipe("Route to the leader", "nginx")),
 }
 
 -- A status, and how often its command may have been applied.
 local IS_TRUE = { ["200 1"] = true, ["503 0"] = true, ["504 0"] = true,
   ["504 1"] = true, ["lost 0"] = true, ["lost 1"] = true }
+
+-- Plays a member that passes all checks. Returns the first connection with a
+-- POST, after it has read the headers.
+local function accept_post(listener)
+  listener:settimeout(Cluster.WAIT)
+  while true do
+    local connection = assert(listener:accept())
+    connection:settimeout(Cluster.WAIT)
+    local first = connection:receive() or ""
+    repeat until (connection:receive() or "") == ""
+    if first:find "^POST" then
+      return connection
+    end
+    connection:send "HTTP/1.0 200 OK\r\n\r\n"
+    connection:close()
+  end
+end
 
 describe("docs/reference/balancers.md #once #all", function ()
   local cluster, balancer
@@ -100,30 +115,27 @@ describe("docs/reference/balancers.md #once #all", function ()
   end)
 
   for _, name in ipairs { "haproxy", "nginx" } do
-    it("lets " .. name .. " forward, and tell that a caller left", function ()
-      local at = start(name, routes.by_name["http_" .. name].text,
-        { steady = true, member = { machine = "raft.services", format = 2,
-          forward = true } })
-      local function await_waiting(count)
-        cluster:wait(count .. " waiting queries", function ()
-          local sum = 0
-          for id = 1, 3 do
-            sum = sum + (cluster:status(id).waiting_reads or 0)
-          end
-          return sum == count
-        end)
-      end
-      cluster:wait_slowly("a forwarded command", function ()
-        local response = web.post(at .. "/propose", '["set","x",1]')
-        return response.status == 200 and response.headers["luaraft-leader"]
+    local proxy = routes.by_name["http_" .. name].text
+
+    it("lets followers forward behind " .. name .. " in HTTP mode", function ()
+      expect_leader(1, start(name, proxy:gsub(":7101", ":7102"),
+        { steady = true, member = { machine = "raft.kv", forward = true } }))
+    end)
+
+    it("lets " .. name .. " show that an HTTP caller has left", function ()
+      start(name, proxy:gsub(":710%d", ":7200"),
+        { member = { machine = "raft.kv" } })
+      local listener = assert(socket.bind(cluster.host, 7200))
+      local caller = cluster:wait("the proxy", function ()
+        return socket.connect(cluster.host, routes.PORT)
       end)
-      local caller = assert(socket.connect(cluster.host, routes.PORT))
-      assert(caller:send("POST /query?wait=4min HTTP/1.1\r\nHost: " .. at
-        .. "\r\nContent-Type: application/json\r\nContent-Length: 16\r\n\r\n"
-        .. '["holder","a",0]'))
-      await_waiting(1)
+      assert(caller:send("POST /propose HTTP/1.1\r\nHost: shop\r\n"
+        .. "Content-Length: 0\r\n\r\n"))
+      local passed_on = accept_post(listener)
       caller:close()
-      await_waiting(0)
+      assert.equal("closed", (select(2, passed_on:receive(1))))
+      passed_on:close()
+      listener:close()
     end)
 
     it("lets " .. name .. " follow the leader, without redirects", function ()

@@ -55,15 +55,19 @@ end
 ---@field balancer (fun(path: string): string[])? nil: a list of the members
 ---@field text string? the balancer's configuration
 ---@field is_http boolean? it chooses a member for each HTTP request
+---@field leads_to_leader boolean? no follower serves the clients
 ---@field has_tls boolean?
 ---@field drops boolean? the members' own addresses drop the clients' packets.
 --- Behind other balancers, they refuse the clients' connections
 
 ---@type table<string, spec.situations.Route>
 routes.by_name = {
-  list = {},
+  list = { leads_to_leader = true },
   tcp = { balancer = routes.haproxy,
     text = routes.recipe("A balancer", "haproxy") },
+  leader = { balancer = routes.haproxy, leads_to_leader = true,
+    text = (routes.recipe("A balancer", "haproxy"):gsub("[^\n]*backup%S*", "")
+      :gsub("option httpchk %S+", PAGE:match "`(option httpchk .-)`")) },
   http_haproxy = { balancer = routes.haproxy, is_http = true,
     text = haproxy_with "An HTTP proxy" },
   http_nginx = { balancer = routes.nginx, is_http = true, drops = true,

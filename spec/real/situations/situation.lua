@@ -221,8 +221,10 @@ end
 ---@param sample string? the situation that also runs untimed, with #all
 function situation.define(it, name, sample)
   local route = routes.by_name[name]
-  -- A client with a list of the members calls the leader.
-  local roles = route.balancer and { "leader", "follower" } or { "leader" }
+  local roles = { "leader" }
+  if not route.leads_to_leader then
+    table.insert(roles, "follower")
+  end
   for victim, role in ipairs(roles) do
     for _, fault in ipairs(faults) do
       local title = fault.name .. " " .. role
@@ -238,7 +240,7 @@ function situation.define(it, name, sample)
   end
   if route.balancer then
     it("open few connections in an outage #full", function ()
-      run(route, 2, false, Run.lose_all)
+      run(route, #roles, false, Run.lose_all)
     end)
   end
 end

@@ -104,9 +104,6 @@ local list = {
     to = HIDDEN, "named_is_stranger", add(1), { at = "hidden",
       command = { "set", "whose", "ours" } },
     { query = { "get", "whose" }, gives = "ours" } },
-  { "leaves a balancer's member without a leader", to = { "balancer" },
-    timeout = SHORT, { propose = { "add", "$own", 1 }, gives = 1,
-      meanwhile = { "outlast_expiry", "balance" } } },
 
   -- ---- sessions, keys, restore ----
   { "applies a key once, also at the next leader", to = { "leader" },

@@ -9,7 +9,6 @@ local probe = require "raft.probe"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 local socket = require "socket"
-local web = require "spec.real.http.web"
 
 local Servers = {}
 Servers.__index = Servers
@@ -79,9 +78,8 @@ local function front_of(self)
 end
 
 local function start_balancer(self, host, server)
-  self:balance(server)
-  local command = ("%s spec/real/clients/cases/balancer.mjs %s/balanced %s")
-    :format(rig.LANGUAGES[2].command, self.dir, host)
+  local command = ("%s spec/real/clients/cases/balancer.mjs %s %s")
+    :format(rig.LANGUAGES[2].command, self:address(server), host)
   table.insert(self.transient, assert(io.popen(command, "w")))
   self.clusters[server]:wait("the balancer", function ()
     local connection = socket.connect(host, 7101)
@@ -108,7 +106,7 @@ local function start_node(self, name, listen, join)
 end
 
 --- Returns HOST:PORT. All servers but the followers, "trio 2" and "trio 3" have
--- the port 7101. "balancer" leads to the server "leaderless" at first.
+-- the port 7101.
 function Servers:address(name)
   if name:find "^trio %d" then
     return cluster_of(self, "trio").addresses[tonumber(name:sub(-1))]
@@ -116,8 +114,6 @@ function Servers:address(name)
     return cluster_of(self, "leader").addresses[2]
   elseif name == "hidden's follower" then
     return cluster_of(self, "hidden").addresses[2]
-  elseif name == "balancer" then
-    return start_balancer(self, Cluster.host(), "leaderless")
   elseif name == "host" then
     return start_node(self, "host"):address()
   elseif name == "front" then
@@ -178,11 +174,6 @@ function Servers:stranger_moves_in()
   local client = assert(node:client { timeout = Cluster.WAIT .. "s" })
   assert(client:propose { "set", "ready", true })
   client:close()
-end
-
---- Makes new connections to a balancer lead to this server, or to "leader".
-function Servers:balance(name)
-  web.write(self.dir .. "/balanced", self:address(name or "leader"))
 end
 
 --- The next three put something at the address that "hidden" names as its
