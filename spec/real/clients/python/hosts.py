@@ -129,6 +129,20 @@ def failed_forget():
         assert (job.value, job.attempt, failures) == (LARGE, 2, [])
 
 
+def cancel_at_once():
+    def hook(call):
+        paths.append(call.path)
+        if not cancel.is_set():
+            cancel.set()
+            client.propose(["set", NAME, 2])
+
+    cancel, paths = Cancel(), []
+    client.propose(["set", NAME, 0])
+    after_responses(hook)
+    client.propose(["set", NAME, 1], cancel=cancel)
+    assert paths[:2] == ["/propose", "/cancel"], paths
+
+
 def old_tls():
     luaraft_client.ssl.HAS_TLSv1_3 = False
     try:

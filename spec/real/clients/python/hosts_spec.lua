@@ -29,6 +29,7 @@ local CASES = {
   { "cancel_late", "gives back a lock that comes with the cancellation" },
   { "unreferenced", "warns of a lock without references, and renews it" },
   { "many_tasks", "serves other calls while many tasks wait" },
+  { "cancel_at_once", "cancels a command before its thread has noticed" },
   { "old_tls", "says that its Python lacks TLS 1.3" },
   { "crowded", "pauses when a member has no room for its wait" },
   { "busy_leader", "stays with an overloaded leader, and names the overload" },
