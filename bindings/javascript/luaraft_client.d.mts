@@ -114,7 +114,7 @@ export class Client {
     /** Returns the answer. With 'wait', a query may wait for a change. */
     query(question: any, { wait, read, maxAge, signal }?: {
         wait?: number | undefined;
-        read?: "follower" | "linear" | "lease" | "stale" | undefined;
+        read?: "linear" | "follower" | "lease" | "stale" | undefined;
         maxAge?: number | undefined;
         signal?: AbortSignal | undefined;
     } | undefined): Promise<any>;

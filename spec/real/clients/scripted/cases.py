@@ -179,6 +179,16 @@ def silence():
     assert receive().link not in pool
 
 
+def late_leader():
+    start(timeout=30)
+    pool = burst(2)
+    order(propose())
+    held = receive()
+    time.sleep(5.5)  # over half of the attempt's time
+    answer(held, 504, "timeout")
+    assert receive().link in pool
+
+
 def refusal():
     """Writes succeed all the time, and one waits on a connection."""
     start()

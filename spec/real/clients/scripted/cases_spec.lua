@@ -23,6 +23,7 @@ local CANCELLING = {
 local CONNECTING = {
   { "bursts", "keeps the connections that a burst needs" },
   { "silence", "leaves all connections after one silent attempt" },
+  { "late_leader", "stays at a leader after its first timeout #full" },
   { "refusal", "leaves a member that serves only its writes" },
   { "overloaded", "stays at a member that has reached a limit" },
   { "slow", "leaves a slow member at its only address, but seldom" },
