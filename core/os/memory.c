@@ -10,6 +10,7 @@
 
 #include "os/memory.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,13 +23,14 @@
 /* Where to find a control group's memory figures, in cgroup v2 and v1. 'line'
 ** identifies the group's line in /proc/self/cgroup, and 'mount' is the
 ** directory of all groups. 'limit' and 'used' are files in a group's directory,
-** and 'cache' is a key in its file memory.stat. */
+** and 'caches' are keys in its file memory.stat. */
 static const struct hierarchy {
-  const char *line, *mount, *limit, *used, *cache;
+  const char *line, *mount, *limit, *used, *caches[2];
 } hierarchies[] = {
-  { "0::", "sys/fs/cgroup", "memory.max", "memory.current", "inactive_file " },
+  { "0::", "sys/fs/cgroup", "memory.max", "memory.current",
+    { "inactive_file ", "active_file " } },
   { ":memory:", "sys/fs/cgroup/memory", "memory.limit_in_bytes",
-    "memory.usage_in_bytes", "total_inactive_file " }
+    "memory.usage_in_bytes", { "total_inactive_file ", "total_active_file " } }
 };
 
 /* Searches the file directory/name for 'word'. Returns the rest of the first
@@ -44,6 +46,9 @@ static const char *find (const char *directory, const char *name,
   while (found == NULL && fgets (line, TEXT_BYTES, file) != NULL) {
     line[strcspn (line, "\n")] = '\0';
     found = strstr (line, word);
+    if (found != NULL && found > line && isalpha ((unsigned char)found[-1])) {
+      found = NULL; /* the end of a longer word */
+    }
   }
   (void)fclose (file);
   return found != NULL ? found + strlen (word) : NULL;
@@ -57,8 +62,8 @@ static uint64_t number (const char *directory, const char *name,
   return end != text ? value : otherwise;
 }
 
-/* Returns the memory left in one cgroup. Inactive page cache is treated as
-** free, because the kernel can reclaim it. */
+/* Returns the memory left in one cgroup. The page cache is treated as free, as
+** in MemAvailable, because the kernel can reclaim it. */
 static uint64_t spare_in (const char *group, const struct hierarchy *names) {
   uint64_t limit = number (group, names->limit, "", UINT64_MAX);
   uint64_t used, cache;
@@ -66,7 +71,8 @@ static uint64_t spare_in (const char *group, const struct hierarchy *names) {
     return limit;
   }
   used = number (group, names->used, "", 0);
-  cache = number (group, "memory.stat", names->cache, 0);
+  cache = number (group, "memory.stat", names->caches[0], 0)
+          + number (group, "memory.stat", names->caches[1], 0);
   used -= cache < used ? cache : used;
   return used < limit ? limit - used : 0;
 }

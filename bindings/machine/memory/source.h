@@ -32,7 +32,6 @@ void *machine_source_aligned (struct heap_source *source, size_t alignment,
                               size_t size);
 void machine_source_free_aligned (struct heap_source *source, void *block);
 
-
 /* The caller must have freed all blocks. */
 void machine_source_close (struct heap_source *source);
 
