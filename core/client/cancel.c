@@ -41,13 +41,6 @@ void client_cancels_send (struct client *client) {
     client->options.dial->send (client->options.dial, cancels->endpoint, bytes);
   }
   cancels->count = 0;
-  cancels->has_command = false;
-}
-
-void client_cancels_flush (struct client *client) {
-  if (client->cancels.has_command && client->options.flushes_cancels) {
-    client_cancels_send (client);
-  }
 }
 
 /* An urgent command renews or releases a lock, which helps even if late. */
@@ -72,7 +65,6 @@ void client_cancels_add (struct client *client,
   }
   cancels->endpoint = call->endpoint;
   cancels->ids[cancels->count++] = call->id;
-  cancels->has_command |= call->kind == CLIENT_PROPOSE;
   client->endpoints[call->endpoint].abandoned += call->lane == CLIENT_LANE_WAIT;
 }
 
@@ -86,7 +78,7 @@ void client_cancels_on_leave (struct client *client, unsigned endpoint) {
       client_cancels_add (client, call);
     }
   }
-  client_cancels_flush (client);
+  client_cancels_send (client);
 }
 
 void client_cancels_on_late (struct client *client, unsigned endpoint) {

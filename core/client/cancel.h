@@ -13,7 +13,6 @@ RAFT_HIDDEN_BEGIN
 struct client_cancels {
   unsigned endpoint;
   unsigned count;
-  bool has_command;
   uint32_t ids[WIRE_CANCEL_MAX];
 };
 
@@ -22,9 +21,6 @@ struct client_cancels {
 void client_cancels_add (struct client *client, const struct client_call *call);
 /* Tells the member of the cancelled calls. */
 void client_cancels_send (struct client *client);
-/* Called before the client sends a request, or is closed. Otherwise an
-** overloaded member could apply a cancelled command after a later one. */
-void client_cancels_flush (struct client *client);
 /* Called before the client hangs up. It cancels the commands in flight there,
 ** which it could not do later. They are sent again, or end as unknown. */
 void client_cancels_on_leave (struct client *client, unsigned endpoint);

@@ -98,7 +98,6 @@ static void send_one (struct client *client, struct client_call *request,
   struct client_endpoint *at = &client->endpoints[endpoint];
   struct raft_slice bytes;
   raft_time due;
-  client_cancels_flush (client);
   take_sequence (client, request);
   if (client_message_encode (client, request, &bytes) != RAFT_OK) {
     client_retry (client, request, client_pause (client, 0));

@@ -448,13 +448,20 @@ int real_client_invoke (struct real_client *caller, unsigned endpoint,
 bool real_client_cancel (struct real_client *caller, uint64_t number) {
   struct event event = { .kind = EVENT_CANCEL };
   struct real_call *call;
+  bool is_command;
   (void)follow_fork (caller);
   call = real_call_find (caller, number);
   if (call == NULL) {
     return false;
   }
   event.call = &call->call;
+  is_command = call->is_command;
   (void)guarded (caller, &event);
+  if (is_command) { /* the process may exit before the loop runs again */
+    real_dialer_flush (&caller->dialer);
+    unblock_pipe_signal (caller);
+    wake_host (caller);
+  }
   return true;
 }
 

@@ -37,6 +37,20 @@ describe("a client of a server that never answers", function ()
     return silent, read
   end
 
+  it("tells of a cancelled command without running its loop", function ()
+    client = require "raft.client" { host .. ":7101", session = false }
+    local call, peer = client:send_propose "doomed", nil
+    repeat
+      assert.is_false(call:is_done())
+      client:step "1ms"
+      peer = peer or probe.socket_accept(listener, 0)
+    until peer and (probe.socket_receive(peer, 0) or ""):find "doomed"
+    call:cancel()
+    local bytes = probe.socket_receive(peer, 5000)
+    probe.socket_close(peer)
+    assert.matches("cancel", bytes or "nothing")
+  end)
+
   it("ends each call of raft.plain by its deadline #once", function ()
     ends_by_deadline "raft.plain"
   end)
