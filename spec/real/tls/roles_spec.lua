@@ -13,6 +13,7 @@ local ALLOWED = {
   status = "read write admin member", first_entry = "read write admin member",
   backup = "backup admin", backup_read = "backup admin",
   check_read = "read write admin", forget = "write admin",
+  cancel_keys = "write admin",
   erasure = "read write admin member",
   set_self = "read write admin member", -- it checks further by itself
 }
