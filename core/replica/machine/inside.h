@@ -72,6 +72,7 @@ struct replica_apply {
   ** expired sessions. */
   bool may_continue;
   uint32_t count;       /* number of entries passed to the machine */
+  size_t result_bytes;  /* the size of the largest recent result; it decays */
   struct machine_request request;
   struct replica_plan plans[REPLICA_APPLY_ENTRIES];
   struct machine_entry entries[REPLICA_APPLY_ENTRIES];

@@ -16,6 +16,10 @@
 #include "replica/members/members.h"
 #include "session/admit.h"
 
+/* A result buffer larger than this is freed after use instead of being
+** reused. */
+#define RESULTS_KEPT_BYTES (256 * RAFT_KIB)
+
 struct replica_machine *replica_machine_new (const struct replica *replica) {
   const struct replica_options *options = &replica->options;
   struct session_bounds bounds = replica_session_bounds (&options->limits);
@@ -414,4 +418,10 @@ void replica_machine_map (const struct replica *replica,
     map_number (map, "result_hash_index", machine->applied);
   }
   map_number (map, "compared_index", machine->digest.compared);
+}
+
+void replica_request_done (struct machine_request *request) {
+  if (request->bytes.capacity > RESULTS_KEPT_BYTES) {
+    raft_buffer_free (&request->bytes);
+  }
 }

@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable
 from http.client import HTTPResponse, IncompleteRead
+from typing import TextIO
 
 story, address, directory = sys.argv[1:]
 host, port = address.split(":")
@@ -139,13 +140,15 @@ def later_one_passes() -> dict:
     patient = [command("stop")]
     with open(f"{directory}/gate", "w"):
         patient += [command("patient") for _ in range(24)]
-        left = [command("left") for _ in range(5)]
         until(lambda: any(["overloaded" in outcome(stream) for stream in [
             command("impatient", "300ms") for _ in range(10)]]))
+        open(f"{directory}/no_sweeps", "w").close()
+        left = [command("left") for _ in range(5)]
+        status()
         for stream in left:
             stream.close()
         patient.append(command("later"))
-        outcome(command("impatient", "100ms"))  # all of that has arrived now
+        status()  # all of that has arrived now
     assert {outcome(stream) for stream in patient} == {"200"}
     outcome(command("last"))
     return receive(send("/query", ["applied"]))[1]["result"]
@@ -231,6 +234,47 @@ def hold_queries() -> dict:
             "has closed": "closed" in map(outcome, streams)}
 
 
+def commit(bodies: list[list[str]]) -> list[socket.socket]:
+    streams = []
+    for body in bodies:
+        before = status()["commit"]
+        streams.append(send("/propose?timeout=1min", body))
+        until(lambda: status()["commit"] > before)
+    return streams
+
+
+def run_without_http() -> TextIO:
+    """Pauses the HTTP thread while the machine runs from one "stop" to the
+    next. Returns the gate of the second one."""
+    os.mkfifo(f"{directory}/pause")
+    with open(f"{directory}/pause", "w"):
+        os.remove(f"{directory}/pause")
+        with open(f"{directory}/gate", "w"):
+            os.remove(f"{directory}/gate")
+            os.mkfifo(f"{directory}/gate")
+        return open(f"{directory}/gate", "w")
+
+
+def query_burst() -> dict:
+    streams = commit([["do", "stop"]])
+    for body in [["large"]] * 120 + [["stop"]]:
+        streams.append(send("/query?timeout=1min", body))
+        status()
+    run_without_http().close()
+    return {"outcomes": sorted(set(map(outcome, streams))),
+            "repeats": receive(send("/query", ["runs"]))[1]["result"] > 120}
+
+
+def burst() -> list[str]:
+    """The second "stop" holds back its whole batch, so that must be short."""
+    outcome(large("/propose"))
+    stop = ["do", "stop"]
+    streams = commit([stop] + [["large"]] * 70 + [stop])
+    with run_without_http():
+        until(lambda: bool(begun(streams[1:2], 0)))
+        return [outcome(streams[1]), outcome(streams[45])]
+
+
 def repeat_in_crowd() -> list[str]:
     """The second query is repeated while no more connections can be polled."""
     streams = hold("/query", 1)
@@ -243,4 +287,5 @@ def repeat_in_crowd() -> list[str]:
 print(json.dumps({"commands": hold_commands, "queries": hold_queries,
                   "crowd": repeat_in_crowd, "passed": later_one_passes,
                   "leave": callers_leave, "unread": nobody_reads,
+                  "burst": burst, "query_burst": query_burst,
                   "reverse": read_in_reverse}[story]()))

@@ -7,7 +7,8 @@ local web = require "spec.real.http.web"
 
 -- The command "stop" waits until the writer of a named pipe has closed it.
 local MACHINE = [[
-local Machine = {}
+local GATE = %q
+local Machine, runs = {}, 0
 Machine.__index = Machine
 function Machine.new()
   return setmetatable({ applied = { stop = 0 } }, Machine)
@@ -15,7 +16,7 @@ end
 function Machine:apply(command)
   local name = command[2]
   if name == "stop" then
-    local gate = assert(io.open(%q))
+    local gate = assert(io.open(GATE))
     gate:read "*a"
     gate:close()
   elseif name == nil then
@@ -26,7 +27,12 @@ end
 function Machine:query(query)
   if query[1] == "huge" then
     return ("\1"):rep(900000) -- six times as much in JSON
+  elseif query[1] == "stop" then
+    return io.lines(GATE)()
+  elseif query[1] == "runs" then
+    return runs
   end
+  runs = runs + 1
   return query[1] == "large" and ("x"):rep(900000) or self.applied
 end
 function Machine:snapshot() return self.applied end
@@ -36,8 +42,8 @@ return Machine
 
 local RULE_OF_STORY = { passed = "drop" }
 
--- The further arguments are those of Cluster:preload.
-local function play(story, has_tls, limits, ...)
+-- The last two arguments are those of Cluster:preload.
+local function play(story, has_tls, limits, library, variables)
   local cluster = Cluster.new { count = 1, tls = has_tls,
     member = { sandbox = false, format = 2, limits = limits,
       abandoned = RULE_OF_STORY[story] } }
@@ -48,8 +54,8 @@ local function play(story, has_tls, limits, ...)
   assert(web.run { "mkfifo", gate })
   cluster.member.machine = cluster.dir .. "/machine.lua"
   web.write(cluster.member.machine, MACHINE:format(gate))
-  if ... then
-    cluster:preload(...)
+  if library then
+    cluster:preload(library, variables .. " SPEC_DIR=" .. cluster.dir)
   end
   cluster:start_all()
   cluster:ready()
@@ -72,7 +78,7 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
 
     it("drops a passed command with abandoned = drop #all", function ()
       assert.same({ stop = 1, patient = 24, later = 1, last = 1 },
-        play("passed", has_tls))
+        play("passed", has_tls, nil, "held_http", "SPEC_MIB=2000"))
     end)
 
     it("limits unread answers, and fails no client that reads", function ()
@@ -110,6 +116,18 @@ describe("HTTP #all", function ()
     assert.same({ next = "200", ["has closed"] = false },
       play("queries", false, nil, "small_host", "SPEC_MIB=2000"))
   end)
+
+  for mib, later in pairs { [0] = "closed", [2000] = "200" } do
+    it(("answers a burst in short batches with %d MiB"):format(mib), function ()
+      assert.same({ "200", later }, play("burst", false, { backlog = "1min" },
+        "held_http", "SPEC_MIB=" .. mib))
+    end)
+
+    it(("answers a burst of queries with %d MiB"):format(mib), function ()
+      assert.same({ outcomes = { "200" }, repeats = mib == 0 },
+        play("query_burst", false, nil, "held_http", "SPEC_MIB=" .. mib))
+    end)
+  end
 
   it("suspends no connection when it repeats a query", function ()
     assert.same({ "200", "200" },
