@@ -27,13 +27,19 @@ local DEAD_PORT = 7109
 --- Starts nothing yet. The caller must call close().
 ---@param route spec.situations.Route
 ---@param victim integer the id of a member
-function Site.new(route, victim)
+---@param is_patient boolean for a busy host: a stall causes no election, and
+--- the clients start one by one
+function Site.new(route, victim, is_patient)
   local cluster = Cluster.new { tls = route.has_tls, member = {
     machine = "raft.services", format = 2, is_controlled = true,
     forward = route.is_http, http_hosts = routes.NAME,
     limits = { segment_bytes = "256KiB" } } }
+  if is_patient then
+    cluster.member.election_timeout = "2s"
+  end
   return setmetatable({ route = route, victim = victim, cluster = cluster,
-    dir = cluster.dir, histories = {}, pids = {}, sockets = {} }, Site)
+    dir = cluster.dir, histories = {}, pids = {}, sockets = {},
+    is_patient = is_patient }, Site)
 end
 
 function Site:start_member(id)
@@ -99,6 +105,11 @@ local function start_client(self, client, to)
       table.insert(self.histories, History.new(name, plan.overlaps,
         spawn(self, name, "firewall", client.command(plan, self.cluster))))
     end
+  end
+  if self.is_patient then
+    self:await(Cluster.WAIT, function (history)
+      return history.connects[1]
+    end)
   end
 end
 

@@ -200,7 +200,7 @@ end
 
 -- 'story' is a method of Run, which gets the 'fault'.
 local function run(route, victim, is_timed, story, fault)
-  local site = Site.new(route, victim)
+  local site = Site.new(route, victim, not is_timed)
   local self = setmetatable({ site = site, is_timed = is_timed,
     complaints = {} }, Run)
   local ok, message = pcall(function ()

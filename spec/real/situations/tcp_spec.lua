@@ -3,5 +3,5 @@
 local situation = require "spec.real.situations.situation"
 
 describe("clients behind HAProxy in TCP mode #once", function ()
-  situation.define(it, "tcp", "cut off follower")
+  situation.define(it, "tcp", "frozen follower")
 end)
