@@ -7,6 +7,7 @@ starts a call, and "cancel" cancels the latest. It prints each call's outcome.
 
 import atexit
 import http.server
+import itertools
 import json
 import os
 import queue
@@ -248,7 +249,7 @@ def keeps_forwarding():
             order(propose())
 
 
-def server_name(wanted="localhost"):
+def server_name(wanted="localhost", host="localhost", timeout=300):
     """Any other name gets the certificate of another cluster."""
     def context_of(folder):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -264,7 +265,7 @@ def server_name(wanted="localhost"):
     names, own, server.context = [], context_of("own"), context_of("other")
     server.context.sni_callback = choose
     os.environ["LUARAFT_TLS"] = os.environ["SPEC_DIR"] + "/own"
-    start(host="localhost")
+    start(timeout, host)
     if wanted == "elsewhere":
         order(propose())
         assert outcomes() == ["denied"]
@@ -280,6 +281,13 @@ def no_server_name():
 
 def other_cluster():
     server_name("elsewhere")
+
+
+def many_of_other_cluster():
+    """A pause after each first handshake would use up the timeout."""
+    spellings = itertools.product(*zip("localh", "LOCALH"), ["ost"])
+    hosts = f":{server.server_port},".join(map("".join, spellings))
+    server_name("elsewhere", hosts, timeout=15)
 
 
 server = Server(("127.0.0.1", 0), Handler)

@@ -32,6 +32,7 @@ local CONNECTING = {
   { "server_name", "sends the host's name in the handshake" },
   { "no_server_name", "does without a name that leads elsewhere" },
   { "other_cluster", "denies another cluster with and without the name" },
+  { "many_of_other_cluster", "tries without the name at once" },
 }
 
 describe("#once #all the client for", function ()
