@@ -6,6 +6,9 @@
 -- then hang up, and shake hands too. So calls wait in order for an idle
 -- connection, or for one of a few slots for a handshake.
 --
+-- Each lane has its own gate. So a lease's renewal never waits behind a crowd,
+-- and a short call never waits behind watches, which return no connection.
+--
 -- The host may drop a call at any wait. So a slot expires, and each waiter also
 -- wakes by itself.
 
@@ -25,15 +28,17 @@ Gate.__index = Gate
 local gate = {}
 
 -- A handshake with a distant member mostly waits for the network. So each
--- US_PER_SLOT of the shortest handshake adds a slot.
+-- US_PER_SLOT of the shortest handshake adds a slot. Until that is known, the
+-- member counts as distant.
 local SLOTS_MIN, SLOTS_MAX, US_PER_SLOT = 4, 64, 4000
+local DISTANT_US = 112 * 1000
 local SLOT_US = 250 * 1000 -- the longest use of a slot, and the longest rest
 local REST_FACTOR = 4
 -- A waiter far back wakes seldom, so that a long queue costs little CPU time.
 local WAKE_S, WAKE_S_PER_PLACE, WAKE_MAX_S = 0.05, 0.002, 1
 
 local function free_slot(self)
-  local count = SLOTS_MIN + (self.fastest_us or 0) / US_PER_SLOT
+  local count = SLOTS_MIN + (self.fastest_us or DISTANT_US) / US_PER_SLOT
   local now = self.now()
   for slot = 1, math.min(count, SLOTS_MAX) do
     if (self.slots[slot] or 0) <= now then

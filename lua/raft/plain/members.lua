@@ -22,7 +22,7 @@ local address = require "raft.support.address"
 ---@field generation integer how often the client has left its connections
 ---@field closes integer new connections in a row that ended without a response
 ---@field is_left boolean? the pool of nginx has connections that were left
----@field gate raft.plain.Gate?
+---@field gates table<string, raft.plain.Gate?> by lane
 ---@field sni "works"|"omitted"|nil what handshakes have shown about the name
 
 --- What a role has tried since its last success.
@@ -88,7 +88,7 @@ local function endpoint_of(text, cluster)
   local parsed = address.parse(text)
   return parsed and { address = text, host = parsed.host, port = parsed.port,
     failures = 0, pause_until = 0, silent_until = 0, skipped = {},
-    generation = 0, closes = 0, cluster = cluster }
+    generation = 0, closes = 0, gates = {}, cluster = cluster }
 end
 
 local function position_of(self, text)

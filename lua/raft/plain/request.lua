@@ -20,7 +20,8 @@ local request = {}
 ---@field task raft.plain.Task
 ---@field client raft.plain.Client the task's sender
 ---@field is_command boolean?
----@field is_urgent boolean? it helps even if late, as a lock's release does
+---@field lane string? "urgent": it helps even if late, as a lock's release
+--- does; "wait": a query that waits
 ---@field may_resend boolean whether a second attempt is always safe
 ---@field role string? see raft.plain.Members
 ---@field kind string? "write", or the kind of read
@@ -301,7 +302,7 @@ function request.propose(task, command, timeout, key, lane)
   local has_session = task.client.has_session and not key
   local call = new(task, timeout, { role = "leader", is_command = true,
     kind = "write", may_resend = has_session or key ~= nil,
-    is_urgent = lane == "urgent" })
+    lane = lane == "urgent" and lane or nil })
   if has_session then
     return propose_in_session(call, body)
   end
@@ -327,6 +328,7 @@ function request.query(task, question, read, timeout, ...)
     role = (read == "stale" or read == "follower") and "reader" or "leader" })
   local wait_until = wait and wait > 0 and now() + wait
   call.deadline = call.deadline + (wait or 0)
+  call.lane = wait_until and "wait" or nil
   local response
   response, message, code = run(call, "query", function()
     -- A retry sends what remains of the wait.

@@ -85,6 +85,7 @@ describe("raft.plain: the gate of a pool", function()
   before_each(function()
     time, calls, pooled, handshake_ms = 1, {}, 0, 200
     gate = require("raft.plain.gate").new(now, new_semaphore)
+    gate.fastest_us = 0 -- a member nearby
   end)
 
   it("gives connections to the living waiters, in order", function()
@@ -128,7 +129,9 @@ describe("raft.plain: the gate of a pool", function()
   end)
 
   it("lets many calls connect to a distant member at once", function()
+    gate.fastest_us = nil
     start(200)
+    assert.equal(32, #those "shakes_hands")
     run(1100)
     assert.equal(200, #those "is_connected")
   end)

@@ -114,6 +114,23 @@ describe("raft.plain behind a balancer", function()
       { code, waits, opened, client.members.list[1].failures })
   end)
 
+  it("has separate gates for waits, and for urgent commands", function()
+    start(function() return "ok" end)
+    local sockets, gates = client.sockets, {}
+    local gate_of = sockets.gate_of
+    function sockets.gate_of(_, ...)
+      local gate = coroutine.wrap(gate_of)({ tls = true, poll = error }, ...)
+      gates[#gates + 1] = tostring(assert(gate))
+    end
+    assert(client:query "x")
+    assert(client:propose "x")
+    assert(client:query("x", { wait = "1s" }))
+    assert(require("raft.plain.request").propose({ client = client,
+      sender = client, is_over = function() end }, "x", nil, nil, "urgent"))
+    assert.equal(gates[1], gates[2])
+    assert.is_unique { gates[2], gates[3], gates[4] }
+  end)
+
   for answer, count in pairs { ok = 1, overloaded = 1, slow = 19,
       not_leader = 19, too_stale = 18, closed = 31 } do
     it(("opens %d connections in 9 s of %s"):format(count, answer), function()

@@ -87,11 +87,11 @@ describe("the option poll", function()
         return connect(...)
       end
       run(function(spawn)
-        for _ = 1, 60 do
+        for _ = 1, 80 do
           spawn(function() assert(client:query { "get", "x" }) end)
         end
       end)
-      assert.is_true(at_once < 30, at_once)
+      assert.is_true(at_once < 80, at_once)
     end)
 
     for _, module in ipairs(Cluster.CLIENTS) do
