@@ -25,6 +25,15 @@ backend silent
   tcp-request content reject if WAIT_END
 backend foreign
   server one $host:7443
+backend before
+  tcp-request content reject if { fe_conn(switch) gt 0 }
+  server one $host:7101
+backend after
+  tcp-request content reject if { fe_conn(switch) eq 0 }
+  server one $host:7101
+frontend switch
+  bind $host:7081
+  default_backend silent
 frontend web
   mode http
   bind $host:7080
@@ -50,6 +59,7 @@ local ROUTES = {
   { named = "foreign", nameless = "foreign", code = "denied" },
   { named = "closed", nameless = "foreign", code = "unreachable" },
   { named = "foreign", nameless = "closed", code = "unreachable" },
+  { named = "before", nameless = "after" },
 }
 
 describe("behind a proxy #all", function()
@@ -124,4 +134,25 @@ describe("behind a proxy #all", function()
         (select(2, ask(cluster.host .. ":7080"))))
     end)
   end
+
+  -- In an outage, second handshakes would double the number of connections.
+  it("clients keep to a name that has worked", function()
+    local options = { name .. ":8008", tls = cluster.member.tls }
+    local clients = { raft.client(options), require "raft.plain" (options) }
+    for _, client in ipairs(clients) do
+      cluster:wait("a status", function() return client:status(1) end)
+    end
+    local switch = assert(socket.connect(cluster.host, 7081))
+    finally(function() switch:close() end)
+    cluster:kill(1)
+    cluster:wait_end(1)
+    cluster:start_all()
+    cluster:ready()
+    for _, client in ipairs(clients) do
+      for _ = 1, 3 do
+        assert.is_nil((client:status(1)))
+      end
+      client:close()
+    end
+  end)
 end)
