@@ -20,8 +20,7 @@ local request = {}
 ---@field task raft.plain.Task
 ---@field client raft.plain.Client the task's sender
 ---@field is_command boolean?
----@field lane string? "urgent": it helps even if late, as a lock's release
---- does; "wait": a query that waits
+---@field lane "urgent"|"wait"|nil an urgent command helps even if late
 ---@field may_resend boolean whether a second attempt is always safe
 ---@field role string? see raft.plain.Members
 ---@field kind string? "write", or the kind of read
@@ -343,12 +342,9 @@ function request.query(task, question, read, timeout, ...)
   end
   if wait_until and response and response.code == "malformed"
      and response.message:find "^query: expected %[" then
-    if cursor then
-      return nil, "the member runs an older luaraft, which cannot follow"
-        .. " queries", "unsupported"
-    end
-    return nil, "the member runs an older luaraft, whose queries cannot wait",
-      "unsupported"
+    local lack = cursor and "which cannot follow queries"
+      or "whose queries cannot wait"
+    return nil, "the member runs an older luaraft, " .. lack, "unsupported"
   end
   return results_of(call, response, message, code)
 end
