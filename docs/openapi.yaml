@@ -13,6 +13,9 @@ paths:
     post:
       operationId: propose
       summary: Apply a command
+      description: >-
+        With Content-Type application/x-ndjson, the body is a batch of 1 to 64 lines of the schema batch_command.
+        Status 200 then has the schema batch_answers.
       parameters:
         - name: Idempotency-Key
           in: header
@@ -85,6 +88,9 @@ paths:
     post:
       operationId: query
       summary: Query the state machine
+      description: >-
+        With Content-Type application/x-ndjson, the body is a batch of 1 to 64 lines of the schema batch_query.
+        Status 200 then has the schema batch_answers.
       parameters:
         - name: read
           in: query
@@ -322,6 +328,7 @@ components:
     result:
       description: What the machine returned.
       headers:
+        Luaraft-Batch: {description: "The most calls in a batch.", required: false, schema: {type: integer}}
         Luaraft-Leader: {description: "This request's URL at the leader, if a follower has served it.", required: false, schema: {type: string}}
       content:
         application/json:
@@ -366,6 +373,32 @@ components:
             leader: {type: integer}
             address: {type: string}
             retry_ms: {type: integer}
+    # No operation refers to these three, so that a generated method has one type of body and of result.
+    batch_command:
+      type: object
+      required: [command]
+      additionalProperties: false
+      properties:
+        command: {description: "The command, any value."}
+        key: {type: string, minLength: 1, maxLength: 255, description: The idempotency key.}
+      example: {command: [add, milk, 1], key: order-4712}
+    batch_query:
+      type: object
+      required: [query]
+      additionalProperties: false
+      properties:
+        query: {description: "The query, any value."}
+      example: {query: [get, milk]}
+    batch_answers:
+      type: array
+      items:
+        type: object
+        required: [status]
+        properties:
+          status: {type: integer, description: The status that the call would get alone.}
+        oneOf:
+          - {required: [result], properties: {result: {description: "Any value, also null."}}}
+          - $ref: "#/components/schemas/error"
     members:
       type: array
       items:

@@ -21,8 +21,34 @@ static void read_fields (const char *text) {
   raft_assert (http_key_of (text).size <= strlen (text));
   raft_assert (!http_read_duration (text, &number) || number > 0);
   raft_assert (!http_read_number (text, &number) || number <= RAFT_INDEX_MAX);
-  (void)http_is_json_type (text);
+  (void)http_is_type (text, "application/json");
   (void)http_list_has (text, "a", 1);
+}
+
+static void read_call (struct wire_view line, bool is_query) {
+  struct raft_buffer out;
+  struct http_json_call call;
+  struct raft_detail why;
+  raft_buffer_init (&out, &raft_memory_plain);
+  if (http_json_read_call (line, is_query, &out, &call, &why) == RAFT_OK) {
+    raft_assert (call.key.size <= (is_query ? 0 : HTTP_KEY_MOST));
+    raft_assert (wire_value_check_valid (call.value.data, call.value.size, &why)
+                 == RAFT_OK);
+  }
+  raft_buffer_free (&out);
+}
+
+static void read_batch (struct wire_view body) {
+  struct wire_view lines[4];
+  unsigned count = http_split_lines (body, lines, 4);
+  size_t size = 0;
+  for (unsigned i = 0; i < count; i++) {
+    raft_assert (lines[i].data == body.data + size);
+    size += lines[i].size;
+    read_call (lines[i], false);
+    read_call (lines[i], true);
+  }
+  raft_assert (size == body.size || (count == 4 && size < body.size));
 }
 
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
@@ -32,6 +58,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   char *field = strndup ((const char *)data, size);
   read_fields (field);
   free (field);
+  read_batch (input);
   raft_buffer_init (&value, &raft_memory_plain);
   raft_buffer_init (&text, &raft_memory_plain);
   if (http_json_read (input, &value, &why) == RAFT_OK) {

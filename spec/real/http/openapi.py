@@ -82,7 +82,22 @@ def check_path(path, method, operation):
     return " ".join(statuses)
 
 
+def check_batch(path, line):
+    schemas = api["components"]["schemas"]
+    connection = http.client.HTTPConnection(leader, timeout=60)
+    connection.request("POST", path + "?timeout=1min",
+                       json.dumps(schemas[line]["example"]) + "\n{}",
+                       {"Content-Type": "application/x-ndjson"})
+    answers = json.load(connection.getresponse())
+    jsonschema.Draft4Validator({**schemas["batch_answers"],
+                                "components": api["components"]}
+                               ).validate(answers)
+    assert [one["status"] for one in answers] == [200, 400], answers
+
+
 check_nullable(api)
+check_batch("/propose", "batch_command")
+check_batch("/query", "batch_query")
 served = json.load(send(leader, "get", "/x"))["message"].split(", got")[0]
 assert set(re.findall(r"/\w*", served)) == set(api["paths"]), served
 print(json.dumps({path: check_path(path, method, operation)

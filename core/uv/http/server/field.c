@@ -29,12 +29,11 @@ bool http_list_has (const char *list, const char *word, size_t size) {
   return false;
 }
 
-bool http_is_json_type (const char *type) {
-  static const char json[] = "application/json";
-  if (type == NULL || strncasecmp (type, json, sizeof json - 1) != 0) {
+bool http_is_type (const char *type, const char *wanted) {
+  if (type == NULL || strncasecmp (type, wanted, strlen (wanted)) != 0) {
     return false;
   }
-  type += sizeof json - 1;
+  type += strlen (wanted);
   type += strspn (type, " \t");
   return *type == '\0' || *type == ';';
 }

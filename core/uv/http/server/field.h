@@ -13,8 +13,8 @@ RAFT_HIDDEN_BEGIN
 bool http_is_printable (const char *text, size_t size);
 /* Returns whether a comma-separated list contains 'word', ignoring case. */
 bool http_list_has (const char *list, const char *word, size_t size);
-/* Returns whether a Content-Type value, which may be NULL, denotes JSON. */
-bool http_is_json_type (const char *type);
+/* Returns whether a Content-Type value, which may be NULL, is 'wanted'. */
+bool http_is_type (const char *type, const char *wanted);
 /* Returns the length of a header's value without the white space after it,
 ** which libmicrohttpd strips only from version 1.0 on. */
 size_t http_value_size (const char *value);

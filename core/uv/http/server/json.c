@@ -36,6 +36,46 @@ int http_json_read (struct wire_view text, struct raft_buffer *out,
   return status;
 }
 
+int http_json_read_call (struct wire_view line, bool is_query,
+                         struct raft_buffer *out, struct http_json_call *call,
+                         struct raft_detail *why) {
+  int status = http_json_read (line, out, why);
+  struct wire_view map = { out->data, out->size }, key;
+  struct wire_cursor cursor = { map.data, map.size, 0 };
+  uint32_t count;
+  if (status != RAFT_OK) {
+    return status;
+  }
+  key = wire_map_find (map, "key");
+  *call = (struct http_json_call){
+    .value = wire_map_find (map, is_query ? "query" : "command") };
+  if (call->value.size == 0 || wire_cursor_map (&cursor, &count) != RAFT_OK
+      || count != (key.size > 0 && !is_query ? 2 : 1)) {
+    return raft_fail (why, RAFT_EMALFORMED, "expected an object with only %s",
+                      is_query ? "\"query\"" : "\"command\" and its \"key\"");
+  }
+  cursor = (struct wire_cursor){ key.data, key.size, 0 };
+  if (key.size > 0
+      && (wire_cursor_string (&cursor, &call->key) != RAFT_OK
+          || call->key.size == 0 || call->key.size > HTTP_KEY_MOST)) {
+    return raft_fail (why, RAFT_EMALFORMED, "key: expected a string of 1 to %d "
+                      "bytes", HTTP_KEY_MOST);
+  }
+  return RAFT_OK;
+}
+
+unsigned http_split_lines (struct wire_view text, struct wire_view *lines,
+                           unsigned most) {
+  unsigned count = 0;
+  for (size_t at = 0; at < text.size && count < most; count++) {
+    const uint8_t *end = memchr (text.data + at, '\n', text.size - at);
+    size_t next = end != NULL ? (size_t)(end - text.data) + 1 : text.size;
+    lines[count] = (struct wire_view){ text.data + at, next - at };
+    at = next;
+  }
+  return count;
+}
+
 bool http_put (struct raft_buffer *out, const char *text) {
   return raft_buffer_append (out, text, strlen (text)) == RAFT_OK;
 }

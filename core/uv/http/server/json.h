@@ -9,6 +9,14 @@
 
 #include "wire/rpc.h"
 
+#define HTTP_KEY_MOST 255 /* bytes of an idempotency key */
+
+/* A line of a batch. */
+struct http_json_call {
+  struct wire_view key;   /* empty: none */
+  struct wire_view value; /* the encoded command or query */
+};
+
 RAFT_HIDDEN_BEGIN
 
 /* Parses 'text', which must be exactly one JSON value, and appends the encoded
@@ -16,6 +24,13 @@ RAFT_HIDDEN_BEGIN
 ** Errors: RAFT_EMALFORMED, RAFT_ENOMEM, with an explanation in *why. */
 int http_json_read (struct wire_view text, struct raft_buffer *out,
                     struct raft_detail *why);
+/* Likewise for a line of a batch. *call points into 'out', which was empty. */
+int http_json_read_call (struct wire_view line, bool is_query,
+                         struct raft_buffer *out, struct http_json_call *call,
+                         struct raft_detail *why);
+/* Finds the first 'most' lines of 'text', and returns their number. */
+unsigned http_split_lines (struct wire_view text, struct wire_view *lines,
+                           unsigned most);
 
 /* The following functions append text to 'out' and return false on failure. */
 bool http_json_write (struct raft_buffer *out, struct wire_view value);

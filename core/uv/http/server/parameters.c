@@ -78,7 +78,9 @@ static const char *read_parameter (const char *name, const char *text,
 static enum MHD_Result on_parameter (void *argument, enum MHD_ValueKind kind,
                                      const char *name, const char *value) {
   struct http_connection *connection = argument;
-  const char *known = connection->request.route->parameters;
+  const struct http_route *route = connection->request.route;
+  const char *known = connection->request.is_batch ? route->batch_parameters
+                                                   : route->parameters;
   const char *expected;
   (void)kind;
   value = value != NULL ? value : "";

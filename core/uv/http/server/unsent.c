@@ -20,6 +20,12 @@ static bool holds_response (const struct http_connection *connection) {
   return connection->phase == HTTP_SENDING && connection->unsent.counted > 0;
 }
 
+/* A batch holds memory while its answers gather. */
+static bool holds_memory (const struct http_connection *connection) {
+  return holds_response (connection)
+         || (connection->request.is_batch && connection->unsent.counted > 0);
+}
+
 /* Returns how far 'bytes' may grow until only 'reserve' of 'spare' is left. */
 static uint64_t bound_of (uint64_t bytes, uint64_t spare, uint64_t reserve) {
   if (spare > UINT64_MAX - bytes) {
@@ -42,7 +48,7 @@ static void maybe_measure (struct http_daemon *daemon) {
   }
   for (const struct http_connection *one = daemon->connections; one != NULL;
        one = one->next) {
-    held += holds_response (one) ? one->unsent.counted : 0;
+    held += holds_memory (one) ? one->unsent.counted : 0;
   }
   total->room = bound_of (held, spare, HTTP_DEFER_BYTES);
   total->ceiling = bound_of (total->bytes, spare, HTTP_EVICT_BYTES);
@@ -98,7 +104,7 @@ bool http_unsent_has_room (const struct http_connection *connection,
   struct http_daemon *daemon = connection->daemon;
   if (size < HTTP_LARGE_BYTES) {
     return true;
-  } else if (connection->unsent.counted > 0) {
+  } else if (connection->unsent.counted > 0 && !connection->request.is_batch) {
     /* JSON can outgrow the reservations. A query must not cause an eviction. */
     return !is_exhausted (daemon, HTTP_GRANTED_BYTES / 2);
   }
@@ -135,19 +141,19 @@ void http_unsent_resume (struct http_daemon *daemon) {
   }
 }
 
-/* Returns NULL unless there are several responses. */
+/* Returns NULL unless there are several responses, or one that still grows. */
 static struct http_connection *oldest_response (struct http_daemon *daemon) {
   struct http_connection *one, *found = NULL;
   unsigned count = 0;
   for (one = daemon->connections; one != NULL; one = one->next) {
-    if (holds_response (one)) {
+    if (holds_memory (one)) {
       count++;
       if (found == NULL || one->deadline_ms <= found->deadline_ms) {
         found = one;
       }
     }
   }
-  return count > 1 ? found : NULL;
+  return count > 1 || (count == 1 && !holds_response (found)) ? found : NULL;
 }
 
 bool http_unsent_evict (struct http_daemon *daemon) {

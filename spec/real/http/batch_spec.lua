@@ -1,0 +1,151 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests requests that carry several calls, with TLS.
+
+local json = require "raft.support.json"
+local web = require "spec.real.http.web"
+
+local FORWARD = { "-H", "Luaraft-Forward: 1" }
+
+describe("a batch over HTTP #once #all", function ()
+  local cluster, tls, leader, follower
+
+  local function cert(words)
+    local code, _, err = cluster:luaraft("cert %s --tls %s", words, tls)
+    assert.equal(0, code, err)
+  end
+
+  local function as(name)
+    local stem = tls .. "/client-" .. name
+    return { "--cacert", tls .. "/ca.crt", "--cert", stem .. ".crt", "--key",
+      stem .. ".key" }
+  end
+
+  -- Returns each call's result, or its status and error; and the response.
+  local function send(url, lines, name, options)
+    web.write(cluster.dir .. "/body", table.concat(lines, "\n"))
+    local response = web.get(url .. (url:find "?" and "" or "?timeout=1min"),
+      "-H", "Content-Type: application/x-ndjson", "--data-binary",
+      "@" .. cluster.dir .. "/body", as(name or "ann"), options or {})
+    if response.status ~= 200 then
+      return web.outcome(response), response
+    end
+    local _, answers = assert(json.decode(response.body))
+    for i, answer in ipairs(answers) do
+      answers[i] = answer.status == 200 and answer.result
+        or ("%d %s"):format(answer.status, answer.error)
+    end
+    return answers, response
+  end
+
+  local function add(name, key)
+    return json.encode { command = { "add", name, 1 }, key = key }
+  end
+
+  local function copies(line, count)
+    return { (line .. "\n"):rep(count) }
+  end
+
+  lazy_setup(function ()
+    web.cluster(2, function (id, made)
+      if not cluster then
+        cluster, tls = made, made.dir .. "/tls"
+        cert "authority --name spec"
+      end
+      cert(("member %d --host %s"):format(id, made.host))
+      return { tls = tls,
+        limits = { http_unread_bytes = id == 2 and 100000 or nil } }
+    end)
+    cert "client ann --role write"
+    cert "client bob --role write"
+    cert "client reader --role read"
+    leader = "https://" .. cluster.addresses[1]
+    follower = "https://" .. cluster.addresses[2]
+    web.wait_for_keys(cluster, follower, { as "ann", FORWARD })
+  end)
+
+  lazy_teardown(function ()
+    cluster:close()
+  end)
+
+  it("gives each call its own key, status and answer", function ()
+    local alone = web.post(leader .. "/propose?timeout=1min", '["add","a",1]',
+      "-H", "Idempotency-Key: a1", as "ann")
+    assert.equal("64", alone.headers["luaraft-batch"])
+    assert.same({ 2, 1, "409 conflict", "422 apply_failed", 2, 3 },
+      (send(leader .. "/propose", { add("a", "a2"), add("a", "a1"),
+        add("other", "a1"), '{"command":["unknown"]}', add("a", "a2"),
+        add "a" })))
+  end)
+
+  it("refuses only the line that is wrong", function ()
+    for i, line in ipairs { "", "{", "[1]", '{"query":1}', add("b", ""),
+        add("b", 1), add("b", ("k"):rep(256)), '{"command":1,"kye":"k"}' } do
+      assert.same({ 2 * i - 1, "400 malformed", 2 * i },
+        (send(leader .. "/propose", { add "b", line, add "b" })))
+    end
+    assert.same({ "413 too_large" },
+      (send(leader .. "/propose", { add(("x"):rep(1100000)) })))
+    assert.same({ "400 malformed", 16 },
+      (send(leader .. "/query", { add "b", '{"query":["get","b"]}' })))
+  end)
+
+  it("makes no call of a request that it refuses", function ()
+    local url, lines = leader .. "/propose", copies(add "c", 64)
+    assert.equal("413 too_large", (send(url, copies(add "c", 65))))
+    assert.equal("400 malformed", (send(url, {})))
+    assert.equal("400 malformed",
+      (send(url, lines, "ann", { "-H", "Idempotency-Key: c" })))
+    assert.equal("400 malformed", (send(leader .. "/query?wait=1s", lines)))
+    assert.equal("415 malformed", (send(leader .. "/cancel", lines)))
+    assert.equal(400, web.post(url, lines[1], as "ann").status)
+    assert.equal(64, send(url, lines)[64])
+  end)
+
+  it("is redirected as a whole", function ()
+    local url, lines = follower .. "/propose", { add "d", "{", add "d" }
+    assert.equal("307 not_leader", (send(url, lines)))
+    assert.same({ 1, "400 malformed", 2 }, (send(url, lines, "ann", { "-L" })))
+  end)
+
+  it("keeps its caller's name and rights through a follower", function ()
+    local url = follower .. "/propose"
+    local lines = { add("e", "e1"), add("e", "e2") }
+    assert.same({ "403 denied", "403 denied" },
+      (send(url, lines, "reader", FORWARD)))
+    assert.same({ 1, 2 }, (send(leader .. "/propose", lines)))
+    assert.same({ 3, 4 }, (send(url, lines, "bob", FORWARD)))
+    local answers, response = send(url, lines, "ann", FORWARD)
+    assert.same({ 1, 2 }, answers)
+    assert.matches(leader, response.headers["luaraft-leader"], 1, true)
+  end)
+
+  it("limits the answers of queries, also by http_unread_bytes", function ()
+    local value = ("v"):rep(30000)
+    local function count_answers(base)
+      local count = 0
+      for _, answer in ipairs((send(base .. "/query?read=follower&timeout=1min",
+          copies('{"query":["get","f"]}', 64)))) do
+        if answer ~= "413 too_large" then
+          assert.equal(value, answer)
+          count = count + 1
+        end
+      end
+      return count
+    end
+    send(leader .. "/propose",
+      { json.encode { command = { "set", "f", value } } })
+    for _ = 1, 2 do
+      assert.same({ 34, 4 }, { count_answers(leader), count_answers(follower) })
+    end
+  end)
+
+  it("keeps the answers that it has at its timeout", function ()
+    local lines = { add("g", "g1"), "{", add("g", "g2") }
+    web.pause(cluster, 2)
+    local answers = send(leader .. "/propose?timeout=50ms", lines)
+    cluster:kill(2, "CONT")
+    assert.same({ "504 timeout", "400 malformed", "504 timeout" }, answers)
+    assert.same({ 1, "400 malformed", 2 }, (send(leader .. "/propose", lines)))
+  end)
+end)
