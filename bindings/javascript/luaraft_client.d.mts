@@ -95,9 +95,10 @@ export class Follow<T = any> {
 
 /** Calls a cluster. One client can serve a whole process. */
 export class Client {
-    constructor(addresses?: string | string[] | undefined, { tls, timeout }?: {
+    constructor(addresses?: string | string[] | undefined, { tls, timeout, batch }?: {
         tls?: string | undefined;
         timeout?: number | undefined;
+        batch?: boolean | undefined;
     } | undefined);
     timeout: number;
     /** Ends all calls and watches. Locks, leases and jobs are no longer held;

@@ -5,8 +5,9 @@
 -- A program of programs/ gets a plan. It takes the lock plan.name, and fills
 -- its pool with plan.burst queries at once. Then, after each plan.pause, it
 -- puts a number into the queue plan.name, and counts that queue. With
--- plan.overlaps it does not wait for the answers. It prints lines for
--- history.lua, until it is killed.
+-- plan.overlaps it does not wait for the answers, and with the option 'batch'
+-- it then makes three such calls at once. It prints lines for history.lua,
+-- until it is killed.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -85,4 +86,8 @@ return {
   { name = "threads", command = python, host = "threads", is_http = true },
   { name = "asyncio", command = python, host = "asyncio", is_http = true },
   { name = "javascript", command = javascript, is_http = true },
+  { name = "batch_asyncio", command = python, host = "asyncio", is_http = true,
+    options = { batch = true } },
+  { name = "batch_javascript", command = javascript, is_http = true,
+    options = { batch = true } },
 }

@@ -30,8 +30,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         connections.append(self)
         super().handle()
 
+    def do_GET(self):
+        answer(types.SimpleNamespace(link=self), *self.server.health)
+
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
+        if self.headers["Content-Type"] == "application/x-ndjson":
+            body = b"[%s]" % b",".join(body.splitlines())
         requests.put(types.SimpleNamespace(
             path=self.path.split("?")[0], body=json.loads(body), link=self,
             key=self.headers.get("Idempotency-Key", "")[1:-1],
@@ -39,7 +44,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Server(http.server.ThreadingHTTPServer):
-    request_queue_size, context = 128, None
+    request_queue_size, context, health = 128, None, [200]
 
     def finish_request(self, stream, peer):
         if self.context:
@@ -82,6 +87,10 @@ def answer(request, status=200, error=None, headers=()):
     body = '{"result":true}' if status == 200 else "<html>"
     if error:
         body = json.dumps({"error": error, "message": error})
+    respond(request, status, body, headers)
+
+
+def respond(request, status, body, headers=()):
     lines = [f"HTTP/1.1 {status} X", f"Content-Length: {len(body)}", *headers]
     request.link.wfile.write("\r\n".join([*lines, "", body]).encode())
 
@@ -149,6 +158,169 @@ def old_member(status=404, error="not_found"):
 
 def strict_proxy():
     old_member(503, None)
+
+
+def hanging_proxy():
+    send_old(timeout=9)
+    order("cancel", propose("new"))
+    while (request := receive()).path == "/cancel":
+        pass
+    answer(request)
+    assert outcomes(2) == ["cancelled", "ok"]
+
+
+def hanging_member():
+    server.health = [503, "not_leader"]
+    send_old(timeout=3)
+    order("cancel", propose("new"))
+    outcomes(2)
+    assert {request.path for request in requests.queue} == {"/cancel"}
+
+
+# ---- batches ---------------------------------------------------------------
+
+def start_busy(timeout=300, call=propose):
+    """One call stays in flight, since JavaScript sends a first one at once."""
+    start(timeout)
+    order(call("lone"))
+    assert receive().body == "lone"
+
+
+def receive_batch(names, field="command"):
+    request = receive("/propose" if field == "command" else "/query")
+    assert [line[field] for line in request.body] == list(names), request
+    return request
+
+
+def send_batch(names):
+    start_busy()
+    order(*map(propose, names))
+    return receive_batch(names)
+
+
+def answer_each(request, *parts, headers=()):
+    """A part is a result, or a status with a code and perhaps a message."""
+    respond(request, 200, json.dumps([
+        {"status": 200, "result": part} if isinstance(part, str)
+        else {"status": part[0], "error": part[1], "message": part[-1]}
+        for part in parts]), headers)
+
+
+def own_answers():
+    os.environ["SPEC_CLASSES"] = "1"
+    answer_each(send_batch("abcd"), "A", (422, "apply_failed"), "C",
+                (422, "apply_failed", "refused(taken): it is taken"))
+    assert outcomes(4) == ["A", "C", "Failed apply_failed", "Refused taken"]
+
+
+def joined_retries():
+    first = send_batch("abc")
+    first.link.connection.shutdown(socket.SHUT_RDWR)
+    second = receive()
+    assert second.body == first.body
+    answer_each(second, (503, "not_leader"), "B", (504, "unknown"))
+    assert outcomes() == ["B"]
+    keys = {first.body[0]["key"], first.body[2]["key"]}
+    while keys:  # JavaScript's timers may part them
+        request = receive()
+        for key in [request.key] if request.key else [
+                line["key"] for line in request.body]:
+            keys.remove(key)
+
+
+def own_failures():
+    os.environ["SPEC_CLASSES"] = "1"
+    answer_each(send_batch("ab"), (503, "not_leader"), (504, "unknown"))
+    answer(receive_batch("ab"), 401, "denied")
+    assert outcomes(2) == ["Failed denied", "OutcomeUnknown denied"]
+
+
+def one_cancelled():
+    first = send_batch("abc")
+    order("cancel", propose("d"), propose("e"))
+    keys = []
+    while (request := receive()).path == "/cancel":
+        keys += request.body
+        answer(request)
+    assert set(keys) == {first.body[2]["key"]} and len(keys) <= 2
+    answer_each(request, "D", "E")
+    assert outcomes(3) == ["D", "E", "cancelled"]
+    answer(first, 503, "not_leader")
+    while (request := receive()).path == "/cancel":
+        pass
+    assert request.body == first.body[:2]
+
+
+def cancel_first():
+    send_batch("abc")
+    order("cancel", propose("d"), propose("e"))
+    for _ in range(4):
+        answer(receive("/cancel"), 503, "not_leader")
+
+
+def closed_batch():
+    send_batch("ab")
+    order(["close", [], {}])
+    assert outcomes(4) == ["cancelled"] * 3 + ["ok"]
+    driver.stdin.close()
+    assert driver.wait(WAIT) == 0 and requests.empty()
+
+
+def no_batches(status=415, error="malformed"):
+    first = send_batch("ab")
+    answer(first, status, error)
+    assert {receive().key, receive().key} == {one["key"] for one in first.body}
+    order(propose("c"), propose("d"))
+    assert {receive().body, receive().body} == {"c", "d"}
+
+
+def no_batches_at_proxy():
+    no_batches(403, None)
+
+
+def short_answer():
+    answer_each(send_batch("ab"), "B")
+    receive_batch("ab")
+
+
+def large_results():
+    first = send_batch("abc")
+    answer_each(first, "A", "B" * 3000, (422, "apply_failed", "C" * 3000))
+    assert outcomes() == ["A"]
+    assert {receive("/forget").key for _ in "bc"} == {
+        line["key"] for line in first.body[1:]}
+
+
+def joined_queries():
+    def ask(name, read="linear"):
+        return ["query", [name], {"read": read}]
+
+    start_busy(call=ask)
+    order(ask("a"), ask("b"))
+    answer_each(receive_batch("ab", "query"), "A", (413, "too_large"))
+    assert outcomes() == ["A"] and receive().body == "b"
+    order(ask("c"), ask("d", "stale"), ask("e" * 5000), propose("f"))
+    assert {receive().body[0] for _ in range(4)} == set("cdef")
+
+
+def newest_first():
+    start_busy()
+    order(*map(propose, range(100)))
+    held = [receive(), receive()]
+    assert sorted(len(request.body) for request in held) == [31, 32]
+    order("cancel")
+    assert outcomes() == ["cancelled"]
+    order(*map(propose, range(100, 400)), query())
+    receive("/query")
+    answer_each(held[0], *"A" * len(held[0].body))
+    assert min(line["command"] for line in receive().body) > 300
+
+
+def outage():
+    os.environ["SPEC_CLASSES"] = "1"
+    start(timeout=0.6)
+    order(*[propose()] * 2000)
+    assert sum("Failed" in outcome for outcome in outcomes(2000)) > 1500
 
 
 # ---- connecting again ------------------------------------------------------

@@ -18,6 +18,24 @@ local CANCELLING = {
   { "only_close", "cancels nothing merely because it closes" },
   { "old_member", "goes on if the member lacks /cancel" },
   { "strict_proxy", "goes on if a proxy refuses /cancel" },
+  { "hanging_proxy", "goes on if a proxy holds only /cancel #full" },
+  { "hanging_member", "still waits for /cancel at an unhealthy member #full" },
+}
+
+local JOINING = {
+  { "own_answers", "gives each call its own answer" },
+  { "joined_retries", "repeats the open calls together, with their keys" },
+  { "own_failures", "knows for each command whether it may be applied" },
+  { "one_cancelled", "cancels one command, and repeats only the others" },
+  { "cancel_first", "sends no batch before the leader knows of a cancel" },
+  { "closed_batch", "ends a batch as it closes" },
+  { "no_batches", "sends calls alone to an older member" },
+  { "no_batches_at_proxy", "sends calls alone if a proxy refuses batches" },
+  { "short_answer", "takes no result from an incomplete answer" },
+  { "large_results", "frees large results and errors" },
+  { "joined_queries", "joins only small queries of one kind" },
+  { "newest_first", "has 64 calls in flight, and the newest under overload" },
+  { "outage", "fails a burst in an outage without sending it" },
 }
 
 local CONNECTING = {
@@ -65,4 +83,7 @@ describe("#once #all the client for", function ()
   add("asyncio", PYTHON .. " asyncio", CANCELLING)
   add("JavaScript", JAVASCRIPT, CANCELLING)
   add("JavaScript", JAVASCRIPT, CONNECTING)
+  add("asyncio with batches", PYTHON .. " batch", CANCELLING)
+  add("asyncio with batches", PYTHON .. " batch", JOINING)
+  add("JavaScript with batches", JAVASCRIPT .. " batch", JOINING)
 end)

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: MIT
 //
-// driver.mjs ADDRESS TIMEOUT: runs the orders of cases.py.
+// driver.mjs ADDRESS TIMEOUT [batch]: runs the orders of cases.py.
 
 import { createInterface } from "node:readline";
 import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
 
-const client = new Client(process.argv[2], { timeout: process.argv[3] * 1000 });
+const client = new Client(process.argv[2],
+  { timeout: process.argv[3] * 1000, batch: process.argv[4] === "batch" });
 let latest;
+
+function describe(error) {
+  if (error.name === "AbortError") return "cancelled";
+  return process.env.SPEC_CLASSES ? `${error.name} ${error.code}` : error.code;
+}
 
 for await (const line of createInterface({ input: process.stdin })) {
   for (const order of JSON.parse(line)) {
@@ -16,7 +22,8 @@ for await (const line of createInterface({ input: process.stdin })) {
       const [method, values, options] = order;
       latest = new AbortController();
       client[method](...values, { ...options, signal: latest.signal })
-        .then(() => "ok", (error) => error.code).then(console.log);
+        .then((result) => typeof result === "string" ? result : "ok", describe)
+        .then(console.log);
     }
   }
 }

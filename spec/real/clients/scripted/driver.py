@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""driver.py ADDRESS TIMEOUT [asyncio] - runs the orders of cases.py."""
+"""driver.py ADDRESS TIMEOUT [asyncio|batch] - runs the orders of cases.py."""
 
 import asyncio
 import json
+import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -10,19 +11,25 @@ from luaraft_client import AsyncClient, Cancel, Client, Error
 
 address, timeout, is_async = sys.argv[1], float(sys.argv[2]), sys.argv[3:]
 client = (AsyncClient if is_async else Client)(address, timeout=timeout)
+if "batch" in sys.argv:
+    client = AsyncClient(address, timeout=timeout, batch=True)
 
 
 async def run(method, arguments, options, cancel):
     call, outcome = getattr(client, method), "ok"
     try:
         if is_async:
-            await call(*arguments, **options)
+            result = await call(*arguments, **options)
+            if isinstance(result, str):
+                outcome = result
         else:
             if arguments:
                 options["cancel"] = cancel
             await asyncio.to_thread(call, *arguments, **options)
     except Error as error:
         outcome = error.code
+        if "SPEC_CLASSES" in os.environ:
+            outcome = f"{type(error).__name__} {outcome}"
     except asyncio.CancelledError:
         outcome = "cancelled"
     print(outcome, flush=True)

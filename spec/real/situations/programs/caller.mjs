@@ -26,11 +26,12 @@ async function call(kind, number) {
 const lock = await client.lock(name, { ttl: plan.ttl * 1000 });
 await Promise.allSettled(Array.from({ length: plan.burst },
   () => client.query(["holder", name, lock.token], { wait: pause })));
+const joins = plan.overlaps && plan.options?.batch;
 for (let number = 1; ; number++) {
   say("lock", lock.token, lock.left / 1000);
   for (const kind of ["write", "read"]) {
     const ended = call(kind, number);
     if (!plan.overlaps) await ended;
   }
-  await sleep(pause);
+  if (!joins || number % 3 === 0) await sleep(pause);
 }

@@ -49,13 +49,15 @@ async def main():
         ask(client.query, ["holder", name, lock.token], wait=plan["pause"])
         for _ in range(plan["burst"])], return_exceptions=True)
     tasks = []
+    joins = plan["overlaps"] and plan.get("options", {}).get("batch")
     for number in itertools.count(1):
         say("lock", lock.token, lock.left)
         for kind in "write", "read":
             tasks.append(asyncio.create_task(call(client, kind, number)))
             if not plan["overlaps"]:
                 await tasks.pop()
-        await asyncio.sleep(plan["pause"])
+        if not joins or number % 3 == 0:
+            await asyncio.sleep(plan["pause"])
 
 
 asyncio.run(main())
