@@ -24,6 +24,10 @@ paths:
           example: order-4711
         - $ref: "#/components/parameters/forward"
         - $ref: "#/components/parameters/timeout"
+        - name: Luaraft-Cancellable
+          in: header
+          description: The request is refused if a /cancel of its key has overtaken it.
+          schema: {type: integer, enum: [1]}
       requestBody:
         required: true
         content:
@@ -328,7 +332,6 @@ components:
     result:
       description: What the machine returned.
       headers:
-        Luaraft-Batch: {description: "The most calls in a batch.", required: false, schema: {type: integer}}
         Luaraft-Leader: {description: "This request's URL at the leader, if a follower has served it.", required: false, schema: {type: string}}
       content:
         application/json:

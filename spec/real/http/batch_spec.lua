@@ -71,7 +71,7 @@ describe("a batch over HTTP #once #all", function ()
   it("gives each call its own key, status and answer", function ()
     local alone = web.post(leader .. "/propose?timeout=1min", '["add","a",1]',
       "-H", "Idempotency-Key: a1", as "ann")
-    assert.equal("64", alone.headers["luaraft-batch"])
+    assert.equal(1, alone.json.result)
     assert.same({ 2, 1, "409 conflict", "422 apply_failed", 2, 3 },
       (send(leader .. "/propose", { add("a", "a2"), add("a", "a1"),
         add("other", "a1"), '{"command":["unknown"]}', add("a", "a2"),
@@ -118,6 +118,12 @@ describe("a batch over HTTP #once #all", function ()
     local answers, response = send(url, lines, "ann", FORWARD)
     assert.same({ 1, 2 }, answers)
     assert.matches(leader, response.headers["luaraft-leader"], 1, true)
+  end)
+
+  it("loses only the command whose key was cancelled", function ()
+    local lines = { add("h", "h1"), add("h", "h2") }
+    web.post(leader .. "/cancel?timeout=1min", '["h1"]', as "ann")
+    assert.same({ "504 unknown", 1 }, (send(leader .. "/propose", lines)))
   end)
 
   it("limits the answers of queries, also by http_unread_bytes", function ()

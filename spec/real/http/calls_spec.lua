@@ -156,7 +156,17 @@ describe("HTTP", function ()
       "-H", "Luaraft-Forward: 1")))
     for _, expected in ipairs { "504 unknown", "200" } do
       assert.equal(expected,
-        outcome(post(propose, '["get","x"]', "-H", "Idempotency-Key: gone")))
+        outcome(post(propose, '["get","x"]', "-H", "Idempotency-Key: gone",
+          "-H", "Luaraft-Cancellable: 1")))
+    end
+  end)
+
+  it("applies a deliberate repetition of a cancelled key", function ()
+    for i, base in ipairs { leader, follower } do
+      assert.equal("200",
+        outcome(post(leader .. "/cancel", ('["again%d"]'):format(i))))
+      assert.same({ result = i }, post(base .. "/propose", '["add","again",1]',
+        "-H", "Idempotency-Key: again" .. i, "-H", "Luaraft-Forward: 1").json)
     end
   end)
 

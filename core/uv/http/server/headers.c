@@ -22,14 +22,15 @@
   { name, sizeof (name) - 1, offsetof (struct http_headers, field) }
 
 static const struct {
-  char name[18];
+  char name[20];
   size_t size, offset;
 } known_headers[] = {
   KNOWN ("Host", host), KNOWN ("Origin", origin),
   KNOWN ("Idempotency-Key", key), KNOWN ("Content-Length", length),
   KNOWN ("Transfer-Encoding", transfer), KNOWN ("Content-Type", type),
   KNOWN ("Content-Encoding", encoding), KNOWN ("Last-Event-ID", last_event),
-  KNOWN ("Luaraft-Cluster", cluster), KNOWN ("Luaraft-Forward", forward)
+  KNOWN ("Luaraft-Cluster", cluster), KNOWN ("Luaraft-Forward", forward),
+  KNOWN ("Luaraft-Cancellable", cancellable)
 };
 
 struct header_survey {

@@ -40,6 +40,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         requests.put(types.SimpleNamespace(
             path=self.path.split("?")[0], body=json.loads(body), link=self,
             key=self.headers.get("Idempotency-Key", "")[1:-1],
+            is_cancellable="Luaraft-Cancellable" in self.headers,
             forwards=self.headers["Luaraft-Forward"] == "1"))
 
 
@@ -124,6 +125,7 @@ def before_next():
 
 def without_next():
     old = send_old()
+    assert old.is_cancellable
     order("cancel")
     assert receive("/cancel").body == [old.key]
 
