@@ -74,7 +74,7 @@ struct port_fs {
   /* Starts a request. 'request' must stay valid until its 'done' callback is
   ** called. This function cannot fail. */
   void (*submit) (struct port_fs *fs, struct fs_request *request);
-  /* Code that reads a file sequentially may request up to this many bytes in
+  /* Code that reads the log sequentially may request up to this many bytes in
   ** advance. 0 disables reading ahead. */
   uint64_t read_ahead_bytes;
 };

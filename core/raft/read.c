@@ -11,12 +11,14 @@
 **
 ** Heartbeat rounds are numbered within a term. A follower's answer to one round
 ** counts for that round and earlier ones, never for a later one
-** (etcd-raft#397). Reads that arrive while a round is in progress all wait for
-** the next round:
+** (etcd-raft#397). A read is confirmed only by a round that began after the
+** read arrived. Reads that arrive while a round is in progress share the next
+** round. Between distant members it begins early, so that they do not wait for
+** two round trips:
 **
-**   reads   a b        c d e
-**   round   ──7──────┐ ──8──────┐
-**   answers      7 7 ▼      8 8 ▼       serves a b; then c d e
+**   reads   a b  c d e
+**   round      ──7─────────────▼           serves a b
+**   round             ──8─────────────▼    serves c d e
 **
 ** A follower asks the leader for such a confirmed commit index (the read
 ** index), with one message for all waiting reads, and then serves the reads
@@ -28,6 +30,11 @@
 #include "raft/state.h"
 
 #define READ_CONTEXT_MAX (((uint64_t)1 << 53) - 1)
+/* Rounds that reads may begin within one round trip. An answer renews a lease
+** only if its round is among the last RAFT_ROUNDS. */
+#define ROUNDS_PER_TRIP (RAFT_ROUNDS / 2)
+/* Below this round trip, more rounds would cost CPU time and gain little. */
+#define OVERLAP_MIN_US (4 * RAFT_MILLISECOND)
 
 static uint64_t progress_round (const struct raft_progress *progress) {
   return progress->round;
@@ -96,17 +103,50 @@ void raft_maybe_confirm_reads (struct raft *raft) {
   }
 }
 
-void raft_maybe_start_round (struct raft *raft) {
-  if (raft->read_count == 0 || raft->reads[0].round != 0) {
-    return; /* no reads wait, or a heartbeat round is in progress */
+/* Returns whether a round that begins now would get any reads. Those without a
+** round are at the end of the queue. */
+static bool reads_need_round (const struct raft *raft) {
+  if (raft->read_count == 0 || raft->reads[raft->read_count - 1].round != 0) {
+    return false;
   }
   if (raft->commit < raft->term_start) {
+    return false;
+  }
+  return raft->reads[0].round == 0
+         || (raft->options.old_rules & RAFT_OLD_ROUNDS) == 0;
+}
+
+/* Assigns the reads that need a round to the one that is about to begin. */
+void raft_reads_join_round (struct raft *raft) {
+  if (!reads_need_round (raft)) {
     return;
   }
-  for (size_t i = 0; i < raft->read_count; i++) {
+  for (size_t i = raft->read_count; i-- > 0 && raft->reads[i].round == 0;) {
     raft->reads[i].round = raft->round + 1;
     raft->reads[i].index = raft->commit;
     raft->reads[i].since = raft->now;
+  }
+}
+
+/* Lets the next round begin before those in flight have ended. Their number is
+** limited, because the majority may be slower than measured, or unreachable. */
+static void hasten_heartbeat (struct raft *raft) {
+  raft_time trip_us = raft->timing.own.round_trip_us;
+  raft_time due = raft->round_began[raft->round % RAFT_ROUNDS]
+                  + trip_us / ROUNDS_PER_TRIP;
+  if (trip_us >= OVERLAP_MIN_US && due < raft->heartbeat_deadline
+      && raft->round - raft->reads[0].round < ROUNDS_PER_TRIP) {
+    raft->heartbeat_deadline = due > raft->now ? due : raft->now;
+  }
+}
+
+void raft_maybe_start_round (struct raft *raft) {
+  if (!reads_need_round (raft)) {
+    return;
+  }
+  if (raft->reads[0].round != 0) {
+    hasten_heartbeat (raft);
+    return;
   }
   raft_broadcast_heartbeat (raft);
   raft_maybe_confirm_reads (raft); /* a single member is its own majority */

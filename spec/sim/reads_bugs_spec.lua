@@ -35,4 +35,27 @@ describe("sim: stale reads", function()
       error("3000 seeds, and no stale read was found")
     end)
   end
+
+  -- Leadership moves while the answers to the latest round are on a slow link.
+  local LATE_ANSWERS = { settings = 7, members = 3, clients = 20, reads = 700,
+    keys = 1, operation_us = 60000, deadline_us = 100000, heartbeat_us = 500000,
+    election_us = 1500000, check_quorum_us = 3000000, sync_max_us = 1000,
+    fault_us = 40000, fault_length_us = 200000, transfer = 10, slow_link = 20,
+    one_way = 5, slow_link_us = 900000, duration_us = 6000000, calm_us = 0 }
+
+  if probe.bugs then
+    it("are found with read_joins_begun_round, and not without", function()
+      for seed = 30, 3000 do
+        local options = sim.mix(LATE_ANSWERS, { seed = seed })
+        assert.is_true(sim.run(options).ok)
+        options.bug = "read_joins_begun_round"
+        local result = sim.run(options)
+        if not result.ok then
+          assert.equal("linearizable", result.violation.name)
+          return
+        end
+      end
+      error("3000 seeds, and no stale read was found")
+    end)
+  end
 end)

@@ -160,6 +160,42 @@ describe("replica: the blocks of a snapshot", function ()
       assert.is_true(all <= 20 + window, all) -- unanswered blocks are resent
     end
   end)
+
+  -- Returns the results of 'lagging' once the first of 20 blocks are sent.
+  local function sending()
+    local made, leader, away = lagging(80, 16000, { snapshot_window = 8,
+      snapshot_rate = 4 * 1024 * 1024 })
+    made:run(2e6)
+    harness.cut_off(made, away, false)
+    for _ = 1, 1000 do
+      made:run(1000)
+      if made:status(leader).blocks_sent >= 3 then
+        return made, leader, away
+      end
+    end
+    error("no blocks were sent")
+  end
+
+  it("are not repeated after late acknowledgements", function ()
+    local made, leader, away = sending()
+    made:hold_disk(away, true)
+    made:run(15e5)
+    made:hold_disk(away, false)
+    made:run(5e6)
+    assert.equal(made:status(leader).snapshot, made:status(away).base)
+    assert.equal(20, made:status(leader).blocks_sent)
+  end)
+
+  it("are verified if they were read ahead", function ()
+    local made, leader, away = lagging(80, 16000)
+    made:run(2e6)
+    local name = ("snapshot-%016d"):format(made:status(leader).snapshot)
+    assert(made:flip(leader, name, 5 * 65536 + 9000))
+    harness.cut_off(made, away, false)
+    made:run(9e6)
+    assert.same(harness.applied(made, leader), harness.applied(made, away))
+    assert.matches("block at offset 328232 is damaged", made:traces())
+  end)
 end)
 
 describe("replica: the rate limit of a snapshot", function ()
