@@ -35,6 +35,20 @@ describe("a first service", function()
     return message
   end
 
+  it("gets a hint if it defines a command in S.commands", function()
+    assert.matches("s.lua:4: .*; define a command as S.command:NAME",
+      load_error(write "function S.commands:book() end"))
+  end)
+
+  it("gets a hint if its instance cannot reach apply", function()
+    for _, new in ipairs { "function M.new() return setmetatable({}, M) end",
+      "M.__index = M function M:new() return setmetatable({}, self) end" } do
+      local text = "local M = { apply = type } " .. new .. " return M"
+      assert.matches("M.__index = M, and let M.new (not M:new)",
+        load_error(dir:write("m.lua", text)), 1, true)
+    end
+  end)
+
   it("gets a hint if it defines a query in S.query", function()
     assert.matches("s.lua:4: .*; define a query as S.question:NAME",
       load_error(write "function S.query:owner() end"))

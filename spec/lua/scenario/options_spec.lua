@@ -43,7 +43,8 @@ describe("raft.scenario: a mistake in the options #long", function()
       in_file "run = print, options = { los = 3 }" },
     { "FILE:1: raft.scenario: expected a table of options, got nothing",
       'return require "raft".scenario()' },
-    { "FILE: expected the file to return raft.scenario { … }, got nothing",
+    { "FILE: expected the file to return raft.scenario { … } or a machine,"
+      .. " got nothing",
       "" },
     { 'FILE:2: raft.nemesis has no "partitoin", did you mean "partition"?',
       in_file "workload = {}, nemesis = raft.nemesis.partitoin {}" },
