@@ -3,17 +3,17 @@
 -- project.lua - finds the files of luaraft test, and keeps new failures where
 -- it will find them.
 
-local Source = require "raft.cli.begin.dev.source"
-local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local kind = require "raft.scenario.kind"
+local machines = require "raft.cli.test.test.machines"
 local ordered = require "raft.ordered"
+local outline = require "raft.cli.test.test.outline"
 local output = require "raft.support.output"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
+local scenario_program = require "raft.scenario.program"
 local shell = require "raft.support.shell"
-local source = require "raft.support.user_code.source"
 local subject = require "raft.machine.subject"
 
 local project = {}
@@ -26,19 +26,33 @@ local project = {}
 ---@field machine string? of a kept failure: the name of its machine's file
 ---@field verdict string? it cannot run: "skipped" or "error"
 ---@field text string? why
+---@field command string? would test a file that is not tested
+---@field as_written boolean? a scenario that gets no stricter flags
 
-local DEPTH_MAX = 8 -- of directories; a link may lead upwards
+local DEPTH_MAX = 9 -- of directories
+local PARTS = { "kept", "specs", "machines", "scenarios", "untested" }
+local FIXTURE = "%f[%w]fixtures?/"
+local FOREIGN = { lua_modules = true, node_modules = true }
+local FOR_TESTS = { scenarios = true, spec = true, test = true, tests = true }
 
-local function list_lua(folder, depth, paths)
+-- 'above' has the directories that are being listed: a link may lead upwards.
+local function list_lua(folder, depth, paths, above)
   local names = core.file_list(folder .. ".") or {}
+  local identity = select(2, core.file_look(folder .. ".")) or folder
+  above[identity] = true
   table.sort(names)
   for _, name in ipairs(names) do
-    if name:find "^[^.].*%.lua$" then
-      table.insert(paths, folder .. name)
-    elseif name:find "^[^.]" and depth > 0 then
-      list_lua(folder .. name .. "/", depth - 1, paths)
+    local path = folder .. name
+    local what, target = core.file_look(path)
+    if what == "file" and name:find "^[^.].*%.lua$" then
+      table.insert(paths, path)
+    elseif what == "directory" and name:find "^[^.]" and depth > 0
+       and not (FOREIGN[name] or above[target])
+       and not core.file_look(path .. "/.git") then
+      list_lua(path .. "/", depth - 1, paths, above)
     end
   end
+  above[identity] = nil
   return paths
 end
 
@@ -50,7 +64,7 @@ function project.name(path)
 end
 
 -- Adds a spec or a scenario. Otherwise returns false, and any module it is.
-local function add_test(found, path)
+local function add_test(found, path, as_written)
   local name = project.name(path)
   if name:find "_spec[-%d]*$" then
     local machine = name:match "^(.*)_found_spec"
@@ -66,36 +80,92 @@ local function add_test(found, path)
   local own = loaded.options
   local is_kept = loaded.is_partial or own.schedule or own.of
   table.insert(is_kept and found.kept or found.scenarios, { path = path,
-    options = own, machine = loaded.is_partial and project.name(own.machine) })
+    options = own, as_written = as_written,
+    machine = loaded.is_partial and project.name(own.machine) })
   return true
 end
 
--- A machine that does not start has no failing calls, so nothing is kept.
-local function start_problem(machine, options)
-  local _, message = bare.read({ machine = machine, options = options }, nil,
-    function() return true end)
-  return message and bare.reason(message)
+-- Records the strings in a test, since a spec cannot be asked for its files.
+local function add_names(named, path)
+  local text = (input.read(path) or ""):gsub("upgrade_from%s*=%s*%S+", "")
+  local is_plain = text:find "sandbox%s*=%s*false"
+  for name in text:gmatch "[\"'][./]*([^\"'\n]+)" do
+    named[name] = is_plain and "plain" or named[name] or "sandbox"
+  end
 end
 
--- Only its text tells a broken machine from a script, which must not be run.
-local function is_broken(path)
-  local text = input.read(path) or ""
-  return not source.compile(path) or text:find "raft%.service%f[%W]"
-    or text:find "function [%w_]+[.:]apply%("
+-- Says why a scenario outside scenarios/ must not run, and by which command.
+local function obstacle_of(file, top, named)
+  if top and not FOR_TESTS[top] or file.path:find(FIXTURE) then
+    return "a scenario in another directory"
+  elseif top ~= "spec" and named[file.path] then
+    return "a spec names it"
+  end
+  ---@type any
+  local loaded = (file.is_scenario or top == "spec" and not file.needs_host)
+    and scenario_file.load(file.path)
+  if not scenario.is(loaded) then
+    return (top or file.needs_host or not file.is_scenario)
+      and "it does not load as a scenario"
+  end
+  local own = loaded.options
+  if top ~= "spec" and (own.driver or own.apps
+     or own.program and not scenario_program.is_lua(own.program)) then
+    return "it needs real processes", "luaraft chaos %s"
+  elseif not top and (loaded.is_partial or own.schedule or own.of
+     or loaded.driven and loaded.driven.seed) then
+    return "a saved run"
+  end
 end
 
-local function add_machines(found, options)
-  local machines, problems = Source.list()
-  for _, path in ipairs(machines) do
-    problems[path] = start_problem(path, options)
-    if not problems[path] then
-      table.insert(found.machines, { path = path, machine_options = options })
+-- Adds a scenario. Returns any other file, since it may be a machine.
+local function add_scenario(found, path, named)
+  local file, top = outline.of(path), path:match "^(.-)/"
+  if top ~= "scenarios" or path:find(FIXTURE) then
+    if not file.is_scenario and (file.has_ended
+       or not file.text:find "%.scenario[\"')%s]*[({]") then
+      return file
+    end
+    local why, command = obstacle_of(file, top, named)
+    if why then
+      return table.insert(found.untested, machines.untested(path, why, command))
     end
   end
-  for path, message in ordered.pairs(problems) do
-    table.insert(found.machines, { path = path, verdict = is_broken(path)
-      and "error" or "skipped", text = "not a working machine: " .. message })
+  local is_test, module = add_test(found, path,
+    top ~= "scenarios" and top ~= "spec")
+  if not is_test then -- sim says why a file does not load
+    table.insert(found.scenarios, { path = path, text = "it is no scenario",
+      verdict = (module or kind.of(path)) and "skipped" or nil })
   end
+end
+
+-- Adds the specs and scenarios of the project, and returns its other files.
+local function add_tests(found, paths)
+  local rest, others, named = {}, {}, {}
+  for _, path in ipairs(paths) do
+    local top = path:match "^(.-)/"
+    if not path:find "_spec[-%d]*%.lua$" then
+      table.insert(rest, path)
+    elseif top == "spec" or top == "scenarios"
+       or path:find "_spec%.lua$" and (not top or FOR_TESTS[top]) then
+      add_test(found, path)
+      add_names(named, path)
+    end
+  end
+  for _, path in ipairs(rest) do
+    others[#others + 1] = add_scenario(found, path, named)
+  end
+  for _, file in ipairs(found.scenarios) do
+    add_names(named, file.path)
+  end
+  for _, file in ipairs(others) do
+    local module = file.path:gsub("^src/", ""):gsub("^lua/", "")
+      :gsub("%.lua$", ""):gsub("/init$", ""):gsub("/", ".")
+    file.named = named[file.path] or named[module]
+    file.is_fixture = FOR_TESTS[file.path:match "^(.-)/"]
+      or file.path:find(FIXTURE) ~= nil
+  end
+  return others
 end
 
 local function add_named(found, path, options)
@@ -104,7 +174,8 @@ local function add_named(found, path, options)
   if what == "options" then
     return table.insert(found.scenarios, { path = path })
   end
-  local problem = not what and loaded or start_problem(machine or path, options)
+  local problem = not what and loaded
+    or machines.start_problem(machine or path, options)
   table.insert(found.machines, { path = path, machine_options = options,
     verdict = problem and "error", text = problem })
 end
@@ -112,30 +183,22 @@ end
 --- Sorts files into the parts of the test. A machine brings its kept failures.
 ---@param paths string[] none: all of the current directory
 ---@param options any for the machines
----@return table<"kept"|"specs"|"machines"|"scenarios", raft.cli.test.File[]>
+---@return table<string, raft.cli.test.File[]> found kept, specs, machines,
+--- scenarios and untested
 function project.find(paths, options)
-  local all = { kept = {}, specs = {}, machines = {}, scenarios = {} }
-  local listed = list_lua("", 0, {})
-  for _, folder in ipairs { "spec/", "test/", "tests/" } do
-    list_lua(folder, DEPTH_MAX, listed)
-  end
-  for _, path in ipairs(listed) do
-    if path:find "^spec/" or path:find "_spec%.lua$" then
-      add_test(all, path)
-    end
-  end
-  for _, path in ipairs(list_lua("scenarios/", DEPTH_MAX, {})) do
-    local is_test, module = add_test(all, path)
-    if not is_test then -- sim says why a file does not load
-      table.insert(all.scenarios, { path = path, text = "it is no scenario",
-        verdict = (module or kind.of(path)) and "skipped" or nil })
-    end
+  local all, found = {}, {}
+  for _, part in ipairs(PARTS) do
+    all[part], found[part] = {}, {}
   end
   if not paths[1] then
-    add_machines(all, options)
+    machines.add(all, add_tests(all, list_lua("", DEPTH_MAX, {}, {})), options)
+    table.sort(all.untested, function(a, b) return a.path < b.path end)
     return all
   end
-  local found = { kept = {}, specs = {}, machines = {}, scenarios = {} }
+  add_tests(all, list_lua("", 0, {}, {}))
+  for folder in ordered.pairs(FOR_TESTS) do
+    add_tests(all, list_lua(folder .. "/", DEPTH_MAX, {}, {}))
+  end
   for _, path in ipairs(paths) do
     if not add_test(found, path) then
       add_named(found, path, options)

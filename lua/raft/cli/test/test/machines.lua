@@ -1,0 +1,153 @@
+-- SPDX-License-Identifier: MIT
+--
+-- machines.lua - decides which machines of a project luaraft test runs.
+
+local bare = require "raft.machine.bare"
+local shell = require "raft.support.shell"
+local source = require "raft.support.user_code.source"
+local tables = require "raft.support.tables"
+local version = require "raft.upgrade.version"
+
+local machines = {}
+
+---@class raft.cli.test.Candidate: raft.cli.test.Outline
+---@field is_fixture boolean?
+---@field named "sandbox"|"plain"|nil how a spec or scenario uses it
+---@field loads boolean? in a machine's sandbox
+---@field problem string? why it does not load or start
+
+local LOAD_INSTRUCTIONS = 10000000 -- as in sim; a script may loop for ever
+
+--- Says why a machine does not start. No call fails then, so nothing is kept.
+---@param machine string
+---@param options any
+---@return string?
+function machines.start_problem(machine, options)
+  local _, message = bare.read({ machine = machine, options = options }, nil,
+    function() return true end)
+  return message and bare.reason(message)
+end
+
+--- Makes the entry of a file that is only named.
+---@param path string
+---@param why string
+---@param command string? that would test it, with %s for the path
+---@return raft.cli.test.File
+function machines.untested(path, why, command)
+  return { path = path, verdict = "skipped", text = why, command = (command
+    or "luaraft test %s"):format(shell.typed((path:gsub("^%-", "./-")))) }
+end
+
+local function open(file, options)
+  local code, message = bare.read({ machine = file.path, describes = true,
+    instructions = LOAD_INSTRUCTIONS }, nil,
+    function(handle) return handle:code() end)
+  if not code then
+    file.problem = bare.reason(message)
+    return
+  end
+  file.loads, file.problem = true, machines.start_problem(file.path, options)
+  for name, text in pairs(version.decode(code).sources) do
+    file.required[text] = name ~= "" or nil
+  end
+end
+
+local function defines(text, name)
+  return text:find("function%s[%w_.:]-%f[%w_]" .. name .. "%s*%(")
+    or text:find("[.{,\"']%s*" .. name .. "[\"'%]%s]*=[^=]")
+    or text:find("%s" .. name .. "%s*=%s*function")
+end
+
+local function is_machine(file)
+  local text = file.text
+  return not file.problem or file.is_service
+    or not file.is_library and defines(text, "apply") and defines(text, "new")
+    or not file.has_ended and (text:find "function [%w_]+%.command[.:]"
+      or text:find "require[%s(]*[\"']raft%.service[\"']")
+end
+
+-- In the top directory, less evidence makes a file an error.
+local function is_broken_at_top(file)
+  return file.problem and not file.path:find "/"
+    and (not source.compile(file.path) or file.text:find "raft%.service%f[%W]"
+      or file.text:find "function [%w_]+[.:]apply%(")
+end
+
+-- Returns 0 for the top directory, more for a less likely place of the
+-- project's own machine, and nothing for other places.
+local function rank_of(file)
+  local _, depth = file.path:gsub("/", "")
+  if file.is_fixture then
+    return nil
+  elseif depth == 0 or file.path:find "^src/" or file.path:find "^lua/" then
+    return depth
+  end
+  return file.named and depth + 100
+end
+
+local function is_chosen(file, all)
+  local rank = rank_of(file)
+  for _, other in ipairs(rank and all or {}) do
+    local better = rank_of(other) or rank
+    if better < rank and (better == 0 -- or the file may be an old copy:
+       or other.path:match "[^/]*$" == file.path:match "[^/]*$") then
+      return false
+    end
+  end
+  return rank ~= nil
+end
+
+-- A correct machine may need more than its path. Returns why, and the command.
+local function needs_of(file, options)
+  local is_below = file.path:find "/"
+  if file.problem and file.needs_host and not file.is_service
+     or is_below and file.named == "plain" then
+    return "it needs more than the sandbox", "luaraft sim %s --no-sandbox"
+  elseif is_below and not file.loads and file.needs_root then
+    return file.problem, "git init && luaraft test %s"
+  elseif file.loads and file.problem and options == nil
+     and (file.text:find ":init%s*%(%s*%a"
+       or file.text:find "new[%s=]*%a*%s*%(%s*%l") then
+    return file.problem, "luaraft test %s --machine-options JSON"
+  end
+end
+
+--- Adds each machine to found.machines or found.untested.
+---@param found table<string, raft.cli.test.File[]>
+---@param candidates raft.cli.test.Candidate[]
+---@param options any for the machines
+function machines.add(found, candidates, options)
+  local all, chosen, is_part = {}, {}, {}
+  for _, file in ipairs(candidates) do
+    open(file, options)
+    if is_machine(file) then
+      table.insert(all, file)
+    end
+  end
+  for _, file in ipairs(candidates) do
+    chosen[file] = is_machine(file) and is_chosen(file, all)
+    if chosen[file] or file.loads and rank_of(file) == 0 then
+      tables.update(is_part, file.required)
+    end
+  end
+  for _, file in ipairs(candidates) do
+    local why, command = needs_of(file, options)
+    if is_part[file.text] then
+      why = "another file requires it"
+    elseif is_broken_at_top(file) then
+      why, chosen[file] = nil, true
+    elseif not chosen[file] then
+      why = file.is_fixture and "a fixture" or "a machine in another directory"
+    end
+    if why and is_machine(file) then
+      table.insert(found.untested, machines.untested(file.path, why, command))
+    elseif not why or rank_of(file) == 0 and not is_part[file.text] then
+      table.insert(found.machines, { path = file.path,
+        machine_options = options,
+        verdict = file.problem and (chosen[file] and "error" or "skipped"),
+        text = file.problem and "not a working machine: " .. file.problem })
+    end
+  end
+end
+
+return machines

@@ -1,0 +1,106 @@
+-- SPDX-License-Identifier: MIT
+--
+-- outline.lua - finds out what an unknown Lua file returns and requires.
+--
+-- The file may be a script. The globals of a scenario would let it reach files
+-- and clusters through luaraft's modules, so here those are stubs.
+
+local code = require "raft.machine.code"
+local files = require "raft.machine.files"
+local guard = require "raft.machine.guard"
+local limits = require "raft.support.user_code.limits"
+local scenario_file = require "raft.scenario.file"
+local semantics = require "raft.machine.semantics"
+local source = require "raft.support.user_code.source"
+
+local outline = {}
+
+---@class raft.cli.test.Outline
+---@field path string
+---@field text string
+---@field required table<string, true> the texts of its modules
+---@field has_ended boolean? without an error
+---@field is_scenario boolean?
+---@field is_service boolean? it returns one, or makes one and returns nothing
+---@field is_library boolean? what it returns is unlike a plain machine
+---@field needs_host boolean? it uses what no machine in the sandbox has
+---@field needs_root boolean? a member would not find a module of the project
+
+local LIMIT = { instructions = 1000000, bytes = 2 ^ 28, patience = 1 }
+local ROOTS = "?.lua;?/init.lua;src/?.lua;src/?/init.lua;lua/?.lua;"
+  .. "lua/?/init.lua"
+
+-- Each call of a stub gives the stub, and so does each name that it lacks.
+local function stub(fields)
+  local function itself() return fields end
+  local function get(_, key) return type(key) == "string" and fields or nil end
+  return setmetatable(fields, { __call = itself, __concat = itself,
+    __newindex = itself, __index = get })
+end
+
+local function find_module(self, name)
+  if semantics.ASKED[name] or name == "raft.atomic" or name == "raft.ordered"
+  then
+    return nil
+  end
+  local text, path = code.from_files({ machine = self.path, sandbox = true },
+    package.path).read(name)
+  if text then
+    return not name:find "^raft%." and path
+  end
+  path = not name:find "^raft%." and files.search(name, ROOTS)
+  if path then
+    self.needs_root = true
+  elseif package.loaded[name]
+     or files.search(name, package.path .. ";" .. package.cpath) then
+    self.needs_host = true
+  end
+  return path
+end
+
+---@param path string
+---@return raft.cli.test.Outline
+function outline.of(path)
+  local self = { path = path, text = source.read(path) or "", required = {} }
+  local env, depth, has_made = scenario_file.environment "./", 0, false
+  local function use_host() self.needs_host = true end
+  local scenario, service = stub { run = use_host, check = use_host }, stub {}
+  local loaded = { ["raft.scenario"] = scenario, ["raft.drive"] = scenario,
+    raft = stub { scenario = scenario, node = use_host, client = use_host },
+    ["raft.services"] = service,
+    ["raft.service"] = stub { new = function()
+      has_made = has_made or depth == 0
+      return service
+    end } }
+  local function run(text, name)
+    return assert(guard.compile(text, "@" .. path, env))(name)
+  end
+  function env.require(name)
+    if not loaded[name] then
+      loaded[name] = stub {}
+      local found = find_module(self, name)
+      if found then
+        local text = assert(source.read(found))
+        self.required[text], depth = true, depth + 1
+        loaded[name] = run(text, name) or true
+        depth = depth - 1
+      end
+    end
+    return loaded[name]
+  end
+  function env.getmetatable(value) -- that of strings is ours too
+    return type(value) == "table" and getmetatable(value) or nil
+  end
+  env.io = setmetatable({}, { __index = use_host })
+  env.os, env.print, env.raft = env.io, stub {}, stub {}
+  local ok, value = limits.call(LIMIT, "@" .. path, function()
+    return run(self.text)
+  end)
+  self.has_ended, self.is_scenario = ok, rawequal(value, scenario)
+  self.is_service = rawequal(value, service) or has_made and not (ok and value)
+  self.is_library = ok and (type(value) == "function" or type(value) == "table"
+    and not (rawget(value, "new") or rawget(value, "apply")))
+  return self
+end
+
+return outline

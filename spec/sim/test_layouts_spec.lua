@@ -1,0 +1,231 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft test in projects of several layouts. Each machine and scenario is
+-- tested or named. The fast specs ask only what would run.
+
+local json = require "raft.support.json"
+local sim_command = require "spec.support.sim_command"
+
+-- Each file is correct until its GOOD becomes BAD.
+local GOOD, BAD = "(1 + 1)", "(1 + 2)"
+local HANDLERS = [[
+function S:init() self.count = 0 end
+function S.command:add() self.count = (self.count + 1) % (1 + 1) end
+require("raft.service").invariant(S, "small", function(self)
+  return self.count < 2
+end)
+return S]]
+local SERVICE = 'local S = require("raft.service").new()\n' .. HANDLERS
+local PLAIN = [[
+local M = {}
+M.__index = M
+M.new = function() return setmetatable({}, M) end
+M.apply = function() return 1 end
+return M]]
+local SPEC = 'it("adds", function() assert.equal(2, (1 + 1)) end)'
+local BASE = 'return require("raft.service").new'
+
+local function scenario(fields)
+  return ('return require("raft").scenario { seed = 1, %s run = function()'
+    .. " assert((1 + 1) == 2) end }"):format(fields or "")
+end
+
+local function with(module)
+  return ("require %q\n"):format(module) .. SERVICE
+end
+
+-- A row has a path, its text, and what becomes of the file, if anything.
+local LAYOUTS = {
+  { name = "a flat project",
+    { "shop.lua", SERVICE, "machines" },
+    { "split.lua", scenario(), "scenarios" },
+    { "shop_spec.lua", SPEC, "specs" },
+    { "shop-1-small.lua", [[return require("raft.drive").scenario {
+      machine = "shop.lua", steps = {} }]], "untested" },
+    { "src/shop_v1.lua", SERVICE, "untested" },
+    { "lua_modules/share/a.lua", SERVICE },
+    { ".cache/a.lua", SERVICE },
+    { "luaraft/.git", "gitdir: elsewhere" },
+    { "luaraft/a.lua", SERVICE } },
+  { name = "a project with src/",
+    { "src/shop.lua", SERVICE, "machines" },
+    { "src/before/shop.lua", SERVICE, "untested" },
+    { "v1/shop.lua", SERVICE, "untested" },
+    { "scenarios/a.lua", scenario 'machine = "../v1/shop.lua",', "scenarios" },
+    { "spec/a_spec.lua", 'local _ = "spec/bad.lua"\n' .. SPEC, "specs" },
+    { "spec/bad.lua", "typo()\n" .. SERVICE, "untested" },
+    { "spec/fixtures/syntax.lua", "return (" },
+    { "spec/fixtures/fails.lua", scenario(), "untested" } },
+  { name = "a rock",
+    { ".git/HEAD", "" },
+    { "lua/shop/init.lua", with "shop.rules", "machines" },
+    { "lua/shop/rules.lua", "return { most = 2 }" },
+    { "lua/shop/client.lua", "return { new = function() return {} end }" },
+    { "lua/shop/unused.lua", BASE },
+    { "test/split.lua", scenario(), "scenarios" },
+    { "examples/split.lua", scenario(), "untested" } },
+  { name = "services with shared parts",
+    { "app/post.lua", with "bank", "machines" },
+    { "app/mail.lua", 'local S = require "base" ()\n' .. HANDLERS, "machines" },
+    { "app/bank.lua", SERVICE, "untested" },
+    { "app/base.lua", BASE },
+    { "app/draft.lua", PLAIN, "untested" },
+    { "spec/a_spec.lua", 'local _ = "app.mail"\n' .. SPEC, "specs" },
+    { "tests/a.lua", scenario 'machine = "../app/post.lua",', "scenarios" } },
+  { name = "a project with its own .busted",
+    { ".busted", 'return { default = { ROOT = { "checks" }, pattern = "_t" } }'
+      },
+    { "checks/shop_t.lua", SPEC, is_run = true },
+    { "src/shop.lua", SERVICE, "machines" } },
+  { name = "a machine beside scripts",
+    { "shop.lua", SERVICE, "machines" },
+    { "write.lua", 'io.open("ran", "w"):close()', "skipped" },
+    { "shell.lua", 'require("raft.support.shell").run "touch ran"', "skipped" },
+    { "spec/setup.lua", 'require("raft.support.shell").run "touch ran"' },
+    { "loop.lua", "while true do pcall(function() while true do end end) end",
+      "skipped" },
+    { "bin/strings.lua", 'print "noise" getmetatable("").__index = nil' },
+    { "show.lua", 'print(require("shop").version)', "skipped" },
+    { "move.lua", "local new = arg[1] local apply = arg[2]", "skipped" },
+    { "classes.lua", PLAIN:gsub("return M", "return { M }") .. "", "skipped" },
+    { "proxy.lua", 'require "raft.client"\n' .. PLAIN, "untested" },
+    { "runs.lua", scenario():gsub("return", "local s =") .. " s:run() return s",
+      "untested" },
+    { "redis.lua", scenario 'driver = "redis",', "untested" } },
+}
+
+local FIND = [[
+local found = require("raft.cli.test.test.project").find {}
+local fates, commands = {}, {}
+for part, list in pairs(found) do
+  for _, file in ipairs(list) do
+    assert(not fates[file.path], file.path)
+    fates[file.path] = part ~= "untested" and file.verdict or part
+    commands[file.path] = file.command
+  end
+end
+print(require("raft.support.json").encode { fates, commands })]]
+
+describe("luaraft test #once", function()
+  local project
+
+  before_each(function() project = sim_command.open() end)
+  after_each(function() project:close() end)
+
+  local function write(rows)
+    for _, row in ipairs(rows) do
+      if row[1]:find "/" then
+        project:shell("mkdir -p " .. row[1]:match "^.*/")
+      end
+      project:write(row[1], row[2])
+    end
+  end
+
+  -- Checks what becomes of each file. Returns the commands of the untested.
+  local function check(rows)
+    write(rows)
+    project:write(".find", FIND)
+    local code, out, err = project:shell(project:words():match "%S+"
+      .. " .find && test ! -e ran")
+    assert.same({ 0, "" }, { code, err })
+    local expected, found = {}, select(2, assert(json.decode(out)))
+    for _, row in ipairs(rows) do
+      expected[row[1]] = row[3]
+    end
+    assert.same(expected, found[1])
+    return found[2]
+  end
+
+  local function test()
+    local _, cpath = project:shell 'printf %s "$LUA_CPATH"'
+    write { { ".bin/luaraft", ("#!/bin/sh\nLUA_CPATH='%s' exec %s \"$@\"\n")
+      :format(cpath, project:words()) } }
+    local code, out, err = project:shell
+      "chmod +x .bin/luaraft; PATH=$PWD/.bin:$PATH; luaraft test --time 1s"
+    return code, out .. err
+  end
+
+  for _, layout in ipairs(LAYOUTS) do
+    it("sorts the files of " .. layout.name, function() check(layout) end)
+
+    it("finds or names each bug of " .. layout.name .. " #full", function()
+      local tested = {}
+      write(layout)
+      local function plant(row)
+        project:write(row[1], (row[2]:gsub(GOOD:gsub("%p", "%%%0"), BAD)))
+      end
+      for _, row in ipairs(layout) do
+        if row.is_run or row[3] and row[3]:find "s$" then
+          table.insert(tested, row)
+        else
+          plant(row)
+        end
+      end
+      local code, text = test()
+      assert.equal(0, code, text)
+      for _, row in ipairs(layout) do
+        if row[3] == "untested" then
+          assert.matches("luaraft %a+ " .. row[1]:gsub("%p", "%%%0"), text)
+        end
+      end
+      for _, row in ipairs(tested) do
+        project:close() -- with the failure that it has kept
+        project = sim_command.open()
+        write(layout)
+        plant(row)
+        code, text = test()
+        assert.equal(1, code, row[1] .. "\n" .. text)
+      end
+    end)
+  end
+
+  for _, folder in ipairs { "", "src/" } do
+    it("refuses a broken machine of any style in ./" .. folder, function()
+      local shared = 'local S = require "base" ()\n'
+      check {
+        { folder .. "base.lua", BASE },
+        { folder .. "a.lua", shared .. "S.comand.x = 1 return S", "error" },
+        { folder .. "b.lua", shared, "error" },
+        { folder .. "c.lua", "typo()\n" .. PLAIN, "error" },
+        { folder .. "d.lua", PLAIN:gsub("__index", "index") .. "", "error" },
+        { folder .. "e.lua", with "missing", "error" },
+        { folder .. "f.lua", SERVICE .. " end", "error" },
+        { folder .. "g.lua", SERVICE:gsub("= 0", "= typo()") .. "", "error" } }
+    end)
+  end
+
+  it("names the command for a machine that needs more", function()
+    local commands = check {
+      { "src/a b.lua", SERVICE:gsub("init%(%)", "init(o) self.n = o.n") .. "",
+        "untested" },
+      { "src/log.lua", 'io.open "log"\n' .. PLAIN, "untested" },
+      { "src/db.lua", PLAIN, "untested" },
+      { "a.lua", scenario 'machine = "src/db.lua", sandbox = false,',
+        "scenarios" },
+      { "b.lua", scenario 'driver = "redis",', "untested" },
+      { "lua/shop/main.lua", with "shop.rules", "untested" },
+      { "lua/shop/rules.lua", "return {}" } }
+    assert.same({
+      ["src/a b.lua"] = "luaraft test 'src/a b.lua' --machine-options JSON",
+      ["src/log.lua"] = "luaraft sim src/log.lua --no-sandbox",
+      ["src/db.lua"] = "luaraft sim src/db.lua --no-sandbox",
+      ["b.lua"] = "luaraft chaos b.lua",
+      ["lua/shop/main.lua"] = "git init && luaraft test lua/shop/main.lua",
+    }, commands)
+  end)
+
+  it("loses no scenario that is broken, or that a helper makes", function()
+    check {
+      { "typo.lua", scenario "membrs = 3,", "scenarios" },
+      { "tests/typo.lua", "typo()\n" .. scenario(), "untested" },
+      { "tests/make.lua", "return function() " .. scenario() .. " end" },
+      { "tests/made.lua", 'return require "make" ()', "scenarios" },
+      { "tests/fails.lua", scenario(), "untested" },
+      { "tests/a_spec.lua", 'local _ = "tests/fails.lua"', "specs" } }
+  end)
+
+  it("follows no link upwards, and reads no pipe", function()
+    project:shell "mkdir src; ln -s .. src/up; mkfifo src/pipe.lua"
+    check { { "src/shop.lua", SERVICE, "machines" } }
+  end)
+end)
