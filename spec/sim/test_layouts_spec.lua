@@ -199,6 +199,9 @@ describe("luaraft test #once", function()
       { "src/a b.lua", SERVICE:gsub("init%(%)", "init(o) self.n = o.n") .. "",
         "untested" },
       { "src/log.lua", 'io.open "log"\n' .. PLAIN, "untested" },
+      { "src/guess.lua", PLAIN, "untested" },
+      { "src/own.lua", PLAIN:gsub("return M", "M.commands = M.apply %0") .. "",
+        "machines" },
       { "src/db.lua", PLAIN, "untested" },
       { "a.lua", scenario 'machine = "src/db.lua", sandbox = false,',
         "scenarios" },
@@ -209,6 +212,7 @@ describe("luaraft test #once", function()
       ["src/a b.lua"] = "luaraft test 'src/a b.lua' --machine-options JSON",
       ["src/log.lua"] = "luaraft sim src/log.lua --no-sandbox",
       ["src/db.lua"] = "luaraft sim src/db.lua --no-sandbox",
+      ["src/guess.lua"] = "luaraft test src/guess.lua",
       ["b.lua"] = "luaraft chaos b.lua",
       ["lua/shop/main.lua"] = "git init && luaraft test lua/shop/main.lua",
     }, commands)

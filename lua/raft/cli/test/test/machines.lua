@@ -5,6 +5,7 @@
 local bare = require "raft.machine.bare"
 local shell = require "raft.support.shell"
 local source = require "raft.support.user_code.source"
+local subject = require "raft.machine.subject"
 local tables = require "raft.support.tables"
 local version = require "raft.upgrade.version"
 
@@ -16,7 +17,8 @@ local machines = {}
 ---@field loads boolean? in a machine's sandbox
 ---@field problem string? why it does not load or start
 
-local LOAD_INSTRUCTIONS = 10000000 -- as in sim; a script may loop for ever
+local LOAD_INSTRUCTIONS = 10000000 -- as in sim
+local SCRIPT_INSTRUCTIONS = 1000000 -- its loop may build ever longer strings
 
 --- Says why a machine does not start. No call fails then, so nothing is kept.
 ---@param machine string
@@ -38,9 +40,25 @@ function machines.untested(path, why, command)
     or "luaraft test %s"):format(shell.typed((path:gsub("^%-", "./-")))) }
 end
 
+local function defines(text, name)
+  return text:find("function%s[%w_.:]-%f[%w_]" .. name .. "%s*%(")
+    or text:find("[.{,\"']%s*" .. name .. "[\"'%]%s]*=[^=]")
+    or text:find("%s" .. name .. "%s*=%s*function")
+end
+
+local function is_machine(file)
+  local text = file.text
+  return file.loads and not file.problem or file.is_service
+    or not file.is_library and defines(text, "apply") and defines(text, "new")
+    or not file.has_ended and (text:find "function [%w_]+%.command[.:]"
+      or text:find "require[%s(]*[\"']raft%.service[\"']")
+end
+
 local function open(file, options)
+  local may_loop = not (file.has_ended or next(file.required)
+    or is_machine(file))
   local code, message = bare.read({ machine = file.path, describes = true,
-    instructions = LOAD_INSTRUCTIONS }, nil,
+    instructions = may_loop and SCRIPT_INSTRUCTIONS or LOAD_INSTRUCTIONS }, nil,
     function(handle) return handle:code() end)
   if not code then
     file.problem = bare.reason(message)
@@ -50,20 +68,6 @@ local function open(file, options)
   for name, text in pairs(version.decode(code).sources) do
     file.required[text] = name ~= "" or nil
   end
-end
-
-local function defines(text, name)
-  return text:find("function%s[%w_.:]-%f[%w_]" .. name .. "%s*%(")
-    or text:find("[.{,\"']%s*" .. name .. "[\"'%]%s]*=[^=]")
-    or text:find("%s" .. name .. "%s*=%s*function")
-end
-
-local function is_machine(file)
-  local text = file.text
-  return not file.problem or file.is_service
-    or not file.is_library and defines(text, "apply") and defines(text, "new")
-    or not file.has_ended and (text:find "function [%w_]+%.command[.:]"
-      or text:find "require[%s(]*[\"']raft%.service[\"']")
 end
 
 -- In the top directory, less evidence makes a file an error.
@@ -109,6 +113,11 @@ local function needs_of(file, options)
      and (file.text:find ":init%s*%(%s*%a"
        or file.text:find "new[%s=]*%a*%s*%(%s*%l") then
     return file.problem, "luaraft test %s --machine-options JSON"
+  elseif is_below and not file.problem then
+    local own = subject.describe { machine = file.path }
+    if own and not (own.has_commands or own.command[1]) then
+      return "it has no function commands(random), so its calls are guesses"
+    end
   end
 end
 

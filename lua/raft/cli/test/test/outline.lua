@@ -10,6 +10,7 @@ local files = require "raft.machine.files"
 local guard = require "raft.machine.guard"
 local limits = require "raft.support.user_code.limits"
 local scenario_file = require "raft.scenario.file"
+local scenario_program = require "raft.scenario.program"
 local semantics = require "raft.machine.semantics"
 local source = require "raft.support.user_code.source"
 
@@ -21,6 +22,7 @@ local outline = {}
 ---@field required table<string, true> the texts of its modules
 ---@field has_ended boolean? without an error
 ---@field is_scenario boolean?
+---@field is_real any the scenario needs real processes
 ---@field is_service boolean? it returns one, or makes one and returns nothing
 ---@field is_library boolean? what it returns is unlike a plain machine
 ---@field needs_host boolean? it uses what no machine in the sandbox has
@@ -65,6 +67,11 @@ function outline.of(path)
   local env, depth, has_made = scenario_file.environment "./", 0, false
   local function use_host() self.needs_host = true end
   local scenario, service = stub { run = use_host, check = use_host }, stub {}
+  getmetatable(scenario).__call = function(_, given)
+    self.is_real = given.driver or given.apps
+      or given.program and not scenario_program.is_lua(given.program)
+    return scenario
+  end
   local loaded = { ["raft.scenario"] = scenario, ["raft.drive"] = scenario,
     raft = stub { scenario = scenario, node = use_host, client = use_host },
     ["raft.services"] = service,

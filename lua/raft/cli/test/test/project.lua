@@ -12,7 +12,6 @@ local outline = require "raft.cli.test.test.outline"
 local output = require "raft.support.output"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
-local scenario_program = require "raft.scenario.program"
 local shell = require "raft.support.shell"
 local subject = require "raft.machine.subject"
 
@@ -96,7 +95,9 @@ end
 
 -- Says why a scenario outside scenarios/ must not run, and by which command.
 local function obstacle_of(file, top, named)
-  if top and not FOR_TESTS[top] or file.path:find(FIXTURE) then
+  if file.is_real and top ~= "spec" then
+    return "it needs real processes", "luaraft chaos %s"
+  elseif top and not FOR_TESTS[top] or file.path:find(FIXTURE) then
     return "a scenario in another directory"
   elseif top ~= "spec" and named[file.path] then
     return "a spec names it"
@@ -104,15 +105,12 @@ local function obstacle_of(file, top, named)
   ---@type any
   local loaded = (file.is_scenario or top == "spec" and not file.needs_host)
     and scenario_file.load(file.path)
-  if not scenario.is(loaded) then
+  if not scenario.is(loaded) then -- in the top directory, sim reports the error
     return (top or file.needs_host or not file.is_scenario)
       and "it does not load as a scenario"
   end
   local own = loaded.options
-  if top ~= "spec" and (own.driver or own.apps
-     or own.program and not scenario_program.is_lua(own.program)) then
-    return "it needs real processes", "luaraft chaos %s"
-  elseif not top and (loaded.is_partial or own.schedule or own.of
+  if not top and (loaded.is_partial or own.schedule or own.of
      or loaded.driven and loaded.driven.seed) then
     return "a saved run"
   end
@@ -123,7 +121,7 @@ local function add_scenario(found, path, named)
   local file, top = outline.of(path), path:match "^(.-)/"
   if top ~= "scenarios" or path:find(FIXTURE) then
     if not file.is_scenario and (file.has_ended
-       or not file.text:find "%.scenario[\"')%s]*[({]") then
+       or not file.text:find "scenario[\"')%s]*[({]") then
       return file
     end
     local why, command = obstacle_of(file, top, named)
