@@ -72,6 +72,7 @@ local STEPS_MAX, CRASH_STEPS = 24, 2
 local SHORT_JOB = 6
 
 local IDLE_US = 1200 * 1000 -- most polls and heartbeats come more often
+local IDLE_TRIES = 5 -- to find such a time in which no late job ends
 
 local function set_of(list)
   local set = {}
@@ -185,13 +186,22 @@ end
 
 -- Returns the ending of the cell's last attempt, if it matters.
 local function test_cell(tour, cell)
-  local ending = nil
+  local ending, with_repeats = nil, {}
   tour.hosts:order_steps "forget all"
+  tour.hosts:order_steps "repeating 0"
   for _, kinds in ipairs(cell.sweeps) do
     if kinds ~= "request" or #cell.attempts <= SHORT_JOB or cell.is_front
        or cell.app.disk then
       ending = ending or sweep(tour, cell, kinds)
+      if next(tour.hosts:links_that "repeats") then
+        table.insert(with_repeats, kinds)
+      end
     end
+  end
+  -- Repeated requests come last, so that STEPS_MAX leaves them out first.
+  tour.hosts:order_steps "repeating 1"
+  for _, kinds in ipairs(with_repeats) do
+    ending = ending or sweep(tour, cell, kinds)
   end
   if cell.row ~= cell.app.name and not cell.attempts[1] then
     return make_attempt(tour, cell, "cut")
@@ -217,8 +227,27 @@ local function links_during(tour, action)
   return links
 end
 
+-- Lets the relay learn what the application sends without work. The steps of a
+-- late job would count as polls, so the relay starts over after such a job.
+-- Returns the links that a read of the effects uses.
+local function learn_polls(tour)
+  local sender, of_reads = tour.traffic, {}
+  for _ = 1, IDLE_TRIES do
+    local done, pending = sender:count_from(1), sender.pending
+    tour.hosts:order_steps "idle 1"
+    cycle.sleep(tour.cluster, IDLE_US + sender.latency_us)
+    of_reads = links_during(tour, function() sender:look() end)
+    tour.hosts:order_steps "idle 0"
+    sender:look()
+    if sender:count_from(1) == done and sender.pending == pending then
+      break
+    end
+    sender:drain()
+  end
+  return of_reads
+end
+
 -- Links show only when work flows, and one operation may not use all of them.
--- Afterwards the relay learns what the application sends without work.
 local function warm_up(tour)
   local cluster, sender = tour.cluster, tour.traffic
   begin_stage(tour, "looking for links")
@@ -236,12 +265,10 @@ local function warm_up(tour)
     cycle.sleep(cluster, IDLE_US + 2 * sender.latency_us)
   end)
   sender:drain()
-  tour.hosts:order_steps "idle 1"
-  cycle.sleep(cluster, IDLE_US + sender.latency_us)
-  for link in pairs(links_during(tour, function() sender:look() end)) do
+  tour.hosts:order_steps("jobs " .. 2 * tour.burst)
+  for link in pairs(learn_polls(tour)) do
     tour.is_for_reads[link] = not of_jobs[link] or nil
   end
-  tour.hosts:order_steps "idle 0"
   return true
 end
 

@@ -67,6 +67,37 @@ describe("the steps of a job #once", function()
       sweep("request answer delivery", JOB))
   end)
 
+  it("include a request that only an earlier idle time has seen", function()
+    net:order "steps idle 1"
+    net:order "steps idle 0"
+    assert.same({ "COMMIT request 1" }, sweep("request", { "COMMIT", "OK" }))
+  end)
+
+  it("include the repeats of a request, but not of a poll", function()
+    local job = { "POP jobs", "nil", "POP jobs", "#", "BOOK # 1", "1",
+      "BOOK # 2", "2", "save #", "0", "BOOK # 3", "3" }
+    play("none", job)
+    net:order "steps jobs 3"
+    assert.equal("2 answer 1", play("answer", job))
+    sweep("answer delivery", job)
+    assert.equal("repeats 1 1 2", told)
+    net:order "steps repeating 1"
+    assert.same({ "3 answer 1", "1 answer 1" }, sweep("answer delivery", job))
+    net:order "steps forget last"
+    assert.same({ "1 answer 1" }, sweep("answer", job))
+  end)
+
+  it("include only five requests of a loop", function()
+    local job = {}
+    for i = 1, 40 do
+      job[i] = "BOOK #"
+    end
+    play("none", job)
+    net:order "steps jobs 3"
+    net:order "steps repeating 1"
+    assert.equal(5, #sweep("request", job))
+  end)
+
   it("include no poll that finds nothing", function()
     assert.same({}, sweep("request answer delivery", { "POP jobs", "nil" }))
   end)

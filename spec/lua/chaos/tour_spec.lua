@@ -3,6 +3,7 @@
 -- Tests the decisions of nemesis.tour in simulated time, on a model of a worker
 -- that calls the store, and sends heartbeats to the part "stats".
 
+local doubts = require "raft.check.doubts"
 local grid = require "raft.tour.grid"
 local raft = require "raft"
 local tour_run = require "raft.tour.run"
@@ -27,17 +28,25 @@ local function new_hosts(app, on)
     tested = ({ ["forget all"] = 0, ["forget last"] = tested - 1 })[line]
       or tested
     app.knows_polls = app.knows_polls or line == "idle 1"
+    app.repeats = ({ ["repeating 0"] = 0, ["repeating 1"] = on.repeats })[line]
+      or app.repeats
+    if line == "idle 1" and on.idle then
+      on.idle(app)
+    end
   end
   function hosts.trap(_, _, callees, kinds)
     (on.trap or nothing)(kinds)
     assert(app.knows_polls)
-    if callees[#callees] == 1 and tested < (on.steps or 1) then
+    if callees[#callees] == 1 and tested < (on.steps or 1) + app.repeats then
       step = { caller = 4, callee = 1, kind = "answer", words = "",
         has_job = not on.is_between_jobs }
       tested, app.is_cut = tested + 1, true
     end
   end
   function hosts.links_that(_, verb)
+    if verb == "repeats" then
+      return { [4] = on.repeats and { true } }
+    end
     local is_read = verb == "uses" and app.sent == 0
     return { [3] = { not is_read or nil, is_read and on.reads_stats or nil } }
   end
@@ -80,7 +89,9 @@ local function tour(only, on)
   local result, cluster = {}, nil
   local workload = raft.workload.exactly_once {
     call = function(_, id)
-      if cluster:now() >= app.exits_at then -- the bug of a part that stops
+      if id == on.late_id then
+        app.late = id
+      elseif cluster:now() >= app.exits_at then -- the bug of a stopping part
         table.insert(app.jobs, id)
       end
       app.sent = app.sent + 1
@@ -128,6 +139,37 @@ describe("nemesis.tour", function()
     assert.equal(("4"):rep(6), table.concat(hit))
     assert.same({ "ok", 3, 3 }, { result.tour[1].verdict,
       result.tour[1].injections, result.tour[1].mid_job })
+  end)
+
+  it("also kills at repeated requests, within the limit of a cell", function()
+    for steps, injections in pairs { [3] = 5, [23] = 24 } do
+      local _, result = tour({ KILL }, { steps = steps, repeats = 2 })
+      assert.equal(injections, result.tour[1].injections)
+    end
+  end)
+
+  it("learns the polls again after a late job, but not for ever", function()
+    for expected, disturb in pairs {
+      [1] = nothing,
+      [2] = function(app) app.jobs[1], app.late = app.late, nil end,
+      [5] = function(app) app.pending = 1 - app.pending end,
+    } do
+      local tries = 0
+      tour({ KILL }, { late_id = 1004, idle = function(app)
+        tries = tries + 1
+        disturb(app)
+      end })
+      assert.equal(expected, tries)
+    end
+  end)
+
+  it("does not pass without a tested cell, if it has defaults", function()
+    for _, on in ipairs { { steps = 0 }, { steps = 0, defaults = "1.6" } } do
+      local _, result = tour({ KILL }, on)
+      assert.is_nil(result.unknown)
+      assert.equal("untested_cell", result.doubts[1].name)
+      assert.equal(not on.defaults, not doubts.verdict(result, on.defaults))
+    end
   end)
 
   it("counts no step between two jobs", function()

@@ -11,6 +11,8 @@
 --
 -- A link is blocked only when a host takes a step for the second time. So the
 -- host is working off its backlog, and the handshakes of a start do not count.
+-- If a job sends a request N times, later rounds block it at the third time,
+-- and so on up to N + 1.
 
 ---@alias StepKind
 ---| "request"
@@ -23,6 +25,9 @@
 ---@field round string? numbers the lines that 'tell' gets; nil: no tour runs
 ---@field is_idle boolean? the application has no work now
 ---@field is_armed boolean? a step may block its link
+---@field is_repeating boolean? also at its further occurrences in a job
+---@field sample { jobs: number, counts: table<string, integer> } a round
+--- without faults
 ---@field words table<string, integer> how often each came in the first jobs
 ---@field knows_words boolean? these jobs are over
 ---@field idle table<string, true> the requests and answers without work
@@ -39,22 +44,24 @@ local steps = {}
 local HEAD_BYTES = 256 -- later bytes are data, and tell no request from another
 local FULL_BYTES = 1400 -- the next packet continues one of this size
 local PASSED_TRIES = 3 -- a fault may come too late after a passed answer
+local REPEATS_MAX = 5 -- more requests of one kind are probably a loop
 local WORD_MIN = 3 -- a word that the first jobs use less often is data
 local SIZE_MAX = 128 -- a longer answer may grow with each job
 
----@param tell fun(line: string) gets "uses ROUND CALLER CALLEE" and "works
---- ROUND CALLER CALLEE" once in a round, and "step ROUND CALLER CALLEE KIND"
+---@param tell fun(line: string) gets "uses|works|repeats ROUND CALLER
+--- CALLEE" once in a round, and "step ROUND CALLER CALLEE KIND"
 --- with 1 if a job is in progress there, or else 0, and the request's words
 ---@return Steps
 function steps.new(tell)
   return setmetatable({ tell = tell, idle = {}, traps = {}, counts = {},
-    tested = {}, words = {} }, Steps)
+    tested = {}, words = {}, sample = { jobs = 1, counts = {} } }, Steps)
 end
 
 --- Carries out one order:
 --- * "round NUMBER" ends all traps, and unblocks the link;
 --- * "trap CALLER CALLEE KINDS" chooses steps of a link for this round;
---- * "armed 0|1" and "idle 0|1" set these fields;
+--- * "jobs NUMBER" makes this round the sample;
+--- * "armed 0|1", "repeating 0|1" and "idle 0|1" set these fields;
 --- * "forget all|last" lets tested steps block a link again.
 ---@param line string
 function Steps:order(line)
@@ -64,13 +71,16 @@ function Steps:order(line)
   elseif verb == "trap" then
     local link, kinds = rest:match "^(%d+ %d+) (.*)$"
     self.traps[link] = kinds
+  elseif verb == "jobs" then
+    self.sample = { jobs = assert(tonumber(rest)), counts = self.counts }
+  elseif line == "idle 1" then
+    self.is_idle, self.knows_words, self.idle = true, true, {}
   elseif verb ~= "forget" then
     self["is_" .. verb] = rest == "1"
-    self.knows_words = self.knows_words or self.is_idle
   elseif rest == "all" then
     self.tested, self.last = {}, nil
   elseif self.last then
-    self.tested[self.last] = nil
+    self.tested[self.last] = self.tested[self.last] - 1
   end
 end
 
@@ -127,6 +137,31 @@ local function tell_once(self, verb, link)
   end
 end
 
+-- Returns how often a job takes a step, over all trapped links.
+local function times_in_job(self, name)
+  local sum = 0
+  for link in pairs(self.traps) do
+    local key = link .. ">" .. name
+    if not self.idle[key] then
+      sum = sum + (self.sample.counts[key] or 0)
+    end
+  end
+  return math.min(math.floor(sum / self.sample.jobs + 0.5), REPEATS_MAX)
+end
+
+-- Counts an occurrence of a trapped step, and returns whether to test it.
+local function is_due(self, link, kind, name)
+  local tries = kind == "passed" and PASSED_TRIES or 1
+  local covered = math.floor((self.tested[kind .. name] or 0) / tries)
+  if covered > 0 and covered >= times_in_job(self, name) then
+    return false
+  elseif covered > 0 and not self.is_repeating then
+    tell_once(self, "repeats", link)
+    return false
+  end
+  return count(self, link .. kind .. name) >= covered + 2
+end
+
 --- Looks at a packet, and returns whether it may go on.
 ---@param from integer
 ---@param to integer
@@ -145,9 +180,14 @@ function Steps:admit(from, to, caller, payload)
     return true
   end
   local link = ("%d %d"):format(caller.host, caller.peer)
+  local previous = caller.request or ""
   local name, kind, has_job = classify(self, link, caller, caller.host == from,
     payload)
   tell_once(self, "uses", link)
+  if kind == "request" then -- for the sample, under both names that it may get
+    count(self, link .. ">" .. caller.request)
+    count(self, link .. ">" .. previous .. ">" .. caller.request)
+  end
   if has_job then
     tell_once(self, "works", link)
   end
@@ -156,8 +196,7 @@ function Steps:admit(from, to, caller, payload)
     kind = kinds
   end
   local step = kinds:find(kind, 1, true) and kind .. name
-  if not step or self.tested[step] == (kind == "passed" and PASSED_TRIES or 1)
-     or count(self, link .. step) < 2 then
+  if not (step and is_due(self, link, kind, name)) then
     return true
   end
   self.tested[step], self.last = (self.tested[step] or 0) + 1, step
