@@ -43,7 +43,9 @@ end
 local function read_after_successor(cluster, old)
   local others = cluster:others(old)
   cluster:cut(old, others)
-  cluster:wait_until(function () return (cluster:leader() or old) ~= old end)
+  assert(cluster:wait_until(function ()
+    return (cluster:leader() or old) ~= old
+  end))
   local count = cluster:client(cluster:await_leader(), { timeout = "1min" })
     :propose { "add", "leaders", 1 }
   local ok, seen = cluster:client(old, { only = true, timeout = "300ms" })

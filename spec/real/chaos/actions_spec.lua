@@ -92,7 +92,7 @@ end
 local depose = n.custom { name = "depose", every = "1ms",
   act = function(cluster)
     leads, asked = false, 0
-    cluster:wait_until(function() return asked > 1 end)
+    assert(cluster:wait_until(function() return asked > 1 end))
   end }
 return raft.scenario { driver = driver, members = 1, duration = "1s",
   workload = workload,
@@ -136,7 +136,7 @@ function driver.actions.slow(conn)
 end
 return raft.scenario { driver = driver, members = 1, run = function(cluster)
   cluster:spawn(function() cluster:action(1, "slow") end)
-  cluster:wait_until(function() return state end)
+  assert(cluster:wait_until(function() return state end))
   cluster:settle()
   assert(state == "ended")
 end }

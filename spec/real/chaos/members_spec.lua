@@ -205,7 +205,7 @@ for request in map(json.loads, sys.stdin):
       cluster:pause(2)
       started = core.now()
       cluster:set_members { 2, 3, 4 }
-      cluster:wait_until(function() return attempts == 3 end)
+      assert(cluster:wait_until(function() return attempts == 3 end))
     end))
     assert.same({ [1] = true, [3] = true }, asked)
   end)

@@ -287,7 +287,9 @@ return raft.scenario { nodes = 1, concurrency = 1,
     local seconds, running = new_sleep()
     local pid = runs:start(runs:scenario("sleeps", ([[
 return raft.scenario { nodes = 2, run = function(cluster)
-    cluster:wait_until(function() return raft.core.file_look "started.lua" end)
+    assert(cluster:wait_until(function()
+      return raft.core.file_look "started.lua"
+    end))
     cluster:pause(2)
     cluster:sleep "60s"
   end,

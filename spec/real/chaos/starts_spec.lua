@@ -109,9 +109,9 @@ describe("a driver #once", function()
           cluster:restart(1)
         end
         order(cluster, "1.crash")
-        cluster:wait_until(function()
+        assert(cluster:wait_until(function()
           return cluster:status(1).state == "stopped"
-        end)
+        end))
       end)
       assert.equal(case.ok, result.ok, tostring(result))
       assert.matches("exits: member 1 with code 139 %(signal 11%)",

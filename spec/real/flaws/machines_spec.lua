@@ -87,9 +87,9 @@ describe("luaraft chaos on a user's service #slow", function()
 
   local RESTART = [[
     client:propose { "add" } cluster:snapshot(1)
-    cluster:wait_until(function()
+    assert(cluster:wait_until(function()
       return cluster:status(1).snapshot_index > 0
-    end)
+    end))
     cluster:kill(1) cluster:start(1) client:propose { "add" }
   ]]
 
@@ -197,9 +197,9 @@ describe("luaraft chaos on a user's service #slow", function()
     local own = "function S:snapshot() return {} end"
       .. " function S:restore() self.n = %d end"
     scenario(STORY .. [[cluster:snapshot(1)
-      cluster:wait_until(function()
+      assert(cluster:wait_until(function()
         return (cluster:status(1).snapshot_index or 0) > 0
-      end)]])
+      end))]])
     service("none", own:format(3))
     expect(1, "t.lua", "is broken after a restore")
     service("none", own:format(0))

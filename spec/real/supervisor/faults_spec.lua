@@ -181,9 +181,9 @@ describe("a service under the supervisor #once", function()
     local said = check(1, [[
       local function exit()
         see "__import__('threading').Timer(0.05, os._exit, [1]).start()"
-        cluster:wait_until(function()
+        assert(cluster:wait_until(function()
           return cluster:status(1).state == "stopped"
-        end, "60s")
+        end, "60s"))
       end
       cluster:disk(1, { fail = 1 })
       see "os.fsync(log)"

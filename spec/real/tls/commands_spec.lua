@@ -62,7 +62,9 @@ describe("TLS #once", function ()
           for i = 1, %d do
             client:propose({}, long)
             -- The first certificate is renewed 250 ms after the start.
-            cluster:wait_until(function () return cluster:now() > 250000 end)
+            assert(cluster:wait_until(function ()
+              return cluster:now() > 250000
+            end))
             local leader = cluster:await_leader()
             cluster:kill(leader)
             cluster:start(leader)
