@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- doubts.lua - collects the reasons why a pass may mean nothing, and judges
--- them over all seeds. support/defaults.lua lists their names.
+-- them over all seeds. support/defaults.lua lists those that can be decisive.
 
 local defaults = require "raft.support.defaults"
 local tables = require "raft.support.tables"
@@ -13,7 +13,7 @@ local doubts = {}
 ---@field text string
 ---@field key string? tells apart the doubts of one name
 ---@field is_certain boolean? a seed without this doubt does not dispel it
----@field is_remark boolean? chance explains it, so it decides no verdict
+---@field is_remark boolean? it may be harmless, so it decides no verdict
 ---@field proved integer? for the one doubt about the history: how many of the
 --- three parts of the rule in evidence.lua hold
 ---@field is_inconclusive boolean? even without the option 'defaults'
@@ -122,7 +122,7 @@ end
 function doubts.verdict(doubted, version)
   for _, doubt in ipairs(doubts.list(doubted)) do
     if doubt.is_inconclusive
-       or defaults.get(version, doubt.name) and not doubt.is_remark then
+       or not doubt.is_remark and defaults.get(version, doubt.name) then
       return doubts.text(doubt, version)
     end
   end

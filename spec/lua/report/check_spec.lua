@@ -51,7 +51,7 @@ describe("scenario:check", function()
     folder:write("old.lua", 'require "raft".scenario { run = error }:check()')
     local code, _, err = folder:shell(folder:words():match "%S+" .. " old.lua")
     assert.equal(0, code)
-    assert.matches("old.lua:1: scenario:check() runs nothing", err, 1, true)
+    assert.matches("^remark: old.lua:1: scenario:check%(%) runs nothing", err)
   end)
 
   it("does not pass a run without a verdict", function()

@@ -1,0 +1,70 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the remarks on a script that passes without doing what it says.
+
+local doubts = require "raft.check.doubts"
+local raft = require "raft"
+
+-- Runs each script as one seed of a test, and returns the test's remarks.
+local function remarks_of(...)
+  local doubted, texts = nil, {}
+  for seed, run in ipairs { ... } do
+    local result = raft.scenario { defaults = "1.8", run = run }
+      :run { seed = seed }
+    assert.is_true(result.ok, tostring(result))
+    doubted = doubts.merge(doubted, result)
+  end
+  for i, doubt in ipairs(doubts.list(doubted)) do
+    texts[i] = doubt.text
+  end
+  return table.concat(texts, "\n")
+end
+
+local function restart_all(cluster)
+  for _, id in ipairs(cluster:members()) do
+    cluster:restart(id)
+    cluster:sleep "100ms"
+  end
+end
+
+local function revive(cluster)
+  cluster:await_leader()
+  cluster:crash(2)
+  restart_all(cluster)
+end
+
+local function never() return false end
+
+describe("a script", function()
+  it("gets one remark if it restarts only running members", function()
+    assert.matches("^%S*remarks_spec.lua:25: cluster:restart [^\n]*first$",
+      remarks_of(restart_all, restart_all))
+  end)
+
+  it("may restart all members to revive one, in any seed", function()
+    assert.equal("", remarks_of(revive))
+    assert.equal("", remarks_of(restart_all, revive, restart_all))
+  end)
+
+  it("may revive a member that has stopped by itself", function()
+    assert.equal("", remarks_of(function(cluster)
+      cluster:disk(2, { fail = 1 })
+      cluster:sleep "3s"
+      cluster:restart(cluster:members())
+    end))
+  end)
+
+  it("gets a remark if one seed reaches a wait's default timeout", function()
+    assert.matches("^%S*remarks_spec.lua:%d+: cluster:wait_until returned",
+      remarks_of(revive, function(cluster)
+        assert.is_false(cluster:wait_until(function() cluster:sleep "10s" end))
+      end))
+  end)
+
+  it("may start a running member, and reach its own timeout", function()
+    assert.equal("", remarks_of(function(cluster)
+      cluster:start(1)
+      assert.is_false(cluster:wait_until(never, "10ms"))
+    end))
+  end)
+end)
