@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from http.client import HTTPResponse, IncompleteRead
+from http.client import HTTPConnection, HTTPResponse, IncompleteRead
 from typing import TextIO
 
 story, address, directory = sys.argv[1:]
@@ -154,6 +154,33 @@ def later_one_passes() -> dict:
     return receive(send("/query", ["applied"]))[1]["result"]
 
 
+def batch(commands: list[list[str]], timeout: str) -> list:
+    """Returns the header Luaraft-Overloaded, and the status of each call."""
+    link = HTTPConnection(address, timeout=60)
+    link.request("POST", f"/propose?timeout={timeout}",
+                 "\n".join(json.dumps({"command": one}) for one in commands),
+                 {"Content-Type": "application/x-ndjson"})
+    try:
+        response = link.getresponse()
+    except ConnectionError:
+        return ["closed"]
+    return [response.getheader("Luaraft-Overloaded", "0"),
+            *(one["status"] for one in json.load(response))]
+
+
+def batch_times_out() -> dict:
+    """Only batches tell the member of the overload."""
+    patient = [command("stop")]
+    with open(f"{directory}/gate", "w"):
+        patient += [command("patient") for _ in range(24)]
+        status()
+        until(lambda: batch([["do", "impatient"]] * 10, "300ms")
+              == ["1"] + [503] * 10)
+    assert {outcome(stream) for stream in patient} == {"200"}
+    outcome(command("last"))
+    return receive(send("/query", ["applied"]))[1]["result"]
+
+
 def large(path: str = "/query") -> socket.socket:
     return send(path + "?timeout=1min", ["large"])
 
@@ -288,4 +315,6 @@ print(json.dumps({"commands": hold_commands, "queries": hold_queries,
                   "crowd": repeat_in_crowd, "passed": later_one_passes,
                   "leave": callers_leave, "unread": nobody_reads,
                   "burst": burst, "query_burst": query_burst,
+                  "batch": batch_times_out,
+                  "huge_batch": lambda: batch([["huge"]] * 16, "1min"),
                   "reverse": read_in_reverse}[story]()))

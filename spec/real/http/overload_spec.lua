@@ -107,6 +107,15 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
 end
 
 describe("HTTP #all", function ()
+  it("drops the calls of a batch at its timeout, under overload", function ()
+    assert.same({ stop = 1, patient = 24, last = 1 }, play("batch", false))
+  end)
+
+  it("evicts a batch that grows while the host lacks memory", function ()
+    assert.same({ "closed" },
+      play("huge_batch", false, nil, "small_host", "SPEC_MIB=0"))
+  end)
+
   it("closes no late reader of commands while memory is left", function ()
     assert.same({ "200", "200" },
       play("commands", false, nil, "small_host", "SPEC_MIB=2000"))
