@@ -43,14 +43,23 @@ local function figures_of(_, text)
   return { rate = tonumber(rate), p50 = tonumber(p50), p99 = tonumber(p99) }
 end
 
+local function etcd_tls_flags(prefix, tls, id)
+  return { prefix .. "client-cert-auth",
+    prefix .. "trusted-ca-file", tls .. "/ca.crt",
+    prefix .. "cert-file", ("%s/member-%d.crt"):format(tls, id),
+    prefix .. "key-file", ("%s/member-%d.key"):format(tls, id) }
+end
+
 --- Starts three members of etcd with its defaults.
 ---@param place bench.Place
+---@param tls string? a directory of luaraft cert, for mutual TLS
 ---@return string[] urls for clients
-local function start_etcd(place)
+local function start_etcd(place, tls)
+  local base = (tls and "https://" or "http://") .. host_of(place)
   local members, clients = {}, {}
   for id = 1, 3 do
-    members[id] = ("%d=http://%s:%d"):format(id, host_of(place), 7200 + id)
-    clients[id] = ("http://%s:%d"):format(host_of(place), 7210 + id)
+    members[id] = ("%d=%s:%d"):format(id, base, 7200 + id)
+    clients[id] = ("%s:%d"):format(base, 7210 + id)
   end
   for id, member in ipairs(members) do
     local name, url = member:match("^(%d)=(.*)$")
@@ -59,7 +68,9 @@ local function start_etcd(place)
       "--listen-peer-urls", url, "--initial-advertise-peer-urls", url,
       "--listen-client-urls", clients[id],
       "--advertise-client-urls", clients[id],
-      "--initial-cluster", table.concat(members, ",") })
+      "--initial-cluster", table.concat(members, ","),
+      tls and { etcd_tls_flags("--", tls, id),
+        etcd_tls_flags("--peer-", tls, id) } })
   end
   return clients
 end
