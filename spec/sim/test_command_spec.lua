@@ -159,14 +159,185 @@ describe("luaraft test #once", function()
   end)
 
   it("never passes after Ctrl-C, and counts a failure before it", function()
-    project:write("spec/a_spec.lua", "")
     project:write("scenarios/ok.lua", PASSES)
-    for line, expected in pairs { ["ok 1 - a"] = 3, ["not ok 1 - a"] = 1 } do
-      project:write("bin/busted", ("#!/bin/sh\n[ $1 = --version ] && exit\n"
-        .. "echo '%s'; kill -INT $PPID; sleep 60"):format(line))
-      local code, verdicts = test("", "chmod +x bin/busted")
+    for body, expected in pairs { [""] = 3, ["error()"] = 1 } do
+      project:write("spec/a_spec.lua", ([[it("a", function() %s end)
+        it("b", function() os.execute "kill -INT $MAIN; sleep 60" end)]])
+        :format(body))
+      local code, verdicts = test("", [[luaraft() {
+        sh -c 'MAIN=$$ exec luaraft "$@"' sh "$@"; }]])
       assert.equal(expected, code)
       assert.equal("skipped", verdicts["scenarios scenarios/ok.lua"])
     end
+  end)
+
+  describe("with busted #all", function()
+    local GOOD, BAD = 'it("a", function() end)', 'it("b", error)'
+
+    it("runs the specs that .busted selects", function()
+      project:write(".busted",
+        'return { default = { ROOT = { "bin" }, pattern = "_test" } }')
+      project:write("bin/a_test.lua", BAD)
+      assert.equal(1, (test()))
+      project:write("bin/a_test.lua", GOOD)
+      project:write("spec/b_spec.lua", BAD)
+      assert.equal(0, (test()))
+    end)
+
+    it("runs no excluded spec, and a kept one only once", function()
+      project:write(".busted", 'return {_all = {["exclude-pattern"] = "live"}}')
+      project:shell "mkdir tests"
+      project:write("spec/live_spec.lua", BAD)
+      project:write("tests/live_spec.lua", BAD)
+      project:write("spec/s_found_spec.lua", GOOD)
+      project:write("tests/a_spec.lua", GOOD .. GOOD)
+      local code, _, err = test()
+      assert.equal(0, code, err)
+      assert.matches("\nspecs [^\n]* 2 of 2 tests", err)
+    end)
+
+    it("needs no spec beside a .busted, but a ROOT that exists", function()
+      project:write("scenarios/ok.lua", PASSES)
+      project:write(".busted", "return {}")
+      assert.equal(0, (test("", "rmdir spec")))
+      project:write(".busted", 'return { default = { ROOT = { "typo" } } }')
+      assert.equal(1, (test()))
+    end)
+
+    it("lets a spec print and read, and shows its remarks", function()
+      project:write("spec/a_spec.lua", [[it("a", function()
+        io.write "not ok 1 - a\nno newline"
+        io.stderr:write "remark: look\n"
+        assert.is_nil(io.read())
+      end)]])
+      local code, _, err = test()
+      assert.equal(0, code, err)
+      assert.matches("1 of 1 tests passed\n    remark: look\n", err)
+    end)
+
+    it("names a typo and a failed spec, and cuts long output", function()
+      project:write("spec/a_spec.lua", "\nlocal sum = = 2")
+      project:write("spec/b_spec.lua", [[it("is loud", function()
+        print(("x"):rep(1500000)) assert.is_true(false) end)]])
+      local code, _, err = test "--junit out.xml"
+      assert.equal(1, code)
+      assert.matches("a_spec.lua:2: .*is loud", err)
+      assert.matches(" s: spec/a_spec.lua, spec/b_spec.lua\n$", err)
+      local xml = project:read "out.xml"
+      assert.is_true(#err < 5000 and #xml < 1100000)
+      assert.truthy(xml:find 'name="specs: is loud"')
+    end)
+
+    it("tests a directory of this project, or another project", function()
+      project:write("spec/a_spec.lua", GOOD)
+      project:write("scenarios/no.lua", SCENARIO:format "run = error")
+      assert.equal(0, (test "./spec/"))
+      assert.equal(1, (test "scenarios"))
+      local code, verdicts = test("'a b' --junit out.xml",
+        "mkdir 'a b'; mv spec scenarios 'a b'")
+      assert.same({ 1, "passed" }, { code, verdicts["specs spec/"] })
+      assert.matches('failures="1"', project:read "out.xml")
+      assert.equal(2, (project:shell "luaraft test 'a b' bin"))
+    end)
+  end)
+
+  describe("with machines #all", function()
+    before_each(function()
+      project:write("s.lua", BROKEN)
+      project:write("limit.lua", "return { n = 4 }")
+    end)
+
+    it("reports a bug once, and with --verbose for each part", function()
+      local _, out = project:shell "luaraft test"
+      assert.equal(1, select(2, out:gsub("is broken", "")), out)
+      assert.is_true(select(2, out:gsub("\n", "")) <= 15, out)
+      assert.matches("\nfailed after %S+ s: s.lua\n$", out)
+      assert.equal(1, (project:shell(out:match "repeat it: ([^\n]*)")))
+      _, out = project:shell "rm scenarios/*; luaraft test --verbose"
+      assert.matches("again: luaraft lint.*shrunk to", out)
+    end)
+
+    it("prints the same with any number of jobs", function()
+      project:write("t.lua", BROKEN)
+      local function printed(jobs)
+        local _, _, err = test("--jobs " .. jobs, "rm -f scenarios/*")
+        return (err:gsub("after %S+ s", ""))
+      end
+      local alone = printed(1)
+      assert.matches("failed : s.lua, t.lua\n$", alone)
+      assert.equal(alone, printed(4))
+    end)
+
+    it("begins with --seed, unless a scenario has its own", function()
+      project:write("scenarios/a.lua", SCENARIO:format "run = error")
+      project:write("scenarios/b.lua", SCENARIO:format "seed = 7, run = error")
+      local _, _, err = test "--verbose --seed 1000000000000"
+      for _, words in ipairs { "lint s.lua", "sim s.lua", "a.lua" } do
+        assert.matches(words .. " %-%-seed 1000000000000 ", err)
+      end
+      assert.matches("b.lua %-%-seed 7 ", err)
+    end)
+
+    it("keeps the failure of an upgrade, and still searches", function()
+      project:write("limit.lua", "return { n = 3 }")
+      project:write("bin/old.lua", [[local S = require("raft.service").new()
+        function S:init() self.count = 5 end
+        function S.command:add() return self.count end
+        return S]])
+      local _, verdicts, err = test "--seed 9 --upgrade-from bin/old.lua"
+      assert.same({ "passed", "failed" },
+        { verdicts["search s.lua"], verdicts["upgrade s.lua"] }, err)
+      assert.equal(1, (project:shell "cd scenarios; luaraft sim s-9-small.lua"))
+      assert.equal(2, (project:shell
+        "cp s.lua t.lua; luaraft test --upgrade-from bin/old.lua"))
+    end)
+
+    it("fails a handler only if no part has seen it succeed", function()
+      for kind, code in pairs { ["self:after('7d', 'ring')"] = 0, [""] = 1 } do
+        project:write("s.lua", ([[local S = require("raft.service").new()
+          function S.command:set() if not self.on then self.on = 1 %s end end
+          function S.timer:ring() self.on = nil end
+          return S]]):format(kind))
+        local got, _, err = test()
+        assert.equal(code, got, err)
+        assert.equal(code == 1, err:find "ring never succeeded" ~= nil)
+      end
+    end)
+
+    it("calls a search inconclusive if no command succeeds", function()
+      project:write("s.lua", (BROKEN:gsub("add%(%)", '%0 self:refuse "no"')))
+      assert.equal("inconclusive", select(2, test())["search s.lua"])
+    end)
+
+    it("blames no restart if a fix refuses a kept call", function()
+      project:write("s.lua", (BROKEN:gsub("return S", [[
+        function S.command:skip() self:refuse "no" end return S]])))
+      project:write("spec/old.lua", [[return require("raft.drive").scenario {
+        machine = "s.lua", defaults = "1.7", steps = { { "propose", { "add" } },
+          { "propose", { "skip" } }, { "propose", { "add" } } } }]])
+      local code, _, err = test()
+      assert.equal(1, code)
+      assert.matches("may_fail", err)
+      assert.not_matches("These calls alone", err)
+    end)
+  end)
+end)
+
+describe("the tasks of luaraft test", function()
+  local pool = require "raft.cli.test.test.pool"
+  local shell = require "raft.support.shell"
+
+  it("run side by side, up to a limit", function()
+    local running, most, outputs, tasks = 0, 0, {}, {}
+    for at = 1, 5 do
+      tasks[at] = { name = "echo", run = function()
+        running = running + 1
+        most = math.max(most, running)
+        outputs[at] = select(2, pool.execute(shell.line("echo %d", at)))
+        running = running - 1
+      end }
+    end
+    pool.run(tasks, 2, function() end)
+    assert.same({ 2, "1\n2\n3\n4\n5\n" }, { most, table.concat(outputs) })
   end)
 end)

@@ -50,8 +50,8 @@ describe("luaraft test #once", function()
   end)
 
   it("runs the specs in test/, and skips them if they have no test", function()
-    project:write("busted", "#!/bin/sh\necho 1..0")
-    project:shell "chmod +x busted; mkdir test; touch test/a_spec.lua"
+    project:write(".busted", "return {}")
+    project:shell "mkdir test; touch test/a_spec.lua"
     assert.same({ ["test/a_spec.lua"] = "skipped" }, (select(2, test "specs")))
   end)
 
@@ -59,6 +59,7 @@ describe("luaraft test #once", function()
     local tally = require("raft.support.input").read "docs/examples/tally.lua"
     project:write("t.lua", (tally:gsub("function Tally.commands[^\n]*", "")))
     assert.matches("its calls are guesses", (select(3, test "seeds")))
+    assert.equal(0, (project:shell "grep -q 'delete it' scenarios/t-*.lua"))
   end)
 
   it("gives a service its options, and arguments that it accepts", function()

@@ -61,6 +61,7 @@ local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
 ---@field rows raft.story.Row[]
 ---@field omitted integer
 ---@field failure string
+---@field key string?
 ---@field is_reproduced boolean?
 ---@field is_shrunk true?
 ---@field blames_service boolean?
@@ -151,7 +152,7 @@ local function tell(machine, run)
       words.message(later_faults))
   end
   return { rows = rows, omitted = #all - #rows, failure = failure,
-    is_reproduced = run.note_key and note ~= nil }
+    key = run.note_key, is_reproduced = run.note_key and note ~= nil }
 end
 
 --- Replays a run that has failed. It raises no error, which would hide that

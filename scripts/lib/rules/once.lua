@@ -21,6 +21,7 @@ local LIST = "lua/raft/support/list.lua"
 
 -- Files that may open files for writing without raft.support.output.
 local WRITERS = {
+  ["lua/raft/cli/test/test/busted/handler.lua"] = true, -- busted may lack raft
   ["lua/raft/program/child/real_time.lua"] = true, -- appends to logs of its own
   [OUTPUT] = true,
   ["lua/raft/chaos/disk.lua"] = true, -- damages the log of a member

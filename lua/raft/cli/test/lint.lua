@@ -43,6 +43,7 @@ local command = {
       { alias = "--options", implied = "with --replay, the stored options" }),
     flags.REPLAY_MEMORY, flags.NO_SANDBOX, flags.STRICT, cli_coverage.FLAGS,
     flags.DEFAULTS, { "--json", "Print JSON." },
+    { "--with-text", "Also print the text, to stderr.", hidden = true },
   },
   exit_codes = {
     [0] = "No problem was found.",
@@ -249,6 +250,9 @@ function command.run(console, given, context)
      and (given.save or given.search or given.search_calls
        or given.search_steps) then
     save_spec(console, report)
+  end
+  if given.with_text then
+    as_text({ out = console.err }, report, given)
   end
   if given.json then
     as_json(console, report)

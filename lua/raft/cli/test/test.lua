@@ -10,10 +10,17 @@ local command = {
   name = "test", group = "test",
   summary = "Run all tests of a project, and keep each new failure.",
   flags = {
-    { "files FILE", "Machines, scenarios and specs. Default: all of this"
-      .. " directory.", args = "*" },
+    { "files FILE", "Machines, scenarios, specs and directories. Default: all"
+      .. " of this directory.", args = "*" },
     { "--time TIME", "Run the seeds this long for each file, and the search"
       .. " for each machine.", read = parsers.duration },
+    { "--seed N", "The first seed. A scenario's own seed holds.",
+      read = parsers.number(1000000000000), implied = "1" },
+    { "--upgrade-from FILE", "Also test an upgrade from this old version of the"
+      .. " machine." },
+    { "--jobs N", "Run this many tests of machines at once.",
+      read = parsers.number(), implied = "one per core" },
+    { "--verbose", "Print all the output of each test that has not passed." },
     { "--view PAGE", "Draw the first failure, or else a run that has passed.",
       args = "?", action = function(given, _, words)
         given.view = words[1] or ""
@@ -37,6 +44,16 @@ end
 
 ---@type raft.cli.Run
 function command.run(console, given)
+  local directory = require "raft.cli.test.test.directory"
+  for _, path in ipairs(given.files) do
+    if directory.is_project(path) and given.files[2] then
+      console.err(("luaraft test: %s is a whole project; name it alone\n")
+        :format(path))
+      return 2
+    elseif directory.is_project(path) then
+      return directory.enter(given)
+    end
+  end
   return require("raft.cli.test.test.run").run(console, given)
 end
 

@@ -77,7 +77,10 @@ function story.collect(result, runtime)
   for name, value in pairs(runtime.machine) do
     machine[name] = value
   end
+  -- Only the client notes that a saved call is refused. No replay would.
+  local remark = result.driven and result.driven.remark or {}
   return { machine = machine, entries = entries,
+    note_key = violation.key ~= remark.key and violation.key or nil,
     faults = place_faults(runtime.handle, result, entries) }
 end
 
@@ -87,7 +90,6 @@ end
 ---@return raft.Story?
 function story.of(violation, run)
   run.failure, run.last_index = violation.text, violation.entry
-  run.note_key = violation.key
   local told = require("raft.state.story").tell(run)
   if told then
     told.blames_service = BLAME[violation.name] ~= "maybe"

@@ -32,6 +32,7 @@ local suite = {}
 
 local FORMATS = { "junit", "tap" }
 local CANNOT_RUN = "cannot run"
+local XML_TEXT_MAX = 1000000 -- bytes; libxml2 refuses a text of 10 MB
 
 -- The JUnit element of each kind of failure; the default is "failure".
 local ELEMENTS = { ["not applicable"] = "skipped", unknown = "error",
@@ -43,8 +44,21 @@ end
 
 -- ---- formats --------------------------------------------------------------
 
+--- Leaves out the middle of a text that has more than 'most' bytes.
+---@param text string
+---@param most integer an even number
+---@return string
+function suite.cut(text, most)
+  if #text <= most then
+    return text
+  end
+  return ("%s\n(%d bytes are left out)\n%s"):format(
+    printable.text(text:sub(1, most / 2)), #text - most,
+    printable.text(text:sub(-most / 2)))
+end
+
 local function attribute(text)
-  return printable.markup(printable.line(text))
+  return printable.markup(printable.line(suite.cut(text, XML_TEXT_MAX)))
 end
 
 local function seconds(us) -- "%f" would follow the locale
@@ -52,7 +66,8 @@ local function seconds(us) -- "%f" would follow the locale
 end
 
 local function junit_case(name, case)
-  local element, body = element_of(case), printable.markup(case.printed)
+  local element = element_of(case)
+  local body = printable.markup(suite.cut(case.printed, XML_TEXT_MAX))
   return ('    <testcase classname="%s" name="%s" time="%s">\n      %s\n'
     .. "    </testcase>\n"):format(name, attribute(case.name), seconds(case.us),
     element == "skipped" and ('<skipped message="%s"/>'):format(
@@ -142,10 +157,11 @@ end
 ---@param name string
 ---@param failure string? see SuiteCase
 ---@param text string?
-function Suite:add(name, failure, text)
+---@param us integer? how long it took; default: since the last case
+function Suite:add(name, failure, text, us)
   local now = core.now()
   table.insert(self.cases, { name = name, failure = failure, text = text,
-    printed = table.concat(self.printed), us = now - self.since })
+    printed = table.concat(self.printed), us = us or now - self.since })
   self.printed, self.since = {}, now
   write_so_far(self) -- Suite:close reports a failure to write
 end

@@ -212,20 +212,22 @@ end
 
 --- Moves a failure that sim or lint has saved to scenarios/ or spec/.
 ---@param path string
+---@param comment string? lines for the top of a file that it moves
 ---@return string? kept its new path
 ---@return string? message
-function project.keep(path)
+function project.keep(path, comment)
   local folder = path:find "%-small[-%d]*%.lua$" and "scenarios" or "spec"
   local text, message = input.read(path)
   if not text or path:find "^spec/" then
     return text and path, message
   end
   -- A scenario names other files relative to its own directory.
-  for _, key in ipairs { "machine", "of" } do
+  for _, key in ipairs { "machine", "of", "upgrade_from" } do
     text = text:gsub("(\n  " .. key .. ' = ")([^/"][^"]*%.lua",)', "%1../%2")
   end
   shell.finish("mkdir -p -- %s", folder) -- writing reports a failure
-  local kept, why = output.create(folder .. "/" .. path, text)
+  local kept, why = output.create(folder .. "/" .. path,
+    (comment or "") .. text)
   if kept then
     os.remove(path)
   end

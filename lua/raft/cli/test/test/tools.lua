@@ -8,8 +8,10 @@ local defaults = require "raft.support.defaults"
 local input = require "raft.support.input"
 local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
+local pool = require "raft.cli.test.test.pool"
 local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
+local suite = require "raft.cli.test.sim.suite"
 
 local tools = {}
 
@@ -20,52 +22,25 @@ local tools = {}
 ---@field part string?
 ---@field file string?
 ---@field saved string? the file that keeps its failure
+---@field kept string? the lines that say so
+---@field brief string? what is worth reading of the output
+---@field result table? the JSON of lint or sim
+---@field rival raft.cli.test.Case? of lint: the failure of sim for that machine
+---@field failures { file: string?, name: string, text: string }[]? of busted
+---@field us integer? how long it took
 
 -- The configuration of busted runs luaraft. Debian's busted starts under
 -- another Lua, which fails if the variables name modules for ours.
 local BUSTED = 'PATH="$PATH":%s; busted --version > /dev/null 2>&1'
-  .. " || unset LUA_PATH LUA_CPATH; exec busted --output=TAP %s %s"
+  .. ' || unset LUA_PATH LUA_CPATH; here=$(CDPATH= cd -- %s && pwd);'
+  .. ' export LUARAFT_BUSTED="$here" LUARAFT_BUSTED_CONFIG=%s'
+  .. ' LUARAFT_BUSTED_ROOTS=%s; exec busted -f "$here/config.lua" %s 3>&1 1>&2'
+local RECORD = ("([\1-\255]*)[^\1-\255]"):rep(4)
 local BUSTED_CONFIG = input.here() .. "../../begin/template/busted.txt"
 -- If its time ran out, lint would warn of handlers that it has not reached.
-local LINT = { "lint", "--limit-time", "5min" }
+local LINT = { "lint", "--limit-time", "5min", "--json", "--with-text" }
 local VERDICTS = { [0] = "passed", [1] = "failed", [3] = "inconclusive" }
-local POLL_US = 100000
-local READS_MAX = 1000 -- pieces of a stream that are kept, of up to 64 KiB
-
-local function read(process, stream, pieces)
-  for _ = 1, READS_MAX do
-    local text = process:read(stream)
-    if not text or text == "" then
-      return
-    elseif #pieces == READS_MAX then
-      table.remove(pieces, READS_MAX / 2)
-    end
-    table.insert(pieces, text)
-  end
-end
-
--- Returns the exit code, if any, stdout and stderr. Ctrl-C sends 'signal'.
-local function execute(line, signal, show)
-  local process = assert(core.process_start { "/bin/sh", "-c", line.text,
-    has_pipes = true })
-  local out, err, how, code = {}, {}, nil, nil
-  while not how do
-    show()
-    if signal and core.sim_interrupted() then
-      process:signal(signal)
-      signal = nil
-    end
-    core.poll({ process:fd(1), process:fd(2) }, {}, POLL_US)
-    how, code = process:ended(1000)
-    read(process, 1, out)
-    read(process, 2, err)
-  end
-  process:close()
-  if how ~= "exit" then
-    table.insert(err, ("\nended by signal %d\n"):format(code))
-  end
-  return how == "exit" and code or nil, table.concat(out), table.concat(err)
-end
+local PRINTED_MAX = 2000 -- bytes of what specs print, in a short report
 
 -- A tool has failed a test only if it also says so on stdout.
 local function case_of(code, has_result, output)
@@ -77,13 +52,14 @@ local function case_of(code, has_result, output)
   return case
 end
 
-local function luaraft(words, file, show)
+local function luaraft(words, file)
   local options = file.machine_options
-  return execute(shell.line("exec %s %s --strict --defaults %s %s -- %s",
-    jobs.command(), words,
-    (file.options or {}).defaults or defaults.VERSIONS[#defaults.VERSIONS],
+  local rules = file.as_written and {} or { "--strict", "--defaults",
+    (file.options or {}).defaults or defaults.VERSIONS[#defaults.VERSIONS] }
+  return pool.execute(shell.line("exec %s %s %s %s -- %s",
+    jobs.command(), words, rules,
     options == nil and {} or { "--machine-options", json.encode(options) },
-    file.path), "INT", show)
+    file.path), "INT")
 end
 
 local function last_object(out)
@@ -91,55 +67,77 @@ local function last_object(out)
   return ok and type(value) == "table" and value or nil
 end
 
----@param words table the arguments of busted
----@param show fun() shows the progress
+-- Reads the records of busted/handler.lua. Without a count, busted has died.
+local function read_records(out)
+  local failures, passed = {}, nil
+  for kind, file, name, text in out:gmatch(RECORD) do
+    if kind == "passed" then
+      passed = tonumber(text)
+    else
+      table.insert(failures, { kind = kind, name = name, text = text,
+        file = file ~= "" and file or nil })
+    end
+  end
+  return failures, passed
+end
+
+---@param paths string[] what busted shall run; none: its configuration decides
+---@param roots string[]? for a configuration that has no ROOT
 ---@return raft.cli.test.Case
-function tools.busted(words, show)
+function tools.busted(paths, roots)
   if not shell.finish "command -v busted" then
     return { verdict = "inconclusive", text = "expected busted on the PATH" }
   end
   local command = jobs.command()
-  local code, out, err = execute(shell.line(BUSTED,
-    command[#command]:match "^(.*)/" or ".",
-    core.file_look ".busted" and {} or { "-f", BUSTED_CONFIG }, words),
-    "TERM", show)
-  local rest, passed = ("\n" .. out):gsub("\nok %d+ %- [^#][^\n]*", "")
-  local _, failed = rest:gsub("\nnot ok %d+ ", "")
-  local case = case_of(failed > 0 and 1 or code,
-    failed > 0 or code == 0 and rest:find "\n1%.%.%d+\n",
-    rest:gsub("\n1%.%.%d+\n", "\n") .. err)
+  local code, out, err = pool.execute(shell.line(BUSTED,
+    command[#command]:match "^(.*)/" or ".", input.here() .. "busted",
+    core.file_look ".busted" and "./.busted" or BUSTED_CONFIG,
+    table.concat(roots or {}, "\n"), paths[1] and { "--", paths } or {}),
+    "TERM")
+  local failures, passed = read_records(out)
+  -- A wrong path is one more error, beside the one that no file matches.
+  if passed == 0 and #failures == 1 and failures[1].kind == "missing" then
+    return { verdict = "skipped", text = "no files" }
+  end
+  local texts = {}
+  for at, failure in ipairs(failures) do
+    texts[at] = ("%s\n%s\n"):format(failure.name,
+      (failure.text:gsub("[^\n]+", "  %0")))
+  end
+  local case = case_of(failures[1] and 1 or code,
+    failures[1] or code == 0 and passed, table.concat(texts) .. err)
   if case.verdict == "passed" and passed == 0 then
     case.verdict = "skipped"
+  elseif failures[1] then
+    case.failures = failures
+    case.brief = table.concat(texts) .. suite.cut(err, PRINTED_MAX)
+      .. shell.line("\nrepeat it: %s", { core.file_look ".busted" and "busted"
+        or { "luaraft", "test" }, failures[1].file }).text
   end
-  case.text = case.text or case.verdict == "error" and "busted did not finish"
-    or ("%d of %d tests passed"):format(passed, passed + failed)
+  if not passed or case.verdict == "error" then
+    case.text = case.text or "busted did not finish"
+  end
+  case.text = case.text
+    or ("%d of %d tests passed"):format(passed, passed + #failures)
   return case
 end
 
 ---@param file raft.cli.test.File
----@param show fun() shows the progress
+---@param words table further arguments
 ---@return raft.cli.test.Case
-function tools.lint(file, show)
-  local code, out, err = luaraft(LINT, file, show)
-  return case_of(code, out ~= "", out .. err)
-end
-
---- Repeats a run of lint that has failed, and returns the spec that it saves.
----@param file raft.cli.test.File
----@param show fun() shows the progress
----@return string?
-function tools.save_lint(file, show)
-  local _, out = luaraft({ LINT, "--save", "--json" }, file, show)
-  return ((last_object(out) or {}).finding or {}).saved
+function tools.lint(file, words)
+  local code, out, err = luaraft({ LINT, words }, file)
+  local result = last_object(out)
+  local case = case_of(code, out ~= "", result and err or out .. err)
+  case.result = result or {}
+  return case
 end
 
 ---@param file raft.cli.test.File
 ---@param words table further arguments
----@param show fun() shows the progress
 ---@return raft.cli.test.Case
----@return table result the line of --json; empty if there is none
-function tools.sim(file, words, show)
-  local code, out, err = luaraft({ "sim", words, "--json" }, file, show)
+function tools.sim(file, words)
+  local code, out, err = luaraft({ "sim", words, "--json" }, file)
   local result = last_object(out)
   local case = case_of(code, result, err)
   if result and result.verdict == "not_applicable" and file.options then
@@ -147,7 +145,8 @@ function tools.sim(file, words, show)
   elseif result and result.seeds == 0 and case.verdict == "passed" then
     case.verdict, case.text = "inconclusive", "--time allowed no seed"
   end
-  return case, result or {}
+  case.result = result or {}
+  return case
 end
 
 return tools

@@ -1,0 +1,41 @@
+-- SPDX-License-Identifier: MIT
+--
+-- config.lua - busted loads this in place of the project's .busted, under any
+-- Lua. A flag would replace a list of that file, whereas this adds to it.
+
+local here = os.getenv "LUARAFT_BUSTED" -- this directory
+if not here then -- luaraft test has not started this process
+  return {}
+end
+local config = dofile(os.getenv "LUARAFT_BUSTED_CONFIG")
+local task, all = config.default or {}, config._all or {}
+
+local function patterns(name, default)
+  local value = task[name] or all[name] or default
+  return type(value) == "table" and value or { value }
+end
+
+local function matches(path, list)
+  for _, pattern in ipairs(list) do
+    if pattern ~= "" and path:match "[^/]*$":find(pattern) then
+      return true
+    end
+  end
+  return false
+end
+
+local excluded = patterns("exclude-pattern", {})
+table.insert(excluded, "_found_spec") -- the kept failures have run already
+if not (task.ROOT or all.ROOT or task.directory or all.directory) then
+  task.ROOT = {}
+  -- busted applies its patterns only to the files that it finds itself.
+  for path in (os.getenv "LUARAFT_BUSTED_ROOTS" or ""):gmatch "[^\n]+" do
+    if path == "spec" or matches(path, patterns("pattern", "_spec"))
+       and not matches(path, excluded) then
+      table.insert(task.ROOT, path)
+    end
+  end
+end
+task["exclude-pattern"], task.output = excluded, here .. "/handler.lua"
+config.default = task
+return config

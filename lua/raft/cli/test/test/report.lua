@@ -1,0 +1,136 @@
+-- SPDX-License-Identifier: MIT
+--
+-- report.lua - the text of luaraft test: the table of parts, and each distinct
+-- failure once.
+
+local printable = require "raft.support.printable"
+local report_story = require "raft.report.story"
+local shell = require "raft.support.shell"
+local warnings = require "raft.watcher.warnings"
+
+local report = {}
+
+local function label(case)
+  local file = case.file and case.text and case.file .. ": " or case.file
+  return printable.line((file or "") .. (case.text or ""))
+end
+
+local function indented(text)
+  return (printable.text(text):gsub("\n*([^\n]+)\n*", "    %1\n"))
+end
+
+local function is_problem(case)
+  return case.verdict ~= "passed" and case.verdict ~= "skipped"
+end
+
+local function remarks(case)
+  local lines = {}
+  for line in (case.output or ""):gmatch "[^\n]+" do
+    if line:find "^remark: " then
+      table.insert(lines, line .. "\n")
+    end
+  end
+  return table.concat(lines)
+end
+
+--- Returns the rows of a part.
+---@param cases raft.cli.test.Case[]
+---@param verdict string the worst of them
+---@param is_verbose boolean? adds the output of each test that has not passed
+---@return string
+function report.part(cases, verdict, is_verbose)
+  local lines = { ("%-14s %-12s %s\n"):format(cases[1].part, verdict,
+    cases[2] and #cases .. " files" or label(cases[1])) }
+  for _, case in ipairs(cases) do
+    if cases[2] and (case.verdict ~= "passed" or case.text) then
+      table.insert(lines, ("  %s: %s\n"):format(case.verdict, label(case)))
+    end
+    if not is_problem(case) then
+      table.insert(lines, indented(remarks(case)))
+    elseif is_verbose then
+      table.insert(lines, indented(case.output or ""))
+    end
+  end
+  return table.concat(lines)
+end
+
+-- Lint often fails for the same reason as sim, whose report is the better one.
+local function lint_text(case)
+  local finding, told = case.result.finding, {}
+  for _, warning in ipairs(case.rival.result.warnings or {}) do
+    told[warning.key] = true
+  end
+  local key = (finding.story or {}).key
+  local other = (case.rival.result.story or {}).key
+  if finding.kind == "strict" then
+    local list = {}
+    for _, warning in ipairs(case.result.warnings) do
+      if not told[warning.key] and warning.key ~= other
+         and warning.kind ~= "never_succeeded" then
+        table.insert(list, warning)
+      end
+    end
+    return warnings.text(list)
+  elseif key and other then
+    return key == other and "" or case.output
+  end
+  return finding.kind .. ": " .. finding.text -- it may be another bug
+end
+
+---@param told table<string, string> files, by the key of their story
+local function failure_text(case, told)
+  local result = case.result or {}
+  local key = (result.story or {}).key
+  if case.rival and result.finding then
+    return lint_text(case)
+  elseif not key then
+    return case.brief or case.output or ""
+  end
+  local text, others = report_story.text(result.story, ""), {}
+  if told[key] and not case.saved then
+    text = ("the same check fails as in %s\n"):format(told[key])
+  end
+  told[key] = told[key] or case.file
+  for _, warning in ipairs(result.warnings) do
+    if warning.key ~= key then
+      table.insert(others, warning)
+    end
+  end
+  return ("%s%s%s%srepeat it: %s"):format(text, warnings.text(others),
+    remarks(case), case.kept or "",
+    case.saved and "luaraft test " .. shell.typed(case.saved) or result.command)
+end
+
+--- Returns the reports that follow the table.
+---@param cases raft.cli.test.Case[] of all parts
+---@return string
+function report.failures(cases)
+  local texts, told = {}, {}
+  for _, case in ipairs(cases) do
+    local text = is_problem(case) and failure_text(case, told) or ""
+    if text:find "%S" then
+      table.insert(texts, ("\n%s (%s):\n%s"):format(printable.line(case.file),
+        case.part, indented(text)))
+    end
+  end
+  return table.concat(texts)
+end
+
+--- Names the files that have not passed, if any.
+---@param cases raft.cli.test.Case[]
+---@return string?
+function report.culprits(cases)
+  local files, is_named = {}, {}
+  for _, case in ipairs(cases) do
+    for _, failure in ipairs(case.failures or { case }) do
+      local file = failure.file or case.file
+      if is_problem(case) and not is_named[file] then
+        is_named[file] = true
+        table.insert(files, file)
+      end
+    end
+  end
+  return files[1] and printable.line(table.concat(files, ", "))
+end
+
+return report
