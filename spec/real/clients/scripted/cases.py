@@ -2,7 +2,8 @@
 """cases.py CASE INTERPRETER DRIVER [ARGUMENT] - plays the member for a client.
 
 A driver reads a list of orders from each line. [method, arguments, options]
-starts a call, and "cancel" cancels the latest. It prints each call's outcome.
+starts a call, and "cancel" cancels the latest. A number cancels the call with
+that index. It prints each call's outcome.
 """
 
 import atexit
@@ -316,6 +317,15 @@ def newest_first():
     receive("/query")
     answer_each(held[0], *"A" * len(held[0].body))
     assert min(line["command"] for line in receive().body) > 300
+
+
+def alone_under_overload():
+    start_busy(call=lambda name: ["query", [name], {}])
+    order(*[query()] * 100)
+    receive(), receive()
+    time.sleep(0.2)  # a call that is cancelled sooner shows no overload
+    order(1, 2, 3)
+    assert [receive().body for _ in range(3)] == ["x"] * 3
 
 
 def outage():

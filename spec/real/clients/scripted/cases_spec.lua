@@ -35,6 +35,7 @@ local JOINING = {
   { "large_results", "frees large results and errors" },
   { "joined_queries", "joins only small queries of one kind" },
   { "newest_first", "has 64 calls in flight, and the newest under overload" },
+  { "alone_under_overload", "sends calls alone while callers give up" },
   { "outage", "fails a burst in an outage without sending it" },
 }
 

@@ -7,7 +7,7 @@ import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
 
 const client = new Client(process.argv[2],
   { timeout: process.argv[3] * 1000, batch: process.argv[4] === "batch" });
-let latest;
+const started = [];
 
 function describe(error) {
   if (error.name === "AbortError") return "cancelled";
@@ -17,10 +17,13 @@ function describe(error) {
 for await (const line of createInterface({ input: process.stdin })) {
   for (const order of JSON.parse(line)) {
     if (order === "cancel") {
-      latest.abort();
+      started.at(-1).abort();
+    } else if (typeof order === "number") {
+      started[order].abort();
     } else {
       const [method, values, options] = order;
-      latest = new AbortController();
+      const latest = new AbortController();
+      started.push(latest);
       client[method](...values, { ...options, signal: latest.signal })
         .then((result) => typeof result === "string" ? result : "ok", describe)
         .then(console.log);

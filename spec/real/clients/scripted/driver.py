@@ -40,7 +40,9 @@ async def main():
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(64))
     while line := await asyncio.to_thread(sys.stdin.readline):
         for order in json.loads(line):
-            if order != "cancel":
+            if isinstance(order, int):
+                started[order][0].cancel()
+            elif order != "cancel":
                 cancel = Cancel()
                 task = asyncio.create_task(run(*order, cancel))
                 started.append((task, cancel))
