@@ -13,6 +13,8 @@ local raft = require("raft")
 local shell = require("raft.support.shell")
 local turns = require("lib.turns")
 
+local unpack = rawget(table, "unpack")
+
 local SECONDS = 1.2 -- of one measurement
 local WRITES, READS = { "book", "release" }, { "owner" }
 local NODE = { "node", "scripts/bench.d/clients/calls.mjs" }
@@ -39,7 +41,7 @@ local function start_cluster()
   end
   cluster.watcher:close()
   cluster.watcher = assert(raft.client { tls = tls,
-    table.unpack(cluster.addresses) })
+    unpack(cluster.addresses) })
   return cluster, cluster.addresses[cluster:wait_leader()]
 end
 
@@ -64,7 +66,7 @@ local function generator(program, kind, address)
   local orders = assert(io.open(path .. ".in", "w"))
   local rates = assert(io.open(path .. ".out"))
   return function(callers, seconds, names)
-    orders:write(table.concat({ callers, seconds, table.unpack(names) }, " "))
+    orders:write(table.concat({ callers, seconds, unpack(names) }, " "))
     orders:write("\n"):flush()
     return (assert(rates:read("n"), "a load generator has failed"))
   end
@@ -126,7 +128,7 @@ local function measure(title, callers, names)
   for _, client in ipairs(clients) do
     if client.peer then -- print_row sorts its lists
       turns.print_row(client[1], client.rates,
-        { table.unpack(client.peer.rates) })
+        { unpack(client.peer.rates) })
     elseif client[1] then
       print(("%-48s%10.1f"):format(client[1],
         load.percentile(client.rates, 0.5)))
