@@ -257,6 +257,14 @@ describe("luaraft test #once", function()
       assert.matches("again: luaraft lint.*shrunk to", out)
     end)
 
+    it("has one report for members that differ", function()
+      project:write("s.lua", [[local S, n = require("raft.service").new(), 0
+        function S.command:add() n = n + 1 return n end return S]])
+      local _, out = project:shell "luaraft test"
+      assert.equal(1, select(2, out:gsub("\ns.lua %(", "")), out)
+      assert.matches("add %-%-> 2.*repeat it.*lint: a restored", out)
+    end)
+
     it("prints the same with any number of jobs", function()
       project:write("t.lua", BROKEN)
       local function printed(jobs)

@@ -185,8 +185,8 @@ function parts.conclude(self, file, lint, sim)
       { option("--seed", self.given.seed), "--save" })
     keep(lint, (again.result.finding or {}).saved)
     sim.saved = lint.saved
-  elseif sim.verdict == "failed" then
-    lint.rival = sim
+  elseif sim.verdict == "failed" and lint.result.finding then
+    sim.lint, lint.is_merged = lint, true
   end
   local seeds, search = sim, search_case(sim)
   if result.search and result.search.ended == "failure" then

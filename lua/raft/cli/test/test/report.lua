@@ -55,13 +55,13 @@ function report.part(cases, verdict, is_verbose)
 end
 
 -- Lint often fails for the same reason as sim, whose report is the better one.
-local function lint_text(case)
+local function lint_text(case, sim)
   local finding, told = case.result.finding, {}
-  for _, warning in ipairs(case.rival.result.warnings or {}) do
+  for _, warning in ipairs(sim.result.warnings or {}) do
     told[warning.key] = true
   end
   local key = (finding.story or {}).key
-  local other = (case.rival.result.story or {}).key
+  local other = (sim.result.story or {}).key
   if finding.kind == "strict" then
     local list = {}
     for _, warning in ipairs(case.result.warnings) do
@@ -74,19 +74,18 @@ local function lint_text(case)
   elseif key and other then
     return key == other and "" or case.output
   end
-  return finding.kind .. ": " .. finding.text -- it may be another bug
+  return "lint: " .. finding.text -- it may be another bug
 end
 
 ---@param told table<string, string> files, by the key of their story
 local function failure_text(case, told)
   local result = case.result or {}
-  local key = (result.story or {}).key
-  if case.rival and result.finding then
-    return lint_text(case)
-  elseif not key then
+  local story = result.story or {}
+  local key = story.key or case.file
+  if not (story.key or story.blames_service) then
     return case.brief or case.output or ""
   end
-  local text, others = report_story.text(result.story, ""), {}
+  local text, others = report_story.text(story, ""), {}
   if told[key] and not case.saved then
     text = ("the same check fails as in %s\n"):format(told[key])
   end
@@ -107,7 +106,11 @@ end
 function report.failures(cases)
   local texts, told = {}, {}
   for _, case in ipairs(cases) do
-    local text = is_problem(case) and failure_text(case, told) or ""
+    local text = ""
+    if is_problem(case) and not case.is_merged then
+      text = failure_text(case, told) .. "\n"
+        .. (case.lint and lint_text(case.lint, case) or "")
+    end
     if text:find "%S" then
       table.insert(texts, ("\n%s (%s):\n%s"):format(printable.line(case.file),
         case.part, indented(text)))

@@ -25,7 +25,8 @@ local tools = {}
 ---@field kept string? the lines that say so
 ---@field brief string? what is worth reading of the output
 ---@field result table? the JSON of lint or sim
----@field rival raft.cli.test.Case? of lint: the failure of sim for that machine
+---@field lint raft.cli.test.Case? of sim: the machine has failed lint too
+---@field is_merged true? of that case of lint, which has no report of its own
 ---@field failures { file: string?, name: string, text: string }[]? of busted
 ---@field us integer? how long it took
 
