@@ -56,7 +56,7 @@ local BACKSTOP_US = 40 * SECOND
 ---@field search integer? microseconds of CPU time, replacing the default budget
 ---@field search_steps integer? a count of steps, replacing the default budget
 ---@field search_calls integer? the same, for the search of 1.5.0
----@field retypes boolean? see generate/retype.lua
+---@field retypes boolean? see generate/retype.lua; also draws new names
 ---@field checks "all"|"cheap" "all" adds the comparisons and warnings of lint
 ---@field stops_at "error"|"invariant" "error" includes any other failure
 ---@field progress fun(text: string)?

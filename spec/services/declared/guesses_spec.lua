@@ -4,6 +4,8 @@
 -- type, and any other guess stays.
 
 local Commands = require "raft.fuzz.generate.commands"
+local Guided = require "raft.fuzz.search.guided"
+local Runner = require "raft.fuzz.run.runner"
 local drive = require "raft.drive"
 local files = require "spec.lua.unit.files"
 local input = require "raft.support.input"
@@ -46,6 +48,71 @@ local COVERED = [[
     return not self.is_overdrawn
   end)]]
 local GO = " function S.command:go() end"
+
+describe("the names of the search #all", function()
+  after_each(files.remove)
+
+  local function chairs(count, declaration)
+    return files.service(([[
+      local args = require "raft.arguments"
+      function S:init() self.seated, self.count = {}, 0 end
+      %s
+      function S.command:sit(player)
+        if self.seated[player] then self:refuse "seated" end
+        self.seated[player], self.count = true, self.count + 1
+      end
+      function S.command:rise(player)
+        if not self.seated[player] then self:refuse "absent" end
+        self.seated[player], self.count = nil, self.count - 1
+      end
+      service.invariant(S, "chairs", function (self)
+        return self.count <= %d
+      end)]]):format(declaration or "", count))
+  end
+
+  local function ended(path, version)
+    return sim_search.here({ label = path }, { defaults = version }, 1).ended
+  end
+
+  local function declared(options)
+    return ('args.command(S, "sit", { player = args.string %s })')
+      :format(options)
+  end
+
+  it("exceed a limit of three, except in the older searches", function()
+    local path = chairs(3)
+    assert.same({ "failure", "stale" }, { ended(path), ended(path, "1.6") })
+    assert.is_true(lint.run { machine = path, commands = 5,
+      search_calls = 2500 }.ok)
+  end)
+
+  it("exceed a limit of twenty, guessed or declared", function()
+    assert.equal("failure", ended(chairs(20)))
+    assert.equal("failure", ended(chairs(20, declared "{}")))
+  end)
+
+  it("keep to a declared length", function()
+    assert.equal("stale", ended(chairs(99, declared "{ max = 1 }" .. [[
+      local apply = S.apply
+      function S:apply(command, entry)
+        assert(command[1] ~= "sit" or #command[2] <= 1)
+        return apply(self, command, entry)
+      end]]), "1.8"))
+  end)
+
+  it("are new near the end of the budget, if it is never stale", function()
+    local path = chairs(3)
+    local given = { machine = path, seed = 1, sandbox = true, retypes = true }
+    local runner = Runner.new(path, given, {})
+    local guided = Guided.new(runner, Commands.new(path, given), function() end)
+    runner.work = 8000000
+    repeat
+      guided:play_round()
+    until runner.failure or guided.player.calls > 300
+    runner:close()
+    assert.equal("invariant", runner.failure.kind)
+  end)
+end)
 
 describe("a guessed argument", function()
   after_each(files.remove)

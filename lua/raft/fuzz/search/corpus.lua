@@ -47,11 +47,12 @@ end
 
 --- Chooses where a round starts. A family whose features are all common leaves
 --- its turn to another.
----@return raft.fuzz.Start? start nil: the corpus is empty
-function Corpus:choose()
+---@param family string? the only one to choose from
+---@return raft.fuzz.Start? start nil: there is no entry
+function Corpus:choose(family)
   local best, least = nil, math.huge
   for _ = 1, #SHARES do
-    local entries = self.entries[self.commands:pick(SHARES)]
+    local entries = self.entries[family or self.commands:pick(SHARES)]
     for _ = 1, math.min(TOURNAMENT, #entries) do
       local entry = self.commands:pick(entries)
       local cost = (entry.seen + entry.chosen + entry.start.chosen)

@@ -36,6 +36,7 @@ local SHALLOW = 8 -- steps
 local DRAW_WORK = 200
 local CANDIDATES = 3 -- commands, of which a step takes the most promising
 local TIMER_ODDS = 2 -- that the next timer is one more candidate
+local NEW_NAME_WEIGHT = 16 -- or other commands would empty a table as it fills
 local BYTES_PER_WORK, PAIRS_PER_WORK = 6, 2
 
 ---@param runner raft.fuzz.Runner
@@ -64,7 +65,8 @@ end
 ---@param may_restore boolean a state of the corpus; otherwise the state is new
 ---@return boolean has_restored
 function Guide:begin(may_restore)
-  local start = may_restore and self.corpus:choose()
+  local family = self.parameters.may_rename and "peaks" or nil
+  local start = may_restore and self.corpus:choose(family)
   self.depth, self.parameters.bounds = 0, {}
   if start then
     checkpoints.resume(self.runner, start.checkpoint)
@@ -110,7 +112,7 @@ local function draw_candidate(self)
     caller = commands:caller(), bits = commands.bits, case = 0 }
   local handler = not is_question and commands.handlers:find(value)
   if handler and not drawn.bits then
-    drawn.value, drawn.arguments, drawn.case =
+    drawn.value, drawn.arguments, drawn.case, drawn.has_new_name =
       self.parameters:fill(handler, value)
   elseif type(value) == "table" then
     for _, argument in next, value do
@@ -143,6 +145,7 @@ function Guide:draw()
     local size = 1 + #(drawn.arguments or {})
     local score = self.commands.generator:draw() * size * size
       * ((gains[drawn.case] or 0) + mean_gain) / ((tries[drawn.case] or 0) + 1)
+      * (drawn.has_new_name and NEW_NAME_WEIGHT or 1)
     if score > most and not drawn.is_question then
       self.drawn, most = drawn, score
     end

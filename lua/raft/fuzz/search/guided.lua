@@ -18,6 +18,7 @@ local work = require "raft.fuzz.run.work"
 ---@field random_calls integer the calls of random rounds
 ---@field features_at integer the player's calls when 'features' last changed
 ---@field guide_at integer the same when the guide was made
+---@field names_at integer? the same when new names were first drawn
 ---@field is_stale boolean? it has long found no new feature
 local Guided = {}
 Guided.__index = Guided
@@ -44,15 +45,26 @@ local RANDOM_LENGTH = 50 -- the steps that a random round is expected to take
 -- A search is stale after so many steps without a new feature.
 local STALE_STEPS, STALE_STEPS_PER_FEATURE = 1200, 45
 local GUIDE_STEPS = 100000 -- then a new guide begins, which bounds the memory
+-- New names make calls collide less, so they wait until the search is stale, or
+-- near the end of its default budget. Then they begin each period of steps.
+local NAMES_WORK, NAMES_STEPS, NAMES_PERIOD = 8000000, 600, 10000
 
 local function note_progress(self, calls)
+  local runner, parameters = self.player.runner, self.guide.parameters
   if self.features ~= self.guide.corpus.features then
     self.features, self.features_at = self.guide.corpus.features, calls
   end
   self.is_too_large = self.guide.is_too_large
-  self.is_stale = not (self.is_too_large or self.player.runner.has_memory)
+  self.is_stale = not (self.is_too_large or runner.has_memory)
     and calls - self.features_at
       > STALE_STEPS + STALE_STEPS_PER_FEATURE * self.features
+  if runner.options.retypes and (self.is_stale or runner.work >= NAMES_WORK)
+  then
+    self.names_at = self.names_at or calls
+  end
+  parameters.may_rename = self.names_at ~= nil
+    and (calls - self.names_at) % NAMES_PERIOD < NAMES_STEPS
+  self.is_stale = self.is_stale and not parameters.may_rename
 end
 
 ---@param runner raft.fuzz.Runner

@@ -30,6 +30,7 @@ local random = require "raft.support.random"
 ---@field random raft.support.Random
 ---@field known table<string, raft.fuzz.Parameter> by the path of an argument
 ---@field bounds table<raft.fuzz.Parameter, integer> of this sequence
+---@field may_rename boolean? calls go beyond the usual few names
 local Parameters = {}
 Parameters.__index = Parameters
 
@@ -46,6 +47,7 @@ local BOUNDS = { 4, 8, 5000, 1000000, 0 } -- 0: the sample stays as it is
 local BOUND_WEIGHTS = { several = { [4] = 2.5, [8] = 2.5 },
   single = { [5000] = 1.7, [1000000] = 1.7 } }
 local OTHER_BOUND_ODDS = 12
+local NEW_NAMES, OLD_NAME_ODDS = 999, 3
 
 ---@param rows raft.fuzz.Rows
 ---@param generator raft.support.Random
@@ -187,15 +189,31 @@ local function narrow(self, arg, weights)
   end
 end
 
+-- A few names cannot exceed a limit on seats or members. Some arguments keep
+-- their usual names, so that many players can join one table.
+local function rename(self, arg)
+  local value, wanted = arg.holder[arg.key], arg.wanted
+  if type(value) == "string" and value:find "^%a+$" -- not a guessed duration
+     and not (wanted.from or wanted.examples)
+     and self.random:number(OLD_NAME_ODDS) > 1 then
+    local name = ("%s%d"):format(value, self.random:number(NEW_NAMES))
+    if fits(arg, name) then
+      arg.holder[arg.key] = name
+      return true
+    end
+  end
+end
+
 --- Returns a call like this one, whose bound arguments mostly suit the state.
 ---@param handler raft.machine.Handler
 ---@param sample table a valid call
 ---@return table call
 ---@return table[] arguments for Parameters:learn
 ---@return integer case a hash of its choices, and of the rows that it names
+---@return boolean has_new_name
 function Parameters:fill(handler, sample)
   local call, all = arguments.of_call(sample, handler)
-  local list, taken, case = {}, {}, 0
+  local list, taken, case, has_new_name = {}, {}, 0, false
   for _, arg in ipairs(all) do
     local kind = type(arg.holder[arg.key])
     if arg.path and (kind == "string" or kind == "number") then
@@ -222,11 +240,14 @@ function Parameters:fill(handler, sample)
       then
         narrow(self, arg, bound_weights_of(list))
       end
+      if self.may_rename and not arg.row and rename(self, arg) then
+        has_new_name = true
+      end
     elseif wanted.choices and arg.holder == call then
       case = case + self.rows.hashes[call[arg.key]]
     end
   end
-  return call, list, case
+  return call, list, case, has_new_name
 end
 
 local function count_hits(self, arg, view)
