@@ -309,20 +309,19 @@ def joined_queries():
 def newest_first():
     start_busy()
     order(*map(propose, range(100)))
-    held = [receive(), receive()]
-    assert sorted(len(request.body) for request in held) == [31, 32]
+    held = receive_batch(range(63))
     order("cancel")
     assert outcomes() == ["cancelled"]
     order(*map(propose, range(100, 400)), query())
     receive("/query")
-    answer_each(held[0], *"A" * len(held[0].body))
+    answer_each(held, *"A" * 63)
     assert min(line["command"] for line in receive().body) > 300
 
 
 def alone_under_overload():
     start_busy(call=lambda name: ["query", [name], {}])
     order(*[query()] * 100)
-    receive(), receive()
+    receive()
     time.sleep(0.2)  # a call that is cancelled sooner shows no overload
     order(1, 2, 3)
     assert [receive().body for _ in range(3)] == ["x"] * 3
