@@ -57,6 +57,13 @@ class Server(http.server.ThreadingHTTPServer):
         pass  # a client may reset its connection
 
 
+def context_of(folder):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    stem = f"{os.environ['SPEC_DIR']}/{folder}/member-1"
+    context.load_cert_chain(stem + ".crt", stem + ".key")
+    return context
+
+
 def start(timeout=300, host="127.0.0.1"):
     global driver
     driver = subprocess.Popen(
@@ -327,6 +334,29 @@ def alone_under_overload():
     assert [receive().body for _ in range(3)] == ["x"] * 3
 
 
+def cancelled_in_handshake():
+    def hold(*_):
+        server.context = context_of("own")  # for further connections
+        meeting.wait()
+        meeting.wait()
+
+    meeting = threading.Barrier(2, timeout=WAIT)
+    server.context = context_of("own")
+    os.environ["LUARAFT_TLS"] = os.environ["SPEC_DIR"] + "/own"
+    start_busy()
+    server.context.sni_callback = hold
+    order(*map(propose, "abc"))
+    meeting.wait()
+    order("cancel")
+    assert outcomes() == ["cancelled"]
+    meeting.wait()
+    while (request := receive()).path == "/cancel":
+        pass
+    assert [line.get("command") for line in request.body] == ["a", "b", None]
+    answer_each(request, "A", "B", (400, "malformed"))
+    assert outcomes(2) == ["A", "B"]
+
+
 def outage():
     os.environ["SPEC_CLASSES"] = "1"
     start(timeout=0.6)
@@ -434,12 +464,6 @@ def keeps_forwarding():
 
 def server_name(wanted="localhost", host="localhost", timeout=300):
     """Any other name gets the certificate of another cluster."""
-    def context_of(folder):
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        stem = f"{os.environ['SPEC_DIR']}/{folder}/member-1"
-        context.load_cert_chain(stem + ".crt", stem + ".key")
-        return context
-
     def choose(stream, name, _context):
         names.append(name)
         if name == wanted:

@@ -36,6 +36,7 @@ local JOINING = {
   { "joined_queries", "joins only small queries of one kind" },
   { "newest_first", "has 64 calls in flight, and the newest under overload" },
   { "alone_under_overload", "sends calls alone while callers give up" },
+  { "cancelled_in_handshake", "omits a command cancelled while it connects" },
   { "outage", "fails a burst in an outage without sending it" },
 }
 
