@@ -154,12 +154,17 @@ def later_one_passes() -> dict:
     return receive(send("/query", ["applied"]))[1]["result"]
 
 
-def batch(commands: list[list[str]], timeout: str) -> list:
-    """Returns the header Luaraft-Overloaded, and the status of each call."""
-    link = HTTPConnection(address, timeout=60)
+def send_batch(link: HTTPConnection, commands: list[list[str]],
+               timeout: str) -> None:
     link.request("POST", f"/propose?timeout={timeout}",
                  "\n".join(json.dumps({"command": one}) for one in commands),
                  {"Content-Type": "application/x-ndjson"})
+
+
+def batch(commands: list[list[str]], timeout: str) -> list:
+    """Returns the header Luaraft-Overloaded, and the status of each call."""
+    link = HTTPConnection(address, timeout=60)
+    send_batch(link, commands, timeout)
     try:
         response = link.getresponse()
     except ConnectionError:
@@ -179,6 +184,17 @@ def batch_times_out() -> dict:
     assert {outcome(stream) for stream in patient} == {"200"}
     outcome(command("last"))
     return receive(send("/query", ["applied"]))[1]["result"]
+
+
+def late_answers() -> list:
+    """The answers to a batch arrive while the next one waits."""
+    link = HTTPConnection(address, timeout=60)
+    with command("stop"), open(f"{directory}/gate", "w"):
+        send_batch(link, [["do", "late"]] * 3, "50ms")
+        link.getresponse().read()
+        send_batch(link, [["runs"]] * 3, "1min")
+        status()
+    return [one["result"] for one in json.load(link.getresponse())]
 
 
 def large(path: str = "/query") -> socket.socket:
@@ -315,6 +331,6 @@ print(json.dumps({"commands": hold_commands, "queries": hold_queries,
                   "crowd": repeat_in_crowd, "passed": later_one_passes,
                   "leave": callers_leave, "unread": nobody_reads,
                   "burst": burst, "query_burst": query_burst,
-                  "batch": batch_times_out,
+                  "batch": batch_times_out, "late": late_answers,
                   "huge_batch": lambda: batch([["huge"]] * 16, "1min"),
                   "reverse": read_in_reverse}[story]()))

@@ -111,6 +111,10 @@ describe("HTTP #all", function ()
     assert.same({ stop = 1, patient = 24, last = 1 }, play("batch", false))
   end)
 
+  it("gives a batch no answer of one that has timed out", function ()
+    assert.same({ 0, 0, 0 }, play("late", false))
+  end)
+
   it("evicts a batch that grows while the host lacks memory", function ()
     assert.same({ "closed" },
       play("huge_batch", false, nil, "small_host", "SPEC_MIB=0"))
