@@ -190,7 +190,7 @@ function verdict.conclude(tour, result)
   else
     for _, names in ipairs { untested, excused } do
       doubts.add(result, names[1] and { name = "untested_cell",
-        is_remark = names == excused and #excused < #tour.cells or nil,
+        is_remark = names == excused or nil,
         text = "no job was in progress at " .. table.concat(names, ", ") })
     end
     remark_on_parts(tour, result)

@@ -163,13 +163,15 @@ describe("nemesis.tour", function()
     end
   end)
 
-  it("does not pass without a tested cell, if it has defaults", function()
+  it("needs a tested cell only with the defaults of 1.7", function()
     for _, on in ipairs { { steps = 0 }, { steps = 0, defaults = "1.6" } } do
       local _, result = tour({ KILL }, on)
       assert.is_nil(result.unknown)
       assert.equal("untested_cell", result.doubts[1].name)
-      assert.equal(not on.defaults, not doubts.verdict(result, on.defaults))
+      assert.is_nil(doubts.verdict(result, on.defaults))
     end
+    local _, result = tour({ KILL }, { steps = 0, defaults = "1.7" })
+    assert.matches("no fault of the tour met a job", result.unknown)
   end)
 
   it("counts no step between two jobs", function()
