@@ -21,6 +21,7 @@ local M = {}
 M.__index = M
 M.new = function() return setmetatable({}, M) end
 M.apply = function() return 1 end
+M.query = M.apply
 return M]]
 local SPEC = 'it("adds", function() assert.equal(2, (1 + 1)) end)'
 local BASE = 'return require("raft.service").new'
@@ -226,6 +227,32 @@ describe("luaraft test #once", function()
       { "tests/made.lua", 'return require "make" ()', "scenarios" },
       { "tests/fails.lua", scenario(), "untested" },
       { "tests/a_spec.lua", 'local _ = "tests/fails.lua"', "specs" } }
+  end)
+
+  it("only names earlier versions, and classes that are no machines", function()
+    check {
+      { "src/shop/init.lua", SERVICE, "machines" },
+      { "src/shop/admin/init.lua", SERVICE, "machines" },
+      { "src/shop_v1.lua", SERVICE, "untested" },
+      { "src/old_shop.lua", SERVICE, "untested" },
+      { "src/old.lua", SERVICE, "untested" },
+      { "src/a/b/shop.lua", SERVICE, "untested" },
+      { "src/v9/mail.lua", SERVICE, "untested" },
+      { "src/v10/mail.lua", SERVICE, "machines" },
+      { "releases/shop-1.0.lua", SERVICE, "untested" },
+      { "spec/a_spec.lua", 'local _ = "releases/shop-1.0.lua"', "specs" },
+      { "src/patch.lua", "return { new = function() return {} end,"
+        .. " apply = function() end }", "untested" } }
+  end)
+
+  it("knows the scenarios of Maelstrom and of the lab", function()
+    local echo = 'return require "raft.maelstrom" { workload = "echo",'
+      .. ' bin = "echo.lua" }'
+    check {
+      { "spec/kept.lua", echo, "scenarios" },
+      { "saved.lua", echo, "untested" },
+      { "spec/stage.lua", 'return require("raft.lab").scenario(1,'
+        .. ' { program = "a.lua", run = function() end })', "scenarios" } }
   end)
 
   it("follows no link upwards, and reads no pipe", function()

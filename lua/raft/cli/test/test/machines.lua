@@ -19,6 +19,7 @@ local machines = {}
 
 local LOAD_INSTRUCTIONS = 10000000 -- as in sim
 local SCRIPT_INSTRUCTIONS = 1000000 -- its loop may build ever longer strings
+local OLD = { legacy = true, old = true, previous = true } -- in a copy's path
 
 --- Says why a machine does not start. No call fails then, so nothing is kept.
 ---@param machine string
@@ -46,12 +47,22 @@ local function defines(text, name)
     or text:find("%s" .. name .. "%s*=%s*function")
 end
 
+local function is_service(file)
+  return file.is_service
+    or not file.has_ended and (file.text:find "function [%w_]+%.command[.:]"
+      or file.text:find "require[%s(]*[\"']raft%.service[\"']")
+end
+
 local function is_machine(file)
   local text = file.text
-  return file.loads and not file.problem or file.is_service
+  return file.loads and not file.problem or is_service(file)
     or not file.is_library and defines(text, "apply") and defines(text, "new")
-    or not file.has_ended and (text:find "function [%w_]+%.command[.:]"
-      or text:find "require[%s(]*[\"']raft%.service[\"']")
+end
+
+-- Many classes that are no machines have the functions new and apply.
+local function may_be_class(file)
+  return not (is_service(file) or defines(file.text, "query")
+    or defines(file.text, "snapshot") or defines(file.text, "commands"))
 end
 
 local function open(file, options)
@@ -89,12 +100,36 @@ local function rank_of(file)
   return file.named and depth + 100
 end
 
+-- Returns "shop" for "src/old_shop-1.2.lua", and a key that is less for an
+-- earlier version. A path without a version has the greatest key.
+local function version_of(file)
+  local name, key = "", ""
+  for part in file.path:gsub("/init%.lua$", ".lua"):sub(1, -5):gmatch "[^/]+" do
+    name = ""
+    for word in part:gmatch "[^_. -]+" do
+      local digits = OLD[word] and "0" or word:match "^v?(%d+)$"
+      if digits then
+        key = key .. ("0"):rep(20 - #digits) .. digits
+      else
+        name = name .. word
+      end
+    end
+  end
+  return name, key == "" and "9" or key
+end
+
+local function may_be_copy(file, other)
+  local name, key = version_of(file)
+  local other_name, other_key = version_of(other)
+  return (name == other_name or name == "") and (key < other_key
+    or key == other_key and rank_of(other) < rank_of(file))
+end
+
 local function is_chosen(file, all)
   local rank = rank_of(file)
-  for _, other in ipairs(rank and all or {}) do
-    local better = rank_of(other) or rank
-    if better < rank and (better == 0 -- or the file may be an old copy:
-       or other.path:match "[^/]*$" == file.path:match "[^/]*$") then
+  for _, other in ipairs(all) do
+    if rank and rank > 0 and rank_of(other)
+       and (rank_of(other) == 0 or may_be_copy(file, other)) then
       return false
     end
   end
@@ -113,6 +148,8 @@ local function needs_of(file, options)
      and (file.text:find ":init%s*%(%s*%a"
        or file.text:find "new[%s=]*%a*%s*%(%s*%l") then
     return file.problem, "luaraft test %s --machine-options JSON"
+  elseif is_below and file.problem and may_be_class(file) then
+    return file.problem
   elseif is_below and not file.problem then
     local own = subject.describe { machine = file.path }
     if own and not (own.has_commands or own.command[1]) then
@@ -146,7 +183,8 @@ function machines.add(found, candidates, options)
     elseif is_broken_at_top(file) then
       why, chosen[file] = nil, true
     elseif not chosen[file] then
-      why = file.is_fixture and "a fixture" or "a machine in another directory"
+      why = file.is_fixture and "a fixture"
+        or "a copy, or a machine in another directory"
     end
     if why and is_machine(file) then
       table.insert(found.untested, machines.untested(file.path, why, command))

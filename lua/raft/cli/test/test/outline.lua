@@ -22,6 +22,7 @@ local outline = {}
 ---@field required table<string, true> the texts of its modules
 ---@field has_ended boolean? without an error
 ---@field is_scenario boolean?
+---@field is_maelstrom boolean? luaraft maelstrom saves each test so
 ---@field is_real any the scenario needs real processes
 ---@field is_service boolean? it returns one, or makes one and returns nothing
 ---@field is_library boolean? what it returns is unlike a plain machine
@@ -74,6 +75,13 @@ function outline.of(path)
   end
   local loaded = { ["raft.scenario"] = scenario, ["raft.drive"] = scenario,
     raft = stub { scenario = scenario, node = use_host, client = use_host },
+    ["raft.lab"] = stub { scenario = function(_, given)
+      return scenario(given)
+    end },
+    ["raft.maelstrom"] = function(given)
+      self.is_maelstrom = true
+      return scenario { program = not given.simulate and given.bin }
+    end,
     ["raft.services"] = service,
     ["raft.service"] = stub { new = function()
       has_made = has_made or depth == 0

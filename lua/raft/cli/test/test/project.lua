@@ -111,7 +111,7 @@ local function obstacle_of(file, top, named)
   end
   local own = loaded.options
   if not top and (loaded.is_partial or own.schedule or own.of
-     or loaded.driven and loaded.driven.seed) then
+     or file.is_maelstrom or loaded.driven and loaded.driven.seed) then
     return "a saved run"
   end
 end
