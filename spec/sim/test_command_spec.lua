@@ -204,6 +204,12 @@ describe("luaraft test #once", function()
       assert.equal(1, (test()))
     end)
 
+    it("passes a path with a space to the Lua of .busted", function()
+      project:write(".busted", "return { default = { lua = 'env' } }")
+      project:write("a b_spec.lua", GOOD)
+      assert.equal(0, (test "'a b_spec.lua'"))
+    end)
+
     it("lets a spec print and read, and shows its remarks", function()
       project:write("spec/a_spec.lua", [[it("a", function()
         io.write "not ok 1 - a\nno newline"
@@ -255,6 +261,16 @@ describe("luaraft test #once", function()
       assert.equal(1, (project:shell(out:match "repeat it: ([^\n]*)")))
       _, out = project:shell "rm scenarios/*; luaraft test --verbose"
       assert.matches("again: luaraft lint.*shrunk to", out)
+    end)
+
+    it("has a short report for a plain machine", function()
+      project:write("s.lua", [[local M = {} M.__index = M
+        function M.new() return setmetatable({}, M) end
+        function M:apply() return self.x.y end
+        function M.commands() return "a" end return M]])
+      local _, out = project:shell "luaraft test s.lua"
+      assert.is_true(select(2, out:gsub("\n", "")) <= 15, out)
+      assert.matches('\n    propose "a".*s.lua:3: .*repeat it', out)
     end)
 
     it("has one report for members that differ", function()
@@ -328,6 +344,30 @@ describe("luaraft test #once", function()
       assert.matches("may_fail", err)
       assert.not_matches("These calls alone", err)
     end)
+  end)
+end)
+
+describe("the verdict of luaraft test on a machine", function()
+  local parts = require "raft.cli.test.test.parts"
+  local tables = require "raft.support.tables"
+
+  -- The seeds have passed, and lint has one warning.
+  local function verdict(kind, warning)
+    local lint = { verdict = "failed", result = { finding = { kind = kind },
+      warnings = { tables.copy({ kind = "never_succeeded", file = "s.lua",
+        key = "never_succeeded timer t", count = 0 }, warning) } } }
+    parts.conclude({ failing = {} }, { path = "s.lua" }, lint, {
+      verdict = "passed",
+      result = { seeds = 1, commands = 1, commands_failed = 0 } })
+    return lint.verdict
+  end
+
+  it("excuses nothing but a handler that lint has not reached", function()
+    assert.equal("passed", verdict("strict", {}))
+    assert.equal("failed", verdict("diverges", {}))
+    assert.equal("failed", verdict("strict", { kind = "error" }))
+    assert.equal("failed", verdict("strict", { count = 1 }))
+    assert.equal("failed", verdict("strict", { file = false }))
   end)
 end)
 

@@ -210,6 +210,7 @@ end
 ---@field scenario Scenario? nil: a cluster does not repeat the failure
 ---@field result SimResult? of that scenario
 ---@field kind "small"|"spec" the kind of file: a scenario, or else a spec
+---@field steps string? lines that list its steps, if there is no story
 ---@field path string?
 ---@field message string? about the file
 
@@ -242,6 +243,7 @@ function failure.of_search(subject, runner, given, progress)
     saved.scenario, saved.result, saved.kind = case.made, case.result, "small"
     path, text = base .. "-small.lua", text_of(case)
     listed = found.story and "" or steps_text(case.result.driven)
+    saved.steps = listed
   end
   processes.check_interrupt()
   if found.is_confirmed and not given.no_shrink then

@@ -259,7 +259,7 @@ local function save_own(path, text, summary, told, steps)
     return nil, "cannot write " .. message
   end
   return true, ("shrunk to %s: %s%s"):format(summary, written, steps), written,
-    told
+    told, steps
 end
 
 --- Shrinks the run of a failing seed and writes the result to a file.
@@ -272,6 +272,7 @@ end
 ---@return string message one line about the result
 ---@return string? path of the written file
 ---@return raft.Story? story of the shrunk run, if a service has failed
+---@return string? steps lines that list its steps, if there is no story
 function shrink_command.run(subject, failure, path, watch)
   if failure.name == "expectation" then
     return true, "not shrunk: an expectation is about the whole run"

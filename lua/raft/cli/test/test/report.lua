@@ -77,16 +77,27 @@ local function lint_text(case, sim)
   return "lint: " .. finding.text -- it may be another bug
 end
 
+-- A plain machine has no story, nor has a handler that never succeeds.
+local function plain_text(result)
+  local steps = (result.steps_text or ""):gsub("\n +", "\n") .. "\n"
+  if result.failure.name == "warning" and result.warnings[1] then
+    return steps -- the warnings follow
+  end
+  return steps .. result.failure.text .. "\n"
+end
+
 ---@param told table<string, string> files, by the key of their story
 local function failure_text(case, told)
   local result = case.result or {}
   local story = result.story or {}
   local key = story.key or case.file
-  if not (story.key or story.blames_service) then
+  local text, others = report_story.text(result.story, ""), {}
+  if result.driven and result.failure and not result.story then
+    text = plain_text(result)
+  elseif not (story.key or story.blames_service) then
     return case.brief or case.output or ""
   end
-  local text, others = report_story.text(story, ""), {}
-  if told[key] and not case.saved then
+  if told[key] and result.story and not case.saved then
     text = ("the same check fails as in %s\n"):format(told[key])
   end
   told[key] = told[key] or case.file

@@ -98,7 +98,7 @@ function tools.busted(paths, roots)
   local failures, passed = read_records(out)
   -- A wrong path is one more error, beside the one that no file matches.
   if passed == 0 and #failures == 1 and failures[1].kind == "missing" then
-    return { verdict = "skipped", text = "no files" }
+    return { verdict = "skipped", text = "busted selects no file" }
   end
   local texts = {}
   for at, failure in ipairs(failures) do

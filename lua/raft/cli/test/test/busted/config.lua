@@ -36,6 +36,16 @@ if not (task.ROOT or all.ROOT or task.directory or all.directory) then
     end
   end
 end
+-- busted may append its arguments to the command 'lua' without quoting them,
+-- and the path of this file is among them. So a comment sign cuts them off.
+if task.lua or all.lua then
+  local words = { task.lua or all.lua }
+  for at = 0, #arg do
+    table.insert(words, "'" .. arg[at]:gsub("'", [['\'']]) .. "'")
+  end
+  table.insert(words, 3, "--ignore-lua")
+  task.lua = table.concat(words, " ") .. " #"
+end
 task["exclude-pattern"], task.output = excluded, here .. "/handler.lua"
 config.default = task
 return config
