@@ -71,7 +71,8 @@ local LAYOUTS = {
     { "app/bank.lua", SERVICE, "untested" },
     { "app/base.lua", BASE },
     { "app/draft.lua", PLAIN, "untested" },
-    { "spec/a_spec.lua", 'local _ = "app.mail"\n' .. SPEC, "specs" },
+    { "spec/a_spec.lua", 'local _ = "app.mail", "app.bank"\n' .. SPEC,
+      "specs" },
     { "tests/a.lua", scenario 'machine = "../app/post.lua",', "scenarios" } },
   { name = "a project with its own .busted",
     { ".busted", 'return { default = { ROOT = { "checks" }, pattern = "_t" } }'
@@ -225,6 +226,9 @@ describe("luaraft test #once", function()
       { "tests/typo.lua", "typo()\n" .. scenario(), "untested" },
       { "tests/make.lua", "return function() " .. scenario() .. " end" },
       { "tests/made.lua", 'return require "make" ()', "scenarios" },
+      { "spec/make.lua", "return function() " .. scenario() .. " end" },
+      { "spec/made.lua", 'local make, raft = require "make", require "raft"\n'
+        .. "return make(string.upper(raft.version))", "scenarios" },
       { "tests/fails.lua", scenario(), "untested" },
       { "tests/a_spec.lua", 'local _ = "tests/fails.lua"', "specs" } }
   end)

@@ -116,12 +116,20 @@ local function obstacle_of(file, top, named)
   end
 end
 
+-- If a file does not end among the stubs, its text and its modules decide.
+local function may_be_scenario(file)
+  if file.has_ended then
+    return file.is_scenario
+  end
+  local texts = file.text .. table.concat(ordered.keys(file.required))
+  return texts:find "scenario[\"')%s]*[({]"
+end
+
 -- Adds a scenario. Returns any other file, since it may be a machine.
 local function add_scenario(found, path, named)
   local file, top = outline.of(path), path:match "^(.-)/"
   if top ~= "scenarios" or path:find(FIXTURE) then
-    if not file.is_scenario and (file.has_ended
-       or not file.text:find "scenario[\"')%s]*[({]") then
+    if not may_be_scenario(file) then
       return file
     end
     local why, command = obstacle_of(file, top, named)
