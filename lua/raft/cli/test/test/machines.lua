@@ -137,6 +137,8 @@ local function is_chosen(file, all)
 end
 
 -- A correct machine may need more than its path. Returns why, and the command.
+---@return string? why
+---@return string? command
 local function needs_of(file, options)
   local is_below = file.path:find "/"
   if file.problem and file.needs_host and not file.is_service

@@ -51,14 +51,14 @@ local function find_module(self, name)
   if text then
     return not name:find "^raft%." and path
   end
-  path = not name:find "^raft%." and files.search(name, ROOTS)
-  if path then
+  local in_project = not name:find "^raft%." and files.search(name, ROOTS)
+  if in_project then
     self.needs_root = true
   elseif package.loaded[name]
      or files.search(name, package.path .. ";" .. package.cpath) then
     self.needs_host = true
   end
-  return path
+  return in_project
 end
 
 ---@param path string
@@ -73,6 +73,7 @@ function outline.of(path)
       or given.program and not scenario_program.is_lua(given.program)
     return scenario
   end
+  ---@type table<string, any>
   local loaded = { ["raft.scenario"] = scenario, ["raft.drive"] = scenario,
     raft = stub { scenario = scenario, node = use_host, client = use_host },
     ["raft.lab"] = stub { scenario = function(_, given)

@@ -138,7 +138,7 @@ function report.culprits(cases)
   for _, case in ipairs(cases) do
     for _, failure in ipairs(case.failures or { case }) do
       local file = failure.file or case.file
-      if is_problem(case) and not is_named[file] then
+      if file and is_problem(case) and not is_named[file] then
         is_named[file] = true
         table.insert(files, file)
       end

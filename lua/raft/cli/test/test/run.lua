@@ -126,8 +126,10 @@ local function upgrade_problem(given, machines)
   for _, file in ipairs(machines) do
     count = count + (file.verdict == "skipped" and 0 or 1)
   end
-  return given.upgrade_from and count ~= 1 and ("--upgrade-from: expected one"
-    .. " machine to upgrade to, got %d; name its file"):format(count)
+  if given.upgrade_from and count ~= 1 then
+    return ("--upgrade-from: expected one machine to upgrade to, got %d; name"
+      .. " its file"):format(count)
+  end
 end
 
 local function json_cases(cases)
