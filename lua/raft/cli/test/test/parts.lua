@@ -101,6 +101,8 @@ function parts.specs(_, file)
   local case = tools.busted(file.paths or {}, file.roots)
   if file.path == ".busted" and case.verdict == "inconclusive" then
     case.verdict = "skipped" -- a project without specs needs no busted
+  elseif file.path == "spec/" and case.matches_none then
+    case.verdict = "failed"
   end
   return case
 end

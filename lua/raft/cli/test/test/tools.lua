@@ -28,6 +28,7 @@ local tools = {}
 ---@field lint raft.cli.test.Case? of sim: the machine has failed lint too
 ---@field is_merged true? of that case of lint, which has no report of its own
 ---@field failures { file: string?, name: string, text: string }[]? of busted
+---@field matches_none boolean? busted finds no spec, although it excludes none
 ---@field us integer? how long it took
 
 -- The configuration of busted runs luaraft. Debian's busted starts under
@@ -97,8 +98,9 @@ function tools.busted(paths, roots)
     "TERM")
   local failures, passed = read_records(out)
   -- A wrong path is one more error, beside the one that no file matches.
-  if passed == 0 and #failures == 1 and failures[1].kind == "missing" then
-    return { verdict = "skipped", text = "busted selects no file" }
+  if passed == 0 and #failures == 1 and failures[1].kind ~= "failed" then
+    return { verdict = "skipped", text = "busted selects no file",
+      matches_none = failures[1].kind == "missing" }
   end
   local texts = {}
   for at, failure in ipairs(failures) do

@@ -25,6 +25,7 @@ local function matches(path, list)
 end
 
 local excluded = patterns("exclude-pattern", {})
+task.Xoutput = { excluded[1] and "excluded" or "missing" } -- for handler.lua
 table.insert(excluded, "_found_spec") -- the kept failures have run already
 if not (task.ROOT or all.ROOT or task.directory or all.directory) then
   task.ROOT = {}

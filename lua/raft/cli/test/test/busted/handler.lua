@@ -4,7 +4,7 @@
 -- no spec prints. A record is a kind, a file, a name and a text. A NUL ends
 -- each of them.
 
-return function()
+return function(options)
   local busted = require "busted"
   local handler = require "busted.outputHandlers.base"()
   local results = assert(io.open("/dev/fd/3", "w"))
@@ -19,8 +19,8 @@ return function()
   end
 
   local function on_failure(element, _, message)
-    if not element.descriptor then
-      return write("missing", "", "busted", tostring(message))
+    if not element.descriptor then -- busted has found no file
+      return write(options.arguments[1], "", "busted", tostring(message))
     end
     local file = element
     while file.descriptor ~= "file" and busted.parent(file) do
