@@ -115,6 +115,41 @@ describe("the rock's scripts #once #all", function ()
       assert.equal("3!", loaded(OLD, "PKG_CONFIG=", "PKG_CONFIG_PATH=" .. dir))
     end)
 
+    it("find it if pkg-config first names another package", function ()
+      provide("a b", 4)
+      local text = [[
+includedir=@/a b/include
+libdir=@/a b/lib
+Name: a
+Description: a
+Version: 1
+Cflags: -I@/other -I'${includedir}'
+Libs: -L@/other -L'${libdir}'
+]]
+      whole_file.write(dir .. "/libuv.pc", (text:gsub("@", dir)))
+      assert.equal("4!", loaded(OLD, "PKG_CONFIG=", "PKG_CONFIG_PATH=" .. dir))
+    end)
+
+    it("find it in lib if luarocks has guessed lib64", function ()
+      local own = dir .. "/own"
+      local function with_libdir(name)
+        return "LUA=absent", "DEPS_DIR=/usr", "DEPS_INCDIR=/usr/include",
+          "DEPS_LIBDIR=/usr/lib", "LIBUV_DIR=" .. own,
+          "LIBUV_INCDIR=" .. own .. "/include",
+          "LIBUV_LIBDIR=" .. own .. "/" .. name
+      end
+      provide("own", 5)
+      provide("second", 6)
+      assert(shell.run(
+        "cd %s && mkdir lib64 && rm include/xxhash.h lib/libssl.so", own))
+      assert.equal("5!", loaded(with_libdir "lib64"))
+      -- The user's own choice still holds.
+      assert(shell.run("cd %s && mv second/lib/libuv.so own/lib64", dir))
+      assert.equal("6!", loaded(with_libdir "lib64"))
+      assert(shell.run("rm %s/core/a.o", dir))
+      assert.equal("libuv 1.41 or newer; ", missing(with_libdir "other"))
+    end)
+
     it("prefer the system's, and one that the user names", function ()
       provide("conda", 1)
       local conda = "CONDA_PREFIX=" .. dir .. "/conda"
