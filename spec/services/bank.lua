@@ -8,8 +8,6 @@ local PAGE = input.read "docs/callers.md"
 
 -- Lets lint and the simulator call the bank.
 local GENERATOR = [[
-callers.test_as(Bank, { "ann", "bob", "boss" })
-
 function Bank.commands(random, earlier)
   local id, _, owner = earlier "open"
   local kind = random(6)
