@@ -92,7 +92,8 @@ for _, page in ipairs { "docs/reference/histories.md", "docs/scenarios.md",
   "docs/reference/traces.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
-      if block.language == "lua" then
+      -- spec/real/manual/ci_spec.lua runs the block that is a spec.
+      if block.language == "lua" and not block.text:find "^%-%- spec/" then
         it("line " .. block.line .. ": the Lua runs", function ()
           local printed, promised = run_lua(block.text)
           if #promised > 0 then

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds the spec of docs/reference/testing.md to the project of luaraft new, and
--- runs it and the tests of the CI job in docs/debugging.md. Only the numbers of
--- seeds and the time are cut.
+-- Adds the spec of docs/scenarios.md to the project of luaraft new, and runs it
+-- and the tests of the CI job in docs/debugging.md. Only the numbers of seeds
+-- and the time are cut.
 
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"
@@ -13,7 +13,8 @@ local PATH = "PATH=$PWD/bin:$PATH; unset -f luaraft; unset LUA_PATH LUA_CPATH; "
 local read = whole_file.read
 
 describe("the manual's project with CI #once", function()
-  local guide, page = read "docs/debugging.md", read "docs/reference/testing.md"
+  local guide = read "docs/debugging.md"
+  local page = read "docs/scenarios.md":match "## Run scenarios in busted.*"
   local project
 
   before_each(function()
@@ -60,7 +61,8 @@ print(steps[-1]["with"]["name"])']]
   end)
 
   it("spreads its seeds with GNU parallel #all", function()
-    local line = page:match "\n(seq 4 | parallel [^\n]*)":gsub("10000", "6")
+    local line = read "docs/reference/testing.md"
+      :match "\n(seq 4 | parallel [^\n]*)":gsub("10000", "6")
       :gsub("luaraft", project:words())
     local code, out, err = project:shell(line)
     assert.equal(0, code, out .. err)

@@ -1,0 +1,73 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Runs each scenario of docs/scenarios.md, and makes the mistakes that the page
+-- warns of.
+
+local raft = require "raft"
+local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
+
+local FORGETFUL = [[
+local M = {}
+M.__index = M
+function M.new() return setmetatable({}, M) end
+function M:apply(command) self.x = command[3] end
+function M:query() return self.x end
+function M:snapshot() return {} end
+function M:restore() end
+return M
+]]
+
+describe("docs/scenarios.md #once #all", function()
+  local page = whole_file.read "docs/scenarios.md"
+  local folder
+
+  before_each(function() folder = sim_command.open() end)
+  after_each(function() folder:close() end)
+
+  local function sim(source)
+    folder:write("example.lua", source)
+    local code, out, err =
+      folder:sim "example.lua --strict --seeds 1..3 --jobs 1 --no-shrink"
+    return code, out .. err
+  end
+
+  it("has scenarios that pass without a remark", function()
+    local count = 0
+    for source in page:gmatch "```lua(\n.-)```" do
+      if source:find "\nreturn " then
+        local code, out = sim(source)
+        assert.equal(0, code, source .. out)
+        assert.not_matches("remark", out)
+        count = count + 1
+      end
+    end
+    assert.equal(8, count)
+  end)
+
+  it("finds a lost state only with the snapshot", function()
+    folder:write("forgetful.lua", FORGETFUL)
+    local source = page:match "## Kill and restart.-```lua\n(.-)```"
+      :gsub("run =", 'machine = "forgetful.lua", %0')
+    local code, out = sim(source)
+    assert.equal(1, code, out)
+    assert.matches("example.lua:12: assertion failed", out, 1, true)
+    assert.equal(0, sim((source:gsub("[^\n]*snapshot[^\n]*", ""))))
+  end)
+
+  it("is right about results, and about heal", function()
+    raft.scenario { defaults = "1.8", run = function(cluster)
+      assert.is_nil(cluster:client():propose { "set", "y", 1 })
+      cluster:kill(1)
+      cluster:heal()
+      cluster:sleep "1s"
+      assert.equal("down", cluster:status(1).state)
+      cluster:heal_all()
+      cluster:sleep "1s"
+      assert.equal("up", cluster:status(1).state)
+      return false
+    end }:check { seeds = "1..1", dir = folder.folder }
+    local broken = raft.scenario { run = function() error "broken" end }
+    assert.is_false(broken:run().ok)
+  end)
+end)
