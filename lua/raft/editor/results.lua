@@ -78,7 +78,7 @@
 ---@field address string its address
 ---@field voter boolean whether it votes
 ---@field learner boolean whether it gets the log without a vote
----@field spare boolean? true if it waits for a seat
+---@field spare boolean? true if it waits to become a voter
 ---@field witness boolean? true if it stores no state
 ---@field outgoing boolean whether it is an old voter in joint consensus
 ---@field match integer? leader only: the last index that it has replicated

@@ -45,8 +45,8 @@ defaults.ROWS = {
     text = "In `lint` and each seed, a [guessed argument](testing.md"
       .. "#guessed-arguments) that is always refused changes its type." },
   { since = "1.7", rule = "has_all_parts",
-    text = "A tour also tests parts that call nobody. Jobs that only wait in a"
-      .. " queue no longer dispel `untested_cell`." },
+    text = "A tour also tests parts that call nobody. A cell counts as tested"
+      .. " only if a process was working on a job." },
   { since = "1.8", rule = "settings", value = 7,
     text = "Simulated members have settings 7, unless you choose others." },
 

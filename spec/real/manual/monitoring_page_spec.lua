@@ -11,6 +11,7 @@ describe("docs/monitoring.md #once", function ()
     for _, block in ipairs(page.blocks "docs/reference/monitoring.md") do
       blocks[#blocks + 1] = block
     end
+    blocks[5] = blocks[5] .. "cat shop.prom\n"
     for i, block in ipairs(blocks) do
       script = script .. ("echo '@@ %d'\n"):format(i) .. block
     end
@@ -27,11 +28,12 @@ describe("docs/monitoring.md #once", function ()
     assert.truthy(parts[2]:find "configuration 1")
     assert.truthy(parts[3]:find 'raft_term{[^\n]+} %d+', parts[3])
     assert.truthy(parts[4]:find '^raft_term{[^\n]+} %d+', parts[4])
-    assert.truthy(parts[5]:find "all intact\n")
-    assert.truthy(parts[5]:find '"value":%["set","milk",1%]')
-    assert.truthy(parts[6]:find("log-0000000001: damaged at offset 1024", 1,
-      true), parts[6])
-    assert.truthy(parts[6]:find "1 damaged\n.*code 1\n.*code 1", parts[6])
-    assert.truthy(parts[6]:find('"kind":"configuration"', 1, true))
+    assert.equal("# TYPE shop_milk gauge\nshop_milk 1", parts[5])
+    assert.truthy(parts[6]:find "all intact\n")
+    assert.truthy(parts[6]:find '"value":%["set","milk",1%]')
+    assert.truthy(parts[7]:find("log-0000000001: damaged at offset 1024", 1,
+      true), parts[7])
+    assert.truthy(parts[7]:find "1 damaged\n.*code 1\n.*code 1", parts[7])
+    assert.truthy(parts[7]:find('"kind":"configuration"', 1, true))
   end)
 end)

@@ -1,0 +1,60 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Compares statements of the manual with the product, and with the tree.
+
+local raft = require "raft"
+local shell = require "raft.support.shell"
+local whole_file = require "spec.support.whole_file"
+
+local function says(page, text)
+  local prose = whole_file.read("docs/" .. page):gsub("\n", " ")
+  assert(prose:find(text, 1, true), page .. " does not say: " .. text)
+end
+
+-- Writes with a client that reaches only one member, which does not lead.
+local function write_through(is_learner)
+  local result = raft.scenario { defaults = "1.8",
+    sim_options = { balancer = true },
+    run = function(cluster)
+      local leader = cluster:await_leader()
+      local id = cluster:others(leader)[1]
+      cluster:sleep "1s"
+      if is_learner then
+        assert(cluster:set_members(cluster:others(id), { id }))
+        cluster:sleep "1s"
+      end
+      cluster:partition("clients", cluster:others(id))
+      cluster:client(id):propose { "set", "x", 1 }
+      assert.equal(leader, cluster:leader())
+      -- Only a voter makes a majority with the leader.
+      cluster:kill(cluster:others(leader, id))
+      local ok = cluster:client(id):try("propose", { "set", "x", 2 })
+      assert.equal(is_learner, not ok)
+    end }:run()
+  assert(result.ok, tostring(result))
+end
+
+describe("the manual says #once", function()
+  it("that a client need not reach the leader", function()
+    says("guarantees.md", "or a follower that reaches the leader")
+    write_through(false)
+  end)
+
+  it("that a learner without TLS forwards", function()
+    says("reference/balancers.md", "Without TLS, spares and learners forward")
+    write_through(true)
+  end)
+
+  it("that raft.cli.run is public", function()
+    says("reference/lua/raft.md", "## raft.cli.run")
+    says("architecture.md", "#raftclirun) is public")
+  end)
+
+  it("where the sources are", function()
+    local _, files = assert(shell.finish "find ./lua ./scripts ./spec -type f")
+    local page = whole_file.read "docs/internals/directories.md"
+    for path in page:gmatch "`([%l_/]+/[%l_]+%.lua)`" do
+      assert(files:find("/" .. path, 1, true), path)
+    end
+  end)
+end)
