@@ -55,7 +55,8 @@ describe("the operating system", function()
   it("needs no /proc, except for what refuses or does without #once", function()
     local known = { "chaos/hosts", "chaos/service/", "chaos/supervisor/",
       "cli/client/lock/", "cli/begin/dev/editing", "cli/begin/dev/foreground",
-      "plain/luasocket" }
+      "plain/luasocket",
+      "cli/test/test/busted/handler" } -- macOS has a /dev/fd of its own
     local rest = grep([[/proc/|"/proc"|"/dev/(std|fd)]], "lua") .. "\n"
     for _, prefix in ipairs(known) do
       rest = rest:gsub("lua/raft/" .. prefix .. "[^\n]*\n", "")
