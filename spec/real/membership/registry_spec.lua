@@ -62,8 +62,10 @@ describe("the embedded registry", function ()
         end
         commands = ("export TLS=%s\n%s"):format(tls, commands)
       end
-      assert.matches("\nok \nok 10.0.0.7:80\nok \nadded\tweb",
-        run(commands .. "wait $!; grep ^added 3.log"))
+      -- The mirror may ask once more after its member's removal.
+      local out = run(commands .. "wait $!; grep ^added 3.log")
+        :gsub("luaraft: client:mirror has ended[^\n]* got 3 [^\n]*\n", "")
+      assert.matches("\nok \nok 10.0.0.7:80\nok \nadded\tweb", out)
     end)
   end
 
