@@ -24,8 +24,8 @@ struct node_init_options {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds node_start, node_init, node_join (see node.c) and await_stderr to the
-** table on top of the stack. */
+/* Adds the functions node_* (see node.c) and await_stderr to the table on top
+** of the stack. */
 void binding_node_open (lua_State *L);
 
 /* ---- options.c: reading options ---------------------------------------- */

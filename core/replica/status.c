@@ -23,7 +23,8 @@ static void map_raft (const struct replica *replica,
                       const struct raft_status *raft,
                       struct status_map *map) {
   const char *address = replica_address_of (replica, raft->leader);
-  map_text (map, "role", replica_role_name (raft->role));
+  map_text (map, "role", replica->options.is_waiting
+                           ? "waiting" : replica_role_name (raft->role));
   map_number (map, "term", raft->term);
   map_number (map, "leader", raft->leader);
   if (address != NULL) {
@@ -49,11 +50,17 @@ static void map_raft (const struct replica *replica,
 static void map_identity (const struct replica *replica,
                           struct status_map *map) {
   const char *name = replica_configuration (replica)->name;
-  map_number (map, "id", replica->identity.member);
+  bool is_waiting = replica->options.is_waiting; /* its ids mean nothing */
+  map_number (map, "id", is_waiting ? RAFT_ID_NONE : replica->identity.member);
   map_text (map, "name", name);
   map_text (map, "cluster_name", name);
-  map_hash (map, "cluster", replica->identity.cluster);
-  map_hash (map, "cluster_id", replica->identity.cluster);
+  if (is_waiting) {
+    map_text (map, "cluster", "");
+    map_text (map, "cluster_id", "");
+  } else {
+    map_hash (map, "cluster", replica->identity.cluster);
+    map_hash (map, "cluster_id", replica->identity.cluster);
+  }
   map_number (map, "group", replica->options.group);
   map_number (map, "incarnation", replica->identity.incarnation);
   map_hash (map, "incarnation_id", replica->identity.incarnation);

@@ -17,7 +17,8 @@ bool real_security_start (struct real_server *server) {
   }
   replica_get_status (server->replica, &member);
   status = tls_folder_open (&server->security.folder, server->options.tls,
-                            member.name, member.identity.member, &why);
+                            member.name, member.identity.member,
+                            server->options.accepts_any_id, &why);
   if (status != RAFT_OK) {
     real_server_fail (server, status, &why);
   } else {
@@ -63,6 +64,8 @@ void real_security_describe (struct real_server *server,
   if (server->options.tls != NULL) {
     add (server, "certificate_expires", &facts->expires, 0);
     add (server, "authority_expires", &facts->authority_expires, 0);
+    add (server, "certificate_renew_by", &facts->renew_by, 0);
+    add (server, "authority_renew_by", &facts->authority_renew_by, 0);
     add (server, "tls_connections", &server->tls_connections, 0);
     add (server, "plain_connections", &server->plain_connections, 0);
     add (server, "handshakes_failed", &server->handshakes_failed, 0);

@@ -170,14 +170,14 @@ groups:
           summary: "Member {{ $labels.member }} of {{ $labels.cluster }} cannot write its log."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#disk_full"
       - alert: RaftCertificateExpires
-        expr: raft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: raft_trouble{trouble="certificate_expiring"}
         labels: {severity: warning}
         annotations:
-          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} has a certificate that expires within 14 days."
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} has a certificate that expires soon, and has not been renewed."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#certificate_expiring"
       - alert: RaftAuthorityExpires
-        expr: raft_authority_expiry_timestamp_seconds - time() < 60 * 86400
+        expr: raft_trouble{trouble="authority_expiring"}
         labels: {severity: warning}
         annotations:
-          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} trusts a CA that expires within 60 days."
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} trusts a CA that expires soon."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#authority_expiring"

@@ -69,7 +69,8 @@ static void make_folder (void) {
     raft_assert (file != NULL && fputs ((char *)made[i].data, file) >= 0);
     (void)fclose (file);
   }
-  raft_assert (tls_folder_open (&folder, dir, "fuzz", 1, &why) == RAFT_OK);
+  raft_assert (tls_folder_open (&folder, dir, "fuzz", 1, false, &why)
+               == RAFT_OK);
 }
 
 static void parse_name (const uint8_t *data, size_t size) {

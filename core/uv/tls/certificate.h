@@ -37,6 +37,10 @@ const char *tls_name_text (const X509_NAME *name, char text[TLS_SUBJECT_MAX]);
 /* Returns the end of validity, in seconds since 1970. */
 uint64_t tls_certificate_expires (const X509 *certificate);
 
+/* Returns when a renewal is overdue: that many days before the expiry, but not
+** before the last quarter of the certificate's life. */
+uint64_t tls_certificate_renew_by (const X509 *certificate, uint64_t days);
+
 /* Reads the member or client identity from a certificate, which must contain
 ** exactly one identity. */
 int tls_certificate_identity (const X509 *certificate,

@@ -20,10 +20,14 @@
 #include "uv/tls/lists.h"
 #include "uv/tls/session.h"
 
+#define RENEW_DAYS 14
+#define AUTHORITY_RENEW_DAYS 60
+
 struct tls_folder {
   struct tls_files files;
   char cluster[WIRE_NAME_MAX]; /* the cluster of 'member' */
   raft_id member;              /* 0: a client */
+  bool accepts_any_id;
   uint64_t handshake_bytes;    /* see tls_folder_limit; 0: no limit */
   struct tls_credentials current;
   SSL_CTX *context;            /* made from 'current' */
@@ -69,6 +73,15 @@ static int check_size (const struct tls_folder *folder,
                     (unsigned long long)(set->sent_bytes / 1024 + 1));
 }
 
+int tls_folder_identify (const struct tls_folder *folder,
+                         const X509 *certificate, struct tls_identity *identity,
+                         struct raft_detail *why) {
+  int status = tls_certificate_identity (certificate, identity, why);
+  identity->client.has_any_id
+    = status == RAFT_OK && identity->is_marked && folder->accepts_any_id;
+  return status;
+}
+
 /* Checks new credentials. While the previous ones are in use, more is asked of
 ** the new ones, since refusing them does not stop the member. */
 static int check_own (const struct tls_folder *folder,
@@ -76,7 +89,7 @@ static int check_own (const struct tls_folder *folder,
                       struct tls_identity *identity, struct raft_detail *why) {
   X509 *own = sk_X509_value (set->own, 0);
   bool is_member = folder->member != RAFT_ID_NONE;
-  if (tls_certificate_identity (own, identity, why) != RAFT_OK
+  if (tls_folder_identify (folder, own, identity, why) != RAFT_OK
       || (is_member && tls_identity_check (identity, folder->cluster,
                                            folder->member, why) != RAFT_OK)
       || tls_credentials_try (set, is_member, (uint64_t)time (NULL), why)
@@ -119,6 +132,10 @@ static int load_credentials (struct tls_folder *folder,
   facts.expires = tls_certificate_expires (sk_X509_value (set.chain, 0));
   facts.authority_expires
     = tls_certificate_expires (tls_credentials_weakest (&set));
+  facts.renew_by
+    = tls_certificate_renew_by (sk_X509_value (set.chain, 0), RENEW_DAYS);
+  facts.authority_renew_by = tls_certificate_renew_by (
+    tls_credentials_weakest (&set), AUTHORITY_RENEW_DAYS);
   SSL_CTX_free (folder->context); /* sessions have references of their own */
   tls_credentials_free (&folder->current);
   folder->current = set;
@@ -227,7 +244,7 @@ const char *tls_folder_refresh (struct tls_folder *folder) {
 }
 
 int tls_folder_open (struct tls_folder **made, const char *path,
-                     const char *cluster, raft_id member,
+                     const char *cluster, raft_id member, bool accepts_any_id,
                      struct raft_detail *why) {
   struct tls_folder *folder = calloc (1, sizeof *folder);
   int status;
@@ -236,6 +253,7 @@ int tls_folder_open (struct tls_folder **made, const char *path,
   }
   tls_library_init ();
   folder->member = member;
+  folder->accepts_any_id = accepts_any_id;
   if (cluster != NULL) {
     (void)snprintf (folder->cluster, sizeof folder->cluster, "%s", cluster);
   }

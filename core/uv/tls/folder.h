@@ -15,6 +15,7 @@
 struct tls_folder;
 struct ssl_ctx_st;    /* SSL_CTX */
 struct stack_st_X509; /* STACK_OF (X509) */
+struct x509_st;       /* X509 */
 
 /* Facts about our own certificate. Times are in seconds since 1970. */
 struct tls_facts {
@@ -22,16 +23,18 @@ struct tls_facts {
   uint64_t expires;
   /* earliest expiry among the issuers in its chain */
   uint64_t authority_expires;
+  uint64_t renew_by, authority_renew_by; /* see tls_certificate_renew_by */
 };
 
 RAFT_HIDDEN_BEGIN
 
 /* Reads and checks the certificate files at 'path' (see tls_files_find), for
 ** 'member' of the cluster named 'cluster'. A client passes 0 for 'member' and
-** NULL for 'cluster'.
+** NULL for 'cluster'. With 'accepts_any_id', a marked certificate (identity.h)
+** counts for every member, whether it is our own or a peer's.
 ** Errors: RAFT_EDENIED, RAFT_ENOMEM. On an error, *why gets the message. */
 int tls_folder_open (struct tls_folder **folder, const char *path,
-                     const char *cluster, raft_id member,
+                     const char *cluster, raft_id member, bool accepts_any_id,
                      struct raft_detail *why);
 void tls_folder_free (struct tls_folder *folder); /* NULL is allowed */
 
@@ -52,6 +55,12 @@ const struct tls_facts *tls_folder_facts (const struct tls_folder *folder);
 /* ---- for session.c ------------------------------------------------------ */
 
 struct ssl_ctx_st *tls_folder_context (const struct tls_folder *folder);
+
+/* As tls_certificate_identity, and sets client.has_any_id. */
+int tls_folder_identify (const struct tls_folder *folder,
+                         const struct x509_st *certificate,
+                         struct tls_identity *identity,
+                         struct raft_detail *why);
 
 /* Checks that a chain which was verified earlier has not expired, is not
 ** revoked, and still has a trusted authority. Errors: RAFT_EDENIED. */

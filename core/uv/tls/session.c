@@ -57,8 +57,8 @@ static int check_peer (struct tls_session *session, X509_STORE_CTX *store) {
       != RAFT_OK) {
     return X509_V_ERR_CERT_REVOKED;
   }
-  if (tls_certificate_identity (X509_STORE_CTX_get0_cert (store), peer, why)
-        != RAFT_OK
+  if (tls_folder_identify (session->folder, X509_STORE_CTX_get0_cert (store),
+                           peer, why) != RAFT_OK
       || tls_identity_check (peer, cluster, session->expected, why)
            != RAFT_OK) {
     return X509_V_ERR_CERT_REJECTED;

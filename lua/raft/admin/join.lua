@@ -6,6 +6,7 @@ local admin_request = require "raft.admin.request"
 local bounds = require "raft.node.limits"
 local core = require "raft.core"
 local list = require "raft.support.list"
+local moved = require "raft.node.moved"
 local options = require "raft.support.options"
 local tls = require "raft.support.member.tls"
 
@@ -18,6 +19,8 @@ local ANSWER_TIMEOUT_US = 10 * 1000 * 1000
 --- cluster has ever used.
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
+---@field listen string? the new member's address. It listens there, unless
+--- raft.node gets another.
 ---@field tls string? a directory with the certificate of the new member or of a
 --- client
 ---@field limits table<string, string|integer>? limits as for raft.node
@@ -26,6 +29,7 @@ local JOIN = {
   dir = { "path", required = true },
   id = { "id", required = true },
   limits = { "table" },
+  listen = { "address" },
   tls = { "path" },
   to = { "table", required = true },
 }
@@ -46,6 +50,17 @@ local function check_unused(at, certificate, id)
   elseif id <= status.used then
     return nil, ("ids are never used again: expected one above %s, got %s"):
       format(status.used, id), "invalid"
+  end
+  return true
+end
+
+local function make_directory(o, first_entry, limits)
+  local ok, message, code = core.node_join { dir = o.dir, id = o.id,
+    first = first_entry, limits = limits }
+  if not ok then
+    return nil, message, code
+  elseif o.listen then
+    return moved.store_first(o.dir, o.id, o.listen)
   end
   return true
 end
@@ -71,8 +86,7 @@ function join.join(given)
     if ok then
       ok, message, code = check_unused(at, certificate, o.id)
       if ok then
-        return core.node_join { dir = o.dir, id = o.id, first = first_entry,
-          limits = limits }
+        return make_directory(o, first_entry, limits)
       end
     else
       message, code = first_entry, why

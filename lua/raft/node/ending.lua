@@ -3,6 +3,7 @@
 -- ending.lua - stops a node's member, and remembers why it has stopped.
 
 local callbacks = require "raft.node.callbacks"
+local peers_files = require "raft.node.peers.files"
 
 local ending = {}
 
@@ -16,7 +17,10 @@ function ending.reason(self)
     self.failure = message and { message = message, code = code }
   end
   local failure, o = self.failure or {}, self.options
-  if failure.code == "removed" and (o.join or o.replace_after) then
+  if failure.code == "removed" and o.peers then
+    return failure.message .. "; its next start joins under a new id",
+      failure.code
+  elseif failure.code == "removed" and (o.join or o.replace_after) then
     return failure.message .. "; its host can join again with an empty"
       .. " directory and a new id", failure.code
   end
@@ -80,6 +84,9 @@ function ending.close(self)
   local message, code = ending.reason(self)
   self.handle = nil
   handle:close()
+  if code == "removed" and self.options.peers then
+    peers_files.retire(self.options.dir) -- or else the next start does
+  end
   if message then
     return nil, message, code
   end

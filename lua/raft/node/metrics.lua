@@ -11,6 +11,7 @@ local troubles = require "raft.node.troubles"
 local metrics = {}
 
 local ROLES = { "follower", "pre_candidate", "candidate", "leader" }
+local WAITING = { "waiting" }
 local PARTS = { "disk", "links", "machine", "process" }
 
 -- ---- the format ------------------------------------------------------------
@@ -53,8 +54,10 @@ end
 -- ---- metrics ---------------------------------------------------------------
 
 local function labels_of(status)
-  return { { "cluster", status.name }, { "member",
-    ("%.0f"):format(status.id) } }
+  -- Hosts that wait for their peers all have the id 0.
+  local member = status.founding and status.founding.address
+  return { { "cluster", status.name },
+    { "member", member or ("%.0f"):format(status.id) } }
 end
 
 -- Returns the labels of the metric raft_up for one address: the address, the
@@ -164,7 +167,7 @@ end
 local function states(out, list)
   header(out, "raft_role", "gauge", "1 for the member's current role, else 0.")
   for _, status in ipairs(list) do
-    for _, role in ipairs(ROLES) do
+    for _, role in ipairs(status.role == "waiting" and WAITING or ROLES) do
       sample(out, "raft_role", with_label(labels_of(status), "role", role),
         status.role == role)
     end

@@ -11,6 +11,7 @@
 
 local configuration = require "raft.support.member.configuration"
 local core = require "raft.core"
+local durable = require "raft.support.member.durable"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local missing_dir = require "raft.support.member.missing_dir"
@@ -60,27 +61,6 @@ local function complete(moves, members)
   end
 end
 
---- Replaces a file. A failure or crash leaves either the old or the new text.
----@param path string
----@param text string
----@return true?
----@return string? message
----@return string? code
-local function replace(path, text)
-  local new = path .. ".new"
-  os.remove(new) -- an interrupted call may have left it
-  local is_stored, message, code = core.file_store(new, text, false)
-  if not is_stored then
-    return nil, message, code
-  end
-  local is_renamed, why = core.file_replace(new, path)
-  if not is_renamed then
-    os.remove(new)
-    return nil, why, "io"
-  end
-  return true
-end
-
 --- raft.move: stores new member addresses in the directory of a stopped member.
 --- They replace the addresses of any earlier call that the cluster has not
 --- committed yet. See docs/membership.md#change-an-address.
@@ -100,7 +80,19 @@ function moved.move(given)
   if problem then
     return nil, o.dir .. ": " .. problem, "invalid"
   end
-  return replace(o.dir .. FILE, json.encode(o.addresses) .. "\n")
+  return durable.replace(o.dir .. FILE, json.encode(o.addresses) .. "\n")
+end
+
+--- Stores where a new member listens until its log has an address for it.
+---@param dir string
+---@param id integer
+---@param at string
+---@return true?
+---@return string? message
+---@return string? code
+function moved.store_first(dir, id, at)
+  return durable.replace(dir .. FILE,
+    json.encode { { id = id, address = at, old = at } } .. "\n")
 end
 
 ---@param value any
@@ -177,7 +169,7 @@ function moved.task(dir, moves)
       handle:order("set_members", select(2, assert(core.encode { change })),
         ANSWER_US)
     elseif not change and status.commit >= status.configuration
-           and status.leader ~= 0 then
+           and status.leader ~= 0 and status.id <= status.used then
       os.remove(dir .. FILE)
       return true
     end

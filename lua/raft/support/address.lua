@@ -48,6 +48,15 @@ function address.parse(value)
   return { host = host, port = math.floor(number) }
 end
 
+--- Returns whether an address stands for all interfaces. The resolver also
+-- takes 0, 0.0, 0x0 and [::ffff:0.0.0.0] for that.
+---@param at string
+---@return boolean
+function address.is_wildcard(at)
+  local plain = at:lower():gsub("^%[[0:]*:ffff:", "["):gsub("0x", "0")
+  return plain:find "^%[?[0.:]+%]?:%d+$" ~= nil
+end
+
 --- Parses a member's id: a whole number from 1, or a string of digits from a
 -- command line.
 ---@param value any

@@ -50,16 +50,23 @@ function tables.append(list, more)
   return list
 end
 
+--- Returns the first place of a value in a list.
+---@param list any[]?
+---@param value any
+---@return integer?
+function tables.index(list, value)
+  for i, item in ipairs(list or NONE) do
+    if item == value then
+      return i
+    end
+  end
+end
+
 ---@param list any[]?
 ---@param value any
 ---@return boolean
 function tables.contains(list, value)
-  for _, item in ipairs(list or NONE) do
-    if item == value then
-      return true
-    end
-  end
-  return false
+  return tables.index(list, value) ~= nil
 end
 
 --- Compares two values. Tables are compared by content.

@@ -23,8 +23,8 @@ tests:
       - {series: 'raft_disk_free_bytes', values: 50x20 5x30}
       - {series: 'raft_disk_size_bytes', values: 100x50}
       - {series: 'raft_disk_full', values: 0x20 1x30}
-      - {series: 'raft_certificate_expiry_timestamp_seconds', values: 1211400x50}
-      - {series: 'raft_authority_expiry_timestamp_seconds', values: 5185800x50}
+      - {series: 'raft_trouble{trouble="certificate_expiring"}', values: _x30 1x20}
+      - {series: 'raft_trouble{trouble="authority_expiring"}', values: _x30 1x20}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 19m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

@@ -26,8 +26,8 @@ local command = {
     { "--admin DIR", "Also add the new member to the cluster. DIR is the"
       .. " leader's directory.", read = parsers.directory,
       label = "directory" },
-    { "--listen HOST:PORT", "With --admin: address of the new member.",
-      read = parsers.address },
+    { "--listen HOST:PORT", "Address of the new member. serve listens there,"
+      .. " unless it gets another.", read = parsers.address },
     { "--learner", "With --admin: add the member without a vote." },
     { "--timeout TIME", "With --admin: how long to wait for the change.",
       read = parsers.duration, default = "10min" },
@@ -85,7 +85,7 @@ end
 ---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, message, code = context.raft.join { id = given.id, dir = given.dir,
-    to = given.to, tls = given.tls }
+    to = given.to, tls = given.tls, listen = given.listen }
   if not ok and not (given.admin and rejoin.is_repeat(given)) then
     return context:fail(message, code)
   elseif given.admin then

@@ -1,0 +1,96 @@
+-- SPDX-License-Identifier: MIT
+--
+-- identity.lua - finds a host's own address and certificate, although all hosts
+-- have the same options. No name is resolved.
+
+local address = require "raft.support.address"
+local core = require "raft.core"
+local tables = require "raft.support.tables"
+
+local identity = {}
+
+local function is_ip(host)
+  return host:find "^[%d.]+$" or host:find ":"
+end
+
+local function first_label(host)
+  return host:lower():match "^[^.]*"
+end
+
+local function is_this_host(host)
+  if not is_ip(host) then
+    return first_label(host) == first_label(core.posix.gethostname())
+  end
+  local socket = core.socket_listen(host, "0")
+  if socket then
+    socket:close()
+  end
+  return socket ~= nil
+end
+
+--- Returns the one peer that is this host, by its name or by an IP address.
+---@param o table the options of raft.node
+---@return string? address
+---@return boolean is_ambiguous several peers could be this host
+function identity.among_peers(o)
+  if tables.contains(o.peers, o.listen) then
+    return o.listen, false
+  end
+  local listen, found = o.listen and address.parse(o.listen), {}
+  local is_bound = listen and not address.is_wildcard(o.listen)
+  for _, at in ipairs(o.peers) do
+    local peer = assert(address.parse(at))
+    local is_elsewhere = is_bound and is_ip(peer.host) and is_ip(listen.host)
+      or listen and listen.port ~= peer.port
+    if not is_elsewhere and is_this_host(peer.host) then
+      found[#found + 1] = at
+    end
+  end
+  if found[2] then
+    return nil, true
+  end
+  return found[1], false
+end
+
+--- Returns the address of an unlisted host: the one at which it listens, or
+--- else its name in the domain of the first peer.
+---@param o table the options of raft.node
+---@return string? address
+function identity.of_further_host(o)
+  local first = assert(address.parse(o.peers[1]))
+  if o.listen and not address.is_wildcard(o.listen) then
+    return o.listen
+  elseif is_ip(first.host) then
+    return nil
+  end
+  return ("%s%s:%d"):format(first_label(core.posix.gethostname()),
+    first.host:match "^[^.]*(.*)",
+    o.listen and address.parse(o.listen).port or first.port)
+end
+
+--- Finds a certificate for any id.
+---@param path string a directory of certificates, or one certificate
+---@return string? file
+---@return string cluster its name; on failure: the error message
+function identity.certificate(path)
+  local names = core.file_list(path)
+  local paths, problem = names and {} or { path }, nil
+  for _, name in ipairs(names or {}) do
+    if name == "tls.crt" or name:find "^member%-%d+%.crt$" then
+      paths[#paths + 1] = path .. "/" .. name
+    end
+  end
+  table.sort(paths)
+  for _, file in ipairs(paths) do
+    local cluster, result = core.cert_look(file)
+    if not cluster then
+      problem = problem or result
+    elseif result then
+      return file, cluster
+    end
+  end
+  return nil, problem or path .. ": expected a certificate for any id: use"
+    .. " luaraft cert member 1 --any-id, or add the URI urn:luaraft-id:any"
+end
+
+return identity
