@@ -133,6 +133,14 @@ describe("scenario: operators", function()
         without = { "snapshot" } } }:run { seed = 1 }.ok)
   end)
 
+  it("need no snapshots when a member tries one by itself", function()
+    raft.scenario { defaults = "1.7", machine = "spec/real/machines/bare.lua",
+      run = function(cluster)
+        cluster:crash(cluster:await_leader()) -- so version 1 follows a command
+        cluster:client():propose(1)
+      end }:check { seeds = 1 }
+  end)
+
   it("can take snapshots as a nemesis", function()
     local result = raft.scenario {
       workload = raft.workload.register {}, duration = "5s",
