@@ -41,7 +41,10 @@ local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   service_failed_timers = true, service_failed_timer = true,
   service_locks = true, service_jobs = true, service_dead_jobs = true,
   service_keys = true, service_leases = true, restore_change = true,
-  replay_differs_from = true, replay_differs_to = true }
+  replay_differs_from = true, replay_differs_to = true,
+  certificate_renew_by = true, authority_renew_by = true, awaits_vote = true,
+  waiting_for = true, founding = true, greetings_dropped = true,
+  greeted_by = true }
 
 describe("the status of members #once", function ()
   local cluster, leader

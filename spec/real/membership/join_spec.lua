@@ -20,6 +20,25 @@ local function with_site(name, body)
   end)
 end
 
+with_site("raft.join with the option listen", function ()
+  it("starts a member that has no address in its log yet", function ()
+    site:grow(1)
+    assert(raft.join { id = 2, dir = site:dir_of(2), to = { site:at(1) },
+      listen = site:at(2) })
+    for _ = 1, 2 do
+      assert.equal(site:at(2), assert(site:start(2, { tls = false })):address())
+      site:stop(2)
+    end
+    assert(site:start(2, { tls = false }))
+    assert(raft.admin(site:dir_of(1)):set { voters = { 1, { 2, site:at(2) } } })
+    site:wait("the stored address to go", function ()
+      return not raft.core.file_look(site:dir_of(2) .. "/moved.json")
+    end)
+    site:stop(2)
+    assert.equal(site:at(2), assert(site:start(2, { tls = false })):address())
+  end)
+end)
+
 with_site("create", function ()
   it("refuses a used directory, and a cluster that answers", function ()
     site:grow(1)

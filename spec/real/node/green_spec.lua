@@ -142,9 +142,10 @@ describe("a member in trouble #once", function ()
   it("warns of certificates and keys that will run out", function ()
     cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     local tls, at = cluster.dir .. "/tls", cluster.addresses[1]
-    assert(raft.cert.authority { tls = tls, name = "spec", valid = "59d" })
+    -- They begin an hour ago, so less than a quarter of their life is left.
+    assert(raft.cert.authority { tls = tls, name = "spec", valid = "19min" })
     assert(raft.cert.member { tls = tls, id = 1, hosts = cluster.host,
-      valid = "13d" })
+      valid = "18min" })
     cluster:start(1, nil, { tls = tls, tls_allow_plain = true, format = 2,
       limits = { key_bytes = "1KiB" } })
     web.wait_for(cluster, at .. "/health?linear")

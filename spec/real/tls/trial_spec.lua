@@ -35,6 +35,23 @@ describe("a certificate #long", function ()
     return list
   end
 
+  it("is due 14 days before its end, or in its last quarter", function ()
+    for valid, hours in pairs { ["365d"] = 14 * 24, ["167h"] = 42 } do
+      assert(raft.cert.member { tls = site.tls, id = 1, valid = valid,
+        renew = true })
+      assert(site:start(1))
+      local status = site:status(1)
+      assert.near(hours * 3600,
+        status.certificate_expires - status.certificate_renew_by, 2)
+      assert.equal(60 * 86400,
+        status.authority_expires - status.authority_renew_by)
+      for _, trouble in ipairs(status.troubles) do
+        assert.not_matches("expiring", trouble.name)
+      end
+      site:stop(1)
+    end
+  end)
+
   describe("that is loaded", function ()
     it("does not replace a working one if no handshake works", function ()
       assert(site:start(1, { tls = site:bundle("own", site:crt(1)) }))

@@ -1,22 +1,23 @@
 -- SPDX-License-Identifier: MIT
 --
 -- founding.lua - decides how a host with an empty directory gets its log. It
--- does no I/O, so a spec enumerates its states (spec/lua/member/founding).
+-- does no I/O, so a spec enumerates its states (spec/lua/peers/model.lua).
 --
 -- Hosts A, B and C start empty, and each opens a waiting room. A is first in
--- the list, so it offers a random number, say 42. B and C store 42, and show it.
--- A sees that twice, and makes a log whose cluster id comes from 42. B and C see
--- this cluster, recognise 42, and take their seats: the ids 2 and 3. If C later
--- loses its disk, it loses the offer too, so it joins under the new id 4.
+-- the list, so it offers a random number, say 42. B and C store 42, and show
+-- it. A sees that twice, and makes a log whose cluster id comes from 42. B and
+-- C see this cluster, recognise 42, and take their seats: the ids 2 and 3. If C
+-- later loses its disk, it loses the offer too, so it joins under the new id 4.
 --
--- The caller repeats these steps, one after the other: show founding.shown,
--- ask the peers and call founding.hear, call founding.decide, and do as it says.
+-- The caller repeats these steps in order: show founding.shown, ask the peers
+-- and call founding.hear, call founding.decide, and do as that says. A room is
+-- closed while it shows no opening.
 --
 -- Rule 1: the first peer founds only if every peer has shown its offer in two
---         rounds, from the same opening of its room. Silence counts for nothing.
+--         rounds, from the same opening of its room. Silence never counts.
 -- Rule 2: a host acts on news of a cluster only if it had closed its room
---         before it asked. So between those two rounds no listed host had a log,
---         and no answer was on its way that could lead to one.
+--         before it asked. So between those two rounds no listed host had a
+--         log, and no answer was on its way that could lead to one.
 -- Rule 3: a seat needs a stored offer. Offers come only from the first peer's
 --         room, which closes before any seat is taken. So a disk that is wiped
 --         afterwards cannot get the offer again.

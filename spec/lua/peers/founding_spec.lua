@@ -1,0 +1,159 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests node/peers/founding.lua in all its states, and without each rule.
+
+local founding = require "raft.node.peers.founding"
+local model = require "spec.lua.peers.model"
+local whole_file = require "spec.support.whole_file"
+
+local load_text = rawget(_G, "loadstring") or load
+
+local function check(expected, module, case)
+  local verdict, states, trace = model.check(module, case)
+  assert.equal(expected, verdict, trace)
+  return states
+end
+
+describe("the founding #once", function ()
+  it("ends in one cluster after any crashes and a lost disk #all", function ()
+    assert.is_true(check("ok", founding, { wipes = 1 }) > 1000)
+  end)
+
+  it("counts no host twice if names are stale #all", function ()
+    check("ok", founding, { wipes = 1, restored = 3, has_stale_names = true })
+  end)
+
+  it("lets empty hosts join a restored one", function ()
+    for h = 1, 3 do
+      check("ok", founding, { wipes = 0, restored = h })
+    end
+  end)
+
+  it("is safe after two lost disks #all", function ()
+    assert.is_true(check("ok", founding, { wipes = 2 }) > 10000)
+  end)
+
+  it("is safe after any number of lost disks #full", function ()
+    check("ok", founding, { wipes = math.huge })
+  end)
+
+  it("is safe with a further host #full", function ()
+    check("ok", founding, { wipes = 1, hosts = 4 })
+  end)
+
+  -- Each row has the missing rule, the change that removes it from the source,
+  -- the case, and what goes wrong then.
+  local CONTROLS = {
+    { "all peers agree", "count < #host.peers", "count <= #host.peers / 2",
+      { wipes = 0, restored = 3 }, "two" },
+    { "two rounds #all", "ended = now }\n    return false",
+      "ended = now }", { wipes = 1, restored = 3 }, "two" },
+    { "closing before asking #all", "if state.opening and (round.stored",
+      "if false and (round.stored", { wipes = 1, restored = 3 }, "two" },
+    { "a seat needs a stored offer #all", "in ipairs(state.offers) do",
+      "in ipairs { -status.cluster } do", { wipes = 1 }, "amnesia" },
+    { "the peers show this very offer #all", "shown.offer == state.offer",
+      "shown.opening", { wipes = 0 }, "stuck" },
+    { "offers come from the first peer #all", "seat == 1 and host.seat",
+      "shown.offer and host.seat", { wipes = 1 }, "amnesia" },
+    { "the address is compared", "address ~= host.peers[seat]", "false",
+      { wipes = 0, restored = 3, has_stale_names = true }, "two" },
+    { "no offer is forgotten #all", "table.insert(state.offers, round.offer)",
+      "state.offers = { round.offer }", { wipes = 1 }, "stuck" },
+  }
+
+  for _, row in ipairs(CONTROLS) do
+    it("fails without the rule: " .. row[1], function ()
+      local source = whole_file.read "lua/raft/node/peers/founding.lua"
+      local from, to = source:find(row[2], 1, true)
+      assert.is_nil(source:find(row[2], assert(to, row[2]), true))
+      check(row[5], assert(load_text(source:sub(1, from - 1) .. row[3]
+        .. source:sub(to + 1)))(), row[4])
+    end)
+  end
+
+  it("fails if offers are only in memory #all", function ()
+    check("stuck", founding, { wipes = 0, is_volatile = true })
+  end)
+end)
+
+describe("the first peer", function ()
+  local PEERS, OFFER = { "a:1", "b:1", "c:1" }, 42
+  local host, state
+
+  before_each(function ()
+    host = { peers = PEERS, address = "a:1", name = "raft", seat = 1,
+      quiet_us = 10 }
+    state = founding.new({}, 0)
+  end)
+
+  -- Returns the action after a round that ends at 'now', and the obstacle of c.
+  local function round(now, change)
+    local obstacle
+    for seat, at in ipairs(PEERS) do
+      local status = { role = "waiting", id = 0, members = {},
+        cluster_name = "raft", greetings_dropped = 0, founding = { address = at,
+          peers = "a:1,b:1,c:1", opening = seat, offer = OFFER } }
+      if change and seat == 3 then
+        change(status)
+      end
+      obstacle = founding.hear(host, state, seat, status)
+    end
+    return founding.decide(host, state, now, OFFER), obstacle
+  end
+
+  local function first_action(change)
+    for time = 0, 40 do
+      if round(time, change) then
+        return time
+      end
+    end
+    return select(2, round(41, change))
+  end
+
+  it("begins its second round only after a quiet time", function ()
+    assert.equal(12, first_action())
+  end)
+
+  -- With five peers, a log could move between hosts that are never asked while
+  -- they have it.
+  it("does not found while a room keeps opening anew", function ()
+    local openings = 0
+    assert.is_nil(first_action(function (status)
+      openings = openings + 1
+      status.founding.opening = math.floor(openings / 9)
+    end))
+  end)
+
+  it("does not found while a member keeps greeting a room", function ()
+    local greetings = 0
+    assert.is_nil(first_action(function (status)
+      greetings = greetings + 1
+      status.greetings_dropped = math.floor(greetings / 9)
+    end))
+  end)
+
+  it("does not found with another list, and names both", function ()
+    assert.equal("has the peers a:1,c:1,b:1, but this host has a:1,b:1,c:1",
+      first_action(function (status) status.founding.peers = "a:1,c:1,b:1" end))
+  end)
+
+  it("does not found with another name, and names both", function ()
+    assert.equal("belongs to the cluster shop, but this host to raft",
+      first_action(function (status) status.cluster_name = "shop" end))
+  end)
+
+  it("makes no offer if it abstains", function ()
+    host.abstains = "was told so"
+    assert.is_nil(first_action())
+    assert.is_nil(founding.shown(host, state).offer)
+  end)
+
+  it("is refused by a peer that abstains, and by an unlisted host", function ()
+    for _, other in ipairs { { seat = 2, abstains = "no" }, {} } do
+      host.seat, host.abstains = other.seat, other.abstains
+      assert.is_nil(first_action())
+      assert.same({}, state.offers)
+    end
+  end)
+end)

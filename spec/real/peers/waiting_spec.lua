@@ -1,0 +1,158 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests what a host without a log says and refuses.
+
+local Cluster = require "spec.real.cluster"
+local Site = require "spec.real.peers.site"
+local files = require "raft.node.peers.files"
+local raft = require "raft"
+local web = require "spec.real.http.web"
+
+describe("a host that waits", function ()
+  local site
+
+  before_each(function ()
+    site = Site.new()
+    site.options = { tls = false }
+  end)
+
+  after_each(function () site:close() end)
+
+  local function luaraft(format, ...)
+    return Cluster.sh("timeout 60 " .. Cluster.COMMAND .. " "
+      .. format:format(...))
+  end
+
+  it("says for whom, in its log, its status and a trouble", function ()
+    assert(site:run(1))
+    assert(site:run(2))
+    site:traced(1, site:at(3), "member.waiting")
+    local status = site:status(1)
+    assert.same({ "waiting", 0, {}, "waiting_for_peers", status.waiting_for },
+      { status.role, status.id, status.members, status.troubles[1].name,
+        status.troubles[1].text })
+    assert.is_nil(status.witness)
+    assert.matches("^[^;]*" .. site:at(3) .. "[^;]*$", status.waiting_for)
+    local code, out = luaraft("status --dir %s", site:dir_of(1))
+    assert.equal(0, code, out)
+    assert.matches(site:at(1) .. " +%- +waiting", out)
+    assert.matches("waits for its peers: .*" .. site:at(3), out)
+    assert.matches(('raft_role{cluster="spec",member="%s",role="waiting"} 1')
+      :format(site:at(1)), select(2, site.nodes[1]:metrics()), 1, true)
+  end)
+
+  it("is alive, is not ready, and serves nothing else", function ()
+    assert(site:run(1))
+    site:waits(1, site:at(2))
+    assert.equal(200, web.get(site:at(1) .. "/health?live").status)
+    assert.equal(200, web.get(site:at(1) .. "/cluster").status)
+    local health = web.get(site:at(1) .. "/health")
+    assert.equal(503, health.status)
+    assert.matches("has no log yet", health.body)
+    assert.is_nil(health.body:find(site.host, 1, true))
+    for _, method in ipairs { "propose", "first_entry", "set_self" } do
+      assert.matches("no log yet", (select(2, site:ask(nil, method, { 1 }))))
+    end
+    assert.equal("denied", select(3, site:ask(nil, "show", { "x", {} })))
+  end)
+
+  it("names a list that differs", function ()
+    local other = { site:at(1), site:at(3), site:at(2) }
+    assert(site:run(1))
+    assert(site:run(2))
+    assert(site:run(3, { peers = other }))
+    site:waits(1, site:at(3) .. " has the peers " .. table.concat(other, ","))
+  end)
+
+  it("says so if it does not know its own address", function ()
+    assert(site:run(1, { advertise = "other.test:7101" }))
+    site:waits(1, "if that is this host, give it advertise")
+  end)
+
+  for reason, options in pairs {
+    ["was told not to found"] = { founding = false },
+    ["was given no machine"] = { machine = false },
+    ["has the log of a removed member"] = {},
+  } do
+    it("prevents a founding if it " .. reason .. " #all", function ()
+      if not next(options) then
+        assert(raft.core.file_directory(site:dir_of(3)))
+        assert(files.retire(site:dir_of(3)))
+      end
+      assert(site:run(1))
+      assert(site:run(2))
+      assert(site:run(3, options))
+      site:waits(1, site:at(3) .. " is empty, but " .. reason)
+      site:run_for(1.5)
+      assert.is_false(site:has_log(1))
+    end)
+  end
+
+  it("joins although it must not found #all", function ()
+    site:found()
+    site:wipe(1)
+    assert(site:run(1, { founding = false }))
+    site:await "2 3 4"
+  end)
+
+  it("keeps other processes out of its directory", function ()
+    local dir = site:dir_of(1)
+    assert(site:run(1))
+    assert.equal("locked", select(3, raft.node { dir = dir, peers = {
+      site:at(4), site:at(5), site:at(6) }, listen = site:at(4) }))
+    assert.equal("locked", select(3, raft.init { id = 1, dir = dir,
+      members = site.addresses }))
+    site:waits(1, site:at(2))
+    site:stop(1)
+    assert(raft.init { id = 1, dir = dir, members = site.addresses })
+  end)
+
+  it("opens its room again if that has failed", function ()
+    local Room = require "raft.node.peers.room"
+    local room = assert(Room.open { dir = site:dir_of(1), name = "spec",
+      peers = site.addresses, listen = site:at(1) })
+    finally(function () room:close() end)
+    room.server:stop()
+    site:wait("its end", function () return room.server:phase() == "ended" end)
+    assert(room:show("again", {}))
+    assert.equal("again", site:ask(nil, "status").waiting_for)
+  end)
+
+  it("forgets the offers of another address", function ()
+    local dir = site:dir_of(2)
+    assert(site:run(2))
+    assert(files.store_offers(dir, site:at(2), { 7, 2 ^ 52 }))
+    assert.same({ 7, 2 ^ 52 }, files.offers(dir, site:at(2)))
+    assert.same({}, files.offers(dir, site:at(3)))
+  end)
+
+  it("does not begin with a wrong machine, or a used port", function ()
+    local path = site.dir .. "/wrong.lua"
+    Site.write(path, "return { new = function () error 'no state' end }")
+    local code, out = luaraft("serve %s --dir %s --peers %s --listen %s", path,
+      site:dir_of(1), table.concat(site.addresses, ","), site:at(1))
+    assert.equal(2, code, out)
+    assert.matches("no state", out)
+    assert(site:run(1))
+    assert.equal("address_in_use",
+      select(3, site:run(2, { listen = site:at(1) })))
+    assert(site:run(2))
+  end)
+
+  for name, command in pairs {
+    serve = Cluster.COMMAND .. " serve raft.kv --dir %s --peers %s --listen %s",
+    ["node:run"] = Cluster.COMMAND:match "%S+" .. [[ spec/real/member.lua \
+      '{ machine = "raft.kv", dir = "%s", peers = "%s", listen = "%s" }']],
+  } do
+    it("ends " .. name .. " in good order at a signal #all", function ()
+      local code, out = Cluster.sh((command .. [[ 2> %s & pid=$!
+        until grep -qs member.waiting %s
+        do kill -0 $pid || exit; sleep .1; done
+        kill $pid; wait $pid]]):format(site:dir_of(1),
+        table.concat(site.addresses, ","), site:at(1), site.dir .. "/log",
+        site.dir .. "/log"))
+      assert.equal(0, code, out)
+      assert.is_nil(raft.core.file_look(files.path(site:dir_of(1), "room")))
+    end)
+  end
+end)
