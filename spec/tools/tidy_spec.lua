@@ -2,6 +2,7 @@
 --
 -- Tests each rule of scripts/tidy with a good sample and a bad one.
 local include = require "scripts.lib.rules.include"
+local layout = require "scripts.lib.rules.layout"
 local object = require "scripts.lib.rules.object"
 local source = require "scripts.lib.rules.source"
 local text = require "scripts.lib.rules.text"
@@ -146,6 +147,42 @@ describe("tidy: sizes", function ()
       "1: f: 7 parameters, the limit is 6")
     refuses(text.parameters, "a.lua", "local function f(a, b, c, d, e, f, g)"
       .. "\nend", "7 parameters")
+  end)
+end)
+
+describe("tidy: the layout of C", function ()
+  it("wants braces around each body", function ()
+    for word, sample in pairs { ["if"] = "if (f (a))\n  g ();",
+      ["else"] = "if (a) {} else g ();", ["for"] = "for (;;) g ();",
+      ["while"] = "{} while (g ());", ["do"] = "do g (); while (a);" } do
+      refuses(layout.braces, "a.c", "\n" .. sample,
+        "2: expected braces around the body of " .. word)
+    end
+    accepts(layout.braces, "a.c", [[
+#if A
+if (f (')') &&
+    b) { /* if (a) b; */
+} else if (motif (a)) {
+  do { do_it (if_a, "else"); } while (a);
+} else {
+}
+#else
+]])
+    accepts(layout.braces, "a.lua", "if (a) then b() end")
+  end)
+
+  it("wants a space between a keyword and its condition", function ()
+    refuses(layout.braces, "a.h", "if(a) {}", "1: expected a space after if")
+    refuses(layout.braces, "a.c", "do {} while(a);", "a space after while")
+  end)
+
+  it("wants blocks indented by two spaces", function ()
+    accepts(layout.indentation, "a.c",
+      "int f (void) {\n  if (a &&\n      b) {\n    g ();\n  }\n}\n")
+    refuses(layout.indentation, "a.c", "int f (void) {\n    g ();\n}\n",
+      "2: expected 2 spaces, got 4")
+    refuses(layout.indentation, "a.c", "  } else {\n  g ();\n  }\n",
+      "2: expected 4 spaces, got 2")
   end)
 end)
 
