@@ -108,10 +108,10 @@ end
 for _, page in ipairs { "README.md", "docs/internals/contributing.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
-      if block.language == "sh" then
+      if block.language == "sh" and not block.text:find "^apt%-get " then
         local name = "line " .. block.line .. ": the commands succeed"
-        if block.text:find(ROCK, 1, true) or block.text:find "\nninja " then
-          name = name .. " #all" -- it builds the rock, or for every Lua
+        if block.text:find(ROCK, 1, true) or block.text:find "ninja " then
+          name = name .. " #all" -- it makes a build of its own
         end
         it(name, function ()
           local status, output = run_commands(block.text)
@@ -129,6 +129,36 @@ for _, page in ipairs { "README.md", "docs/internals/contributing.md" } do
     end)
   end)
 end
+
+-- These commands would change the host. The stages for the rock run luarocks.
+describe("the README's installation #once", function ()
+  local function packages_in(page)
+    local set = {}
+    local line = read(page):gsub("\\\n", ""):match "apt%-get install ([^\n]+)"
+    for name in line:gmatch "%S+" do
+      set[name] = true
+    end
+    return set
+  end
+
+  it("has the packages that the build needs", function ()
+    local needed = { luarocks = true, ["lua-busted"] = true }
+    for name in read "scripts/setup":gmatch "\ndemo +(%S+)" do
+      needed[name] = true
+    end
+    -- Only the build of a checkout needs these.
+    needed.cmake, needed["ninja-build"], needed["pkg-config"] = nil, nil, nil
+    assert.same(needed, packages_in "README.md")
+  end)
+
+  it("agrees with the manual, but needs no git", function ()
+    local expected = packages_in "docs/install.md"
+    expected.git, expected["lua-busted"] = nil, true
+    assert.same(expected, packages_in "README.md")
+    assert.matches(read "README.md":match "\n(luarocks [^\n]+\n)",
+      read "docs/install.md", 1, true)
+  end)
+end)
 
 describe("docs/examples/counter.lua #once", function ()
   it("prints what it says", function ()

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Follows "A first service" of README.md, with the project's file and with the
--- README's own. Then runs the README's other examples.
+-- Follows the README: saves its files, and types its commands.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.support.helper"
@@ -13,48 +12,56 @@ local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
 describe("the README's first service #once", function()
   local page = assert(input.read "README.md")
-  local shell, typed, shown = {}, {}, {}
-  for line in page:match "```console\n(.-)```":gmatch "[^\n]+" do
-    if line:find "^%$ " then
-      shell[#shell + 1] = line:sub(3)
-    else
-      shown[#shown + 1] = line:gsub("%p", "%%%0"):gsub("…", "%%d")
-    end
-    typed[#typed + 1] = line:match "^> (.*)"
-  end
+  local SEATS = page:match "```lua\n(.-)```"
 
   local folder
-  before_each(function()
-    folder = sim_command.open()
-    folder:write("typed", table.concat(typed, "\n") .. "\n")
-  end)
+  before_each(function() folder = sim_command.open() end)
   after_each(function() folder:close() end)
 
-  local function check(commands)
-    local code, out, err = folder:shell("cat typed | (" .. commands .. ")")
-    assert.equal(0, code, out .. err)
-    assert.matches(table.concat(shown, "\n"), out)
+  -- Returns the commands of a section's first session, the lines that are typed
+  -- at a prompt, and a pattern for the output, which repeats those lines.
+  local function session_in(section)
+    local commands, typed, shown = {}, {}, {}
+    for line in section:match "```console\n(.-)```":gmatch "[^\n]+" do
+      if line:find "^%$ " then
+        table.insert(commands, (line:sub(3):gsub("%s+#.*", "")))
+      else
+        table.insert(shown, (line:gsub("%p", "%%%0"):gsub("…", ".-")))
+      end
+      if line:find "^> " then
+        table.insert(typed, line:sub(3) .. "\n")
+      end
+    end
+    return commands, table.concat(typed), table.concat(shown, "\n")
   end
 
-  it("runs with three commands", function()
-    assert.equal(3, #shell)
-    check(table.concat(shell, " && "))
+  local function check_session(section, expected_code, suffix)
+    local commands, typed, shown = session_in(section)
+    folder:write("typed", typed)
+    local code, out, err = folder:shell(("cat typed | (%s%s)"):format(
+      table.concat(commands, " && "), suffix or ""))
+    assert.equal(expected_code, code, out .. err)
+    assert.matches((typed == "" and "^" or "") .. shown, out)
+    return out
+  end
+
+  it("runs and passes its test as shown", function()
+    folder:write(page:match "Save this as `(.-)`", SEATS)
+    assert.matches("\nseeds +passed.*\nsearch +passed",
+      check_session(page, 0, helper.full and "" or " --time 200ms"))
   end)
 
-  it("has eleven lines, which answer alike and pass the simulator", function()
-    local source = page:match "```lua\n(.-)```"
-    assert.equal(11, select(2, source:gsub("\n", "")))
-    folder:write("seats.lua", source)
-    check "luaraft dev"
-    local code, out, err = folder:shell(page:match "`(luaraft test)`"
-      .. (helper.full and "" or " --time 200ms"))
+  it("answers alike in a new project", function()
+    local _, typed, shown = session_in(page)
+    folder:write("typed", typed)
+    local code, out, err = folder:shell(page:match "`(luaraft new .-)`"
+      .. " && cd seats && cat ../typed | luaraft dev")
     assert.equal(0, code, out .. err)
-    assert.matches("\nseeds +passed.*\nsearch +passed", out)
+    assert.matches(shown:match "^.*> quit", out)
   end)
 
   it("refuses a booking without a name, and rolls a failure back", function()
-    local source = page:match "```lua\n(.-)```":gsub("return true",
-      'self:refuse "late"')
+    local source = SEATS:gsub("return true", 'self:refuse "late"')
     local seats = raft.unit(folder:write("seats.lua", source))
     finally(function() seats:close() end)
     assert.equal("invalid", (select(3, seats:propose { "book", "A3" })))
@@ -64,7 +71,7 @@ describe("the README's first service #once", function()
 
   it("runs in two copies of the program that embeds a member", function()
     local section = page:match "## Embed a member.*"
-    folder:write("seats.lua", page:match "```lua\n(.-)```")
+    folder:write("seats.lua", SEATS)
     folder:write("app.lua", 'io.stdout:setvbuf "line"\n'
       .. section:match "```lua\n(.-)```":gsub("127%.0%.0%.1", Cluster.host()))
     local _, out, err = folder:shell(([[
@@ -79,24 +86,9 @@ describe("the README's first service #once", function()
     assert.matches("^true\ttrue.*\nnil\t.*A3 is taken", out .. err)
   end)
 
-  local function check_session(section, expected_code)
-    local commands, lines = {}, {}
-    for line in section:match "```console\n(.-)```":gmatch "[^\n]+" do
-      if line:find "^%$ " then
-        commands[#commands + 1] = line:sub(3)
-      else
-        lines[#lines + 1] = line:gsub("%p", "%%%0"):gsub("…", ".-")
-      end
-    end
-    local code, out, err = folder:shell(table.concat(commands, " && "))
-    assert.equal(expected_code, code, out .. err)
-    assert.matches("^" .. table.concat(lines, "\n"), out)
-    return out
-  end
-
   it("passes the scenario, simulated and on real processes", function()
     local section = page:match "## A chaos scenario.*"
-    folder:write("seats.lua", page:match "```lua\n(.-)```")
+    folder:write("seats.lua", SEATS)
     folder:write("partition.lua", section:match "```lua\n(.-)```")
     assert.matches("faults: one%-way cuts", check_session(section, 0))
   end)
