@@ -2,6 +2,7 @@
 --
 -- Tests the level that a driver claims for its transactions, and rollbacks.
 
+local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local check = require "raft.check"
@@ -120,16 +121,17 @@ describe("a driver with transactions #once", function()
       .. " read%-uncommitted; the next one forbids G1a", result.unknown)
   end)
 
-  it("may use the field for something else", function()
+  it("may use the field 'isolation' for something else", function()
     local made = service(print, "docker")
     assert.is_nil(driver.load(made).isolation)
     assert.equal("serializable",
       driver.load { made, isolation = "serializable" }.isolation)
   end)
 
-  local it_postgres = pcall(driver.load, "postgres") and it or pending
+  local it_postgres = Cluster.sh("command -v initdb"
+    .. " || ls /usr/lib/postgresql/*/bin/initdb") == 0 and it or pending
 
-  it_postgres("#full of PostgreSQL keeps its level", function()
+  it_postgres("#full keeps the level that it claims on PostgreSQL", function()
     local result = run({ "postgres",
       options = { isolation = "repeatable read" } }, 10)
     assert.is_true(result.ok, tostring(result))
@@ -144,7 +146,8 @@ describe("a driver with transactions #once", function()
       breaks = "serializable" },
     { "serializable", keeps = "serializable" },
   } do
-    it_postgres("#full on registers of PostgreSQL: " .. row[1], function()
+    it_postgres("#full keeps its level on PostgreSQL's registers: " .. row[1],
+        function()
       local function is_broken(history)
         return check.transactions(history, { isolation = row.breaks }).valid
           == false
@@ -164,9 +167,9 @@ describe("a driver with transactions #once", function()
     end)
   end
 
-  local it_etcd = pcall(driver.load, "etcd") and it or pending
+  local it_etcd = Cluster.sh "command -v etcd" == 0 and it or pending
 
-  it_etcd("#full on registers of etcd is strictly serializable", function()
+  it_etcd("#full is strictly serializable on etcd's registers", function()
     local result = run("etcd", 5, raft.workload.rw_register)
     assert.is_true(result.ok, tostring(result))
     assert.equal("strict-serializable", result.detail.isolation)
