@@ -50,7 +50,7 @@ describe("a blank snapshot #once", function ()
   end
 
   for _, writer in ipairs { "other options", "another machine" } do
-    it("of " .. writer .. " gives version 1 no state", function ()
+    it("is ignored by version 1 if it was taken with " .. writer, function ()
       take_blank(writer == "other options" and shop or "raft.kv")
       local saved = cluster.dir .. "/saved"
       assert.equal(0, (Cluster.sh(("mkdir %s; cp %s/*snap* %s")
@@ -69,7 +69,7 @@ describe("a blank snapshot #once", function ()
     end)
   end
 
-  it("keeps its state for commands that precede version 1", function ()
+  it("is restored if commands follow it before version 1", function ()
     take_blank(shop)
     assert.equal(999, sell())
     restart()

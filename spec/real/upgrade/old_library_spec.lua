@@ -27,7 +27,8 @@ local SOURCE = [[local records = require "raft.records"
 local ANSWER_US = 60 * 1000 * 1000
 
 for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
-  describe("a service of " .. release .. " #once #long", function()
+  describe("a service with the library of " .. release .. " #once #long",
+      function()
     local cluster
 
     local function file(source)
@@ -56,7 +57,7 @@ for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
 
     after_each(function() cluster:close() end)
 
-    it("has the same answers in a dry run, unless its file differs", function()
+    it("gives other answers in a dry run only if its file changed", function()
       local client = cluster:client()
       assert(client:propose { "start" })
       repeat
@@ -67,7 +68,7 @@ for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
       assert.not_equal(0, upgrade(SOURCE:gsub("+ 1", "+ 2"), true).differing)
     end)
 
-    it("recognises its outdated file, also once the log is gone", function()
+    it("recognises the file of a past version, even without the log", function()
       upgrade(SOURCE .. "-- an edit")
       local given = { machine = file(SOURCE), dir = cluster:dir_of(1),
         upgrade = true }

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests who names a state that a restore or an upgrade would change, and one
--- that no snapshot can hold.
+-- Tests the warnings about a state that a restore or an upgrade would change,
+-- and about a state that no snapshot can hold.
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.services.rig"
@@ -101,7 +101,7 @@ describe("a watched machine", function()
     end
   end)
 
-  it("blames one command, although members take turns in sim", function()
+  it("warns once in the simulator, although each member restarts", function()
     local folder = sim_command.open()
     finally(function()
       folder:close()
@@ -123,7 +123,7 @@ describe("a watched machine", function()
       { #result.warning_details, warning.kind, warning.line, warning.call })
   end)
 
-  describe("whose restore has long lost nothing", function()
+  describe("after many restores that lost nothing", function()
     local SOUND = machine("self.a.n = 1", "setmetatable(self.b, Class)")
       :gsub("b = {}", "b = setmetatable({}, Class)")
     local LOSES = SOUND:gsub("self.a.n = 1", OBJECT)
@@ -148,7 +148,7 @@ describe("a watched machine", function()
       return (result.warning_details[1] or {}).kind
     end
 
-    it("is still tried #slow", function()
+    it("still warns when a restore begins to lose data #slow", function()
       assert.equal("restore_changes", kind_after(LOSES, function(_, client)
         for _ = 1, 64 do
           client:propose { "act" }
@@ -156,7 +156,7 @@ describe("a watched machine", function()
       end))
     end)
 
-    it("is tried at once after an upgrade #slow", function()
+    it("warns at the first bad command after an upgrade #slow", function()
       assert.equal("restore_changes", kind_after(SOUND,
         function(cluster, client, path)
           assert(cluster:upgrade(path))
@@ -241,14 +241,14 @@ describe("a member", function()
     trouble_after("clear", false)
   end)
 
-  it("tries an own restore, also without a fork", function()
+  it("tests a machine's own restore, even without a fork", function()
     serve((machine('local r = {} self.a["\\27"], self.b.y = r, r')
       :gsub("return M$", "function M:digest() return self.a end %0")))
     assert.matches('state.a["?"] and state.b.y are one table',
       trouble_after("act", true).text, 1, true)
   end)
 
-  it("has its split records named by a dry run", function()
+  it("warns in a dry run that the upgrade splits a shared table", function()
     -- A child process takes the snapshot of so large a state.
     serve(machine(SHARE .. ' self.a.text = ("x"):rep(2e6)'))
     assert.equal(CHANGE .. SPLIT, trouble_after("act", true).text)
