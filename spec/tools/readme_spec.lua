@@ -162,9 +162,9 @@ describe("links #once", function ()
 
   it("lead from the index to every page of the manual", function ()
     for page in pages "docs/*.md docs/reference/*.md" do
-      local link = "(" .. page:match "^docs/(.*)" .. ")"
-      assert(link == "(README.md)" or read "docs/README.md":find(link, 1, true),
-        page)
+      local dir, name = page:match "^(.*/)(.*)"
+      assert(name == "README.md"
+        or read(dir .. "README.md"):find("(" .. name .. ")", 1, true), page)
     end
   end)
 
