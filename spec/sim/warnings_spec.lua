@@ -139,6 +139,7 @@ describe("a machine's warnings", function ()
     assert.truthy(page:find(shop:match "service%.invariant.-\nend%)", 1, true))
     assert.truthy(page:find(shop:match "function Shop%.commands.-\nend", 1,
       true))
+    page = page .. assert(input.read "docs/reference/testing.md")
     local function check(command, source)
       folder:write("shop.lua", source)
       local _, out, err = folder:shell(command)

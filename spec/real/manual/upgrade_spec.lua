@@ -44,11 +44,11 @@ describe("docs/upgrade.md #once", function()
     local new = old:gsub("schema = {\n", "%0" .. field):gsub("1000000", max)
       :gsub("return Market\n", migrate .. "%0")
     local commands = table.concat(page.blocks "docs/upgrade.md")
-      :gsub("%S*market%.lua", "data/%0"):gsub("luaraft sim", "%0 --seed 1")
+      :gsub("%S*market%.lua", "data/%0")
     local code, out = page.run(BEFORE:format(old, new,
       Cluster.host()) .. commands .. AFTER:format(back))
     assert.equal(0, code, out)
-    assert.matches("upgrade to %S+: 1 of %d+ attempts? took effect", out)
+    assert.matches("\nupgrade +passed ", out)
     assert.matches('\n  version 1: {"id":1,[^\n]*\n  %S+: {"currency":"EUR",',
       out)
     assert.matches('"number":2}\n{"records":%[{"currency":"EUR","id":1,'
