@@ -23,23 +23,34 @@ def anchor_of(heading: str, separator: str) -> str:
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", separator)
 
 
-def navigation(docs: Path) -> list[Any]:
-    """Reads the index. A README.md stands for all pages of its directory."""
-    sections, listed = [], {"README.md"}
-    for text in (docs / "README.md").read_text().split("\n## ")[1:]:
+def sections_of(docs: Path, index: str, listed: set[str]) -> list[Any]:
+    """Reads an index. A README.md other than that of the reference stands for
+    all pages of its directory."""
+    sections = []
+    for text in (docs / index).read_text().split("\n## ")[1:]:
         items = []
-        for title, path in ITEM.findall(text):
+        for title, link in ITEM.findall(text):
+            path = str(Path(index).parent / link)
             entry: Any = path
             listed.add(path)
+            if path == "reference/README.md":
+                items += [{title: path}, *sections_of(docs, path, listed)]
+                continue
             if path.endswith("/README.md"):
                 entry = sorted(str(page.relative_to(docs))
                                for page in (docs / path).parent.glob("*.md"))
                 listed.update(entry)
             items.append({title.replace("`", ""): entry})
         sections.append({text.splitlines()[0]: items})
+    return sections
+
+
+def navigation(docs: Path) -> list[Any]:
+    listed = {"README.md"}
+    sections = sections_of(docs, "README.md", listed)
     for page in sorted(docs.rglob("*.md")):
         if str(page.relative_to(docs)) not in listed:
-            log.warning("docs/README.md does not list %s", page)
+            log.warning("the index does not list %s", page)
     return ["README.md", *sections]
 
 
