@@ -61,13 +61,29 @@ local function add_flag(parser, flag, shell)
   }
 end
 
+-- The options of argparse whose flags have 'is_old'.
+local is_old = setmetatable({}, { __mode = "k" })
+
+-- argparse prints the options without a group last, so all get a group.
+local function group_options(parser)
+  local usual, old = {}, {}
+  for _, option in ipairs(parser._options) do
+    table.insert(is_old[option] and old or usual, option)
+  end
+  if old[1] then
+    parser:group("Options", unpack(usual))
+      :group(commands.OLD_TITLE, unpack(old))
+  end
+end
+
 ---@param parent table from argparse
 ---@param command raft.cli.Verb
 ---@param shell string?
 local function add_command(parent, command, shell)
   local parser, by_name = parent:command(command.name, command.summary), {}
   for _, flag in ipairs(commands.flags(command)) do
-    by_name[commands.split(flag)] = add_flag(parser, flag, shell)
+    local option = add_flag(parser, flag, shell)
+    by_name[commands.split(flag)], is_old[option] = option, flag.is_old
   end
   for _, names in ipairs(command.exclusive or {}) do
     local options = {}
@@ -131,6 +147,7 @@ local function parser_of(version, wanted, shell)
     one:add_help { action = function()
       show(one:get_help())
     end }
+    group_options(one)
     for _, inner in ipairs(one._commands or {}) do
       with_help(inner)
     end

@@ -6,6 +6,7 @@
 -- Markdown in ../commands/: about.txt has a section for each command.
 
 local commands = require "raft.cli.commands"
+local flags = require "raft.cli.flags"
 local input = require "raft.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local ordered = require "raft.ordered"
@@ -18,6 +19,12 @@ local TEXTS = "scripts/lib/reference/commands/"
 -- The values whose form has a section in the index.
 local FORMS = { ADDRESSES = true, JSON = true, MEMBERS = true, SIZE = true,
   TIME = true }
+
+-- The index describes the flags of a client, so a page only names them.
+local IS_COMMON = {}
+for _, flag in ipairs(flags.CLIENT) do
+  IS_COMMON[flag[2]] = true
+end
 
 -- Marks the flags that a text names as code.
 local function marked(text)
@@ -93,26 +100,42 @@ local function row_of(flag)
     is_required(flag) and "required" or marked(default) }
 end
 
--- Adds the tables of a command's or verb's arguments and flags.
-local function add_tables(parts, command)
-  local arguments, verbs, flags = {}, {}, {}
+local function listed(names)
+  return names[2] and table.concat(names, ", ", 1, #names - 1) .. " and "
+    .. names[#names] or names[1]
+end
+
+local function add_table(parts, header, rows)
+  if rows[1] then
+    parts[#parts + 1] = markdown.filled_table(header, rows)
+  end
+end
+
+-- Adds the tables of a command's or verb's arguments and flags. The rows of the
+-- flags for older releases go to the list 'old'.
+local function add_tables(parts, command, old)
+  local arguments, verbs, own, common = {}, {}, {}, {}
   for _, flag in ipairs(visible(command)) do
-    table.insert(is_argument(flag) and arguments or flags, row_of(flag))
+    if IS_COMMON[flag[2]] then
+      common[#common + 1] = commands.split(flag)
+    elseif flag.is_old then
+      old[#old + 1] = row_of(flag)
+    else
+      table.insert(is_argument(flag) and arguments or own, row_of(flag))
+    end
     for _, word in ipairs(flag.words or {}) do
       verbs[#verbs + 1] = { "`" .. word[1] .. "`", word[2] }
     end
   end
-  local function add(header, rows)
-    if rows[1] then
-      parts[#parts + 1] = markdown.table(header, rows)
-    end
+  add_table(parts, { "argument", "meaning", "default" }, arguments)
+  add_table(parts, { "verb", "meaning" }, verbs)
+  add_table(parts, { "flag", "meaning", "default" }, own)
+  if common[1] then
+    parts[#parts + 1] = ("From [the common flags](README.md#common-flags), it"
+      .. " takes %s."):format(marked(listed(common)))
   end
-  add({ "argument", "meaning", "default" }, arguments)
-  add({ "verb", "meaning" }, verbs)
-  add({ "flag", "meaning", "default" }, flags)
   for _, names in ipairs(command.exclusive or {}) do
-    parts[#parts + 1] = marked(("Give only one of %s and %s."):format(
-      table.concat(names, ", ", 1, #names - 1), names[#names]))
+    parts[#parts + 1] = marked("Give only one of " .. listed(names) .. ".")
   end
 end
 
@@ -136,20 +159,25 @@ function generator.page(command, about)
     assert(own[code], ("%s: exit code %d has no meaning"):format(title, code))
   end
   local parts = { "# " .. title, command.summary, usage(title, command), about }
+  local old = {}
   if command.flags then
     parts[#parts + 1] = "## Arguments and flags of " .. command.name
-    add_tables(parts, command)
+    add_tables(parts, command, old)
   end
   for _, verb in ipairs(command.verbs or {}) do
     local name = title .. " " .. verb.name
     parts[#parts + 1] = ("## %s\n\n%s\n\n%s"):format(name, verb.summary,
       usage(name, verb))
-    add_tables(parts, verb)
+    add_tables(parts, verb, old)
   end
   if next(own) then
     parts[#parts + 1] = "## Exit codes of " .. command.name
     parts[#parts + 1] = exit_codes(own)
     parts[#parts + 1] = "See [the common exit codes](README.md#exit-codes)."
+  end
+  if old[1] then
+    parts[#parts + 1] = "## " .. commands.OLD_TITLE
+    add_table(parts, { "flag", "meaning", "default" }, old)
   end
   return table.concat(parts, "\n\n")
 end
@@ -175,8 +203,13 @@ function generator.pages(text)
     groups[i] = ("## %s\n\n%s"):format(group.title,
       markdown.table({ "command", "what it does" }, rows))
   end
+  local common = {}
+  for i, flag in ipairs(flags.CLIENT) do
+    common[i] = row_of(flag)
+  end
   pages[PAGES .. "README.md"] = assert(input.read(TEXTS .. "index.txt"))
     :gsub("%${([%l_]+)}", { groups = table.concat(groups, "\n\n"),
+      flags = markdown.table({ "flag", "meaning", "default" }, common),
       exit_codes = exit_codes(commands.EXIT_CODES) })
   return pages
 end
