@@ -219,8 +219,10 @@ describe("the status of members #once", function ()
     local read = exposition.read(text)
     assert.truthy(read.raft_up and read.raft_commands_total)
     for name, family in pairs(read) do
-      local help, kind, labels = manual:match("\n### `" .. name
-        .. "`\n\n([^\n]+)\nType: (%a+)%.([^\n]*)")
+      local kind, meaning = manual:match("</a>`" .. name
+        .. "` | (%a+) | ([^\n]+) |\n")
+      local help = meaning:gsub(" Labels: .*", ""):gsub(" Key: .*", "")
+      local labels = meaning:sub(#help + 1)
       assert.equal(family.type, kind, name)
       assert.equal(family.help, (help:gsub("`", "")))
       for label in pairs(family.samples[1].labels) do

@@ -129,27 +129,54 @@ local function label_table(list)
   return markdown.table({ "label", "meaning" }, rows)
 end
 
-local function section(metric)
+-- Returns the keys of the status, by the names of the metrics that show them.
+local function status_keys()
+  local keys = {}
+  for _, row in ipairs(names.PLAIN) do
+    keys[row[1]] = row[3]
+  end
+  for _, list in ipairs { names.OUTCOMES, names.HISTOGRAMS, names.PEERS } do
+    for _, row in ipairs(list) do
+      keys[row[1]] = row[2]
+    end
+  end
+  return keys
+end
+
+local function row_of(metric, key)
   local help = metric.help:gsub("%w+_[%w_]+", "`%0`"):gsub("%-%-%a+", "`%0`")
-  local labels = " Labels: `" .. table.concat(metric.labels, "`, `") .. "`."
-  return ("### `%s`\n\n%s\nType: %s.%s"):format(metric.name, help, metric.kind,
-    labels == " Labels: `cluster`, `member`." and "" or labels)
+  local labels = {}
+  for _, label in ipairs(metric.labels) do
+    if label ~= "cluster" and label ~= "member" then
+      labels[#labels + 1] = "`" .. label .. "`"
+    end
+  end
+  if labels[1] then
+    help = ("%s Labels: %s."):format(help, table.concat(labels, ", "))
+  end
+  if key then
+    help = ("%s Key: `%s`."):format(help, key)
+  end
+  return { ("%s`%s`"):format(markdown.anchor(metric.name), metric.name),
+    metric.kind, help }
 end
 
 ---@return table<string, string>
 function page.pages()
-  local list = all_metrics()
+  local list, keys = all_metrics(), status_keys()
   local parts = { "## Labels", label_table(list) }
   for _, subject in ipairs(SUBJECTS) do
     table.insert(parts, "## " .. subject.title)
     if subject.note then
       table.insert(parts, subject.note)
     end
+    local rows = {}
     for _, metric in ipairs(list) do
       if subject_of(metric) == subject then
-        table.insert(parts, section(metric))
+        table.insert(rows, row_of(metric, keys[metric.name]))
       end
     end
+    table.insert(parts, markdown.table({ "metric", "type", "meaning" }, rows))
   end
   local head = assert(input.read "scripts/lib/reference/texts/metrics.md")
   return { ["docs/reference/metrics.md"] = head .. "\n"
