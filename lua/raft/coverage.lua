@@ -58,7 +58,7 @@ local function entry_of(all, file)
 end
 
 --- Adds hits to a sum, which begins as an empty table.
----@param all raft.coverage.File[] the sum
+---@param all raft.coverage.File[]
 ---@param more raft.coverage.File[]? line_hits of a result
 function coverage.add(all, more)
   for _, file in ipairs(more or {}) do
@@ -168,7 +168,7 @@ local function summary_of(file)
 end
 
 --- Counts the lines that ran, and lists those that never did.
----@param all raft.coverage.File[] the sum
+---@param all raft.coverage.File[]
 ---@return raft.coverage.Summary? summary nil: no file is the user's
 function coverage.summary(all)
   local files, lines, ran, unmeasured = {}, 0, 0, nil
@@ -220,7 +220,7 @@ end
 
 --- Returns a tracefile of LCOV. Its readers take the source from the disk, so
 --- it leaves out the versions of a file that are no longer there.
----@param all raft.coverage.File[] the sum
+---@param all raft.coverage.File[]
 ---@return string
 function coverage.lcov(all)
   local parts = {}

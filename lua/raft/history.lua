@@ -147,7 +147,7 @@ history.begin, history.conclude = begin, conclude
 ---@param key any? the key that the operation accesses, or nil if the model has
 --- no keys
 ---@param value any? the argument of the operation
----@param time_us integer? the time of the event, in microseconds
+---@param time_us integer?
 ---@return integer number identifies the operation, from 1
 function History:invoke(process, f, key, value, time_us)
   if type(process) ~= "number" and type(process) ~= "string" then
@@ -189,8 +189,8 @@ end
 --- Allows a stale read to see old data. The read is correct if its result was
 --- current at some point within 'age_us' before the call. If you call this
 --- method, all events in the history need timestamps.
----@param number integer number of the operation
----@param age_us integer the greatest age, in microseconds
+---@param number integer
+---@param age_us integer
 function History:allow_age(number, age_us)
   local operation = self.operations[number]
   if not operation then
@@ -208,27 +208,27 @@ function History:allow_age(number, age_us)
 end
 
 --- Ends an operation that took effect.
----@param number integer number of the operation
+---@param number integer
 ---@param value any? the result of the operation, which may be nil
----@param time_us integer? the time of the event, in microseconds
+---@param time_us integer?
 ---@param member integer? the member that has answered
 function History:ok(number, value, time_us, member)
   finish(self, number, time_us, { type = "ok", value = value, member = member })
 end
 
 --- Ends an operation that had no effect.
----@param number integer number of the operation
----@param time_us integer? the time of the event, in microseconds
----@param reason string? the error that the client saw
+---@param number integer
+---@param time_us integer?
+---@param reason string?
 function History:fail(number, time_us, reason)
   finish(self, number, time_us, { type = "fail", reason = reason })
 end
 
 --- Ends an operation whose outcome is unknown. The same process id may be used
 --- for further operations, but Jepsen's convention is to switch to a new id.
----@param number integer number of the operation
----@param time_us integer? the time of the event, in microseconds
----@param reason string? the error that the client saw
+---@param number integer
+---@param time_us integer?
+---@param reason string?
 function History:info(number, time_us, reason)
   finish(self, number, time_us, { type = "info", reason = reason })
 end
@@ -258,7 +258,7 @@ end
 --- Iterates over all operations. For a history read from a file, an operation's
 --- table may lack timestamps and the fields 'call' and 'finish', and the next
 --- iteration overwrites that table.
----@return fun(): (integer?, table?) next returns a number and its operation
+---@return fun(): (integer?, table?) next yields a number and its operation
 function History:each()
   local number = 0
   return function ()
@@ -275,7 +275,7 @@ end
 --- not ended. 'call' and 'finish' are the indexes of its invocation and
 --- completion in history:events(). If the operation was read from a file,
 --- 'line' is its line number in that file. 'member' has answered it, if known.
----@param number integer the number of the operation, from 1
+---@param number integer
 ---@return table
 function History:operation(number)
   return self.operations[number]

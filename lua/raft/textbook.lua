@@ -251,8 +251,8 @@ function Node:step(message)
   return ok, text, code
 end
 
---- Proposes a command.
----@param data any the command
+--- Proposes the command 'data'.
+---@param data any
 ---@return true? ok
 ---@return string? message
 ---@return string? code such as "not_leader"

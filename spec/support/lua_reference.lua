@@ -5,33 +5,47 @@
 
 local assert = require "luassert"
 local lfs = require "lfs"
+local markdown = require "scripts.lib.reference.markdown"
 
 local reference = {}
 
 local DIR = "docs/reference/lua/"
 
--- Each section has the cells of its tables' rows, by the name in the first.
+-- A section is a heading, or a function in a table. It has the 'defaults' of
+-- its options by name, and perhaps the link to its 'options'.
 local by_heading, by_link, texts = {}, {}, {}
+
+local function add_section(page, heading, anchor)
+  local section = { page = page, defaults = {} }
+  by_heading[heading], by_link[page .. "#" .. anchor] = section, section
+  return section
+end
+
 for page in lfs.dir(DIR) do
   if page:find "%.md$" then
-    local section
+    local section, has_defaults
     for line in io.lines(DIR .. page) do
       texts[#texts + 1] = line
       local heading = line:match "^#+ (.*)"
-      local name = line:match "^| `([%w_]+)` |"
+      local anchor, name = line:match '^| <a id="([^"]+)"></a>`([%w_.:]+)%('
       if heading then
-        local anchor = heading:lower():gsub("[^%w_ -]", ""):gsub(" ", "-")
-        section = { page = page, rows = {} }
-        by_heading[heading], by_link[page .. "#" .. anchor] = section, section
-      elseif line:find "^Parameter: .*%]%(" then
-        section.rows.options = { "`options`", line }
-      elseif line:find "^These add to " then
-        section.common = by_link[page .. line:match "%((#.-)%)"].rows
-      elseif name and not section.rows[name] then
-        section.rows[name] = {}
-        for cell in line:gmatch " (.-) |" do
-          table.insert(section.rows[name], cell)
-        end
+        section = add_section(page, heading, markdown.id(heading))
+      elseif name then
+        section = add_section(page, name, anchor)
+      elseif line:find "^| %l+ | type |" then
+        has_defaults = line:find "| default |"
+      end
+      section.options = section.options
+        or line:match "^%- `options` %(.-%]%((.-)%)"
+        or line:match "It takes %[these options%]%((.-)%)"
+      local option, cells = line:match "^| `([%w_]+)` | .- | (.*)"
+      if option then
+        section.defaults[option] = has_defaults and cells:match "^(.-) |" or ""
+      end
+      option = line:match "&emsp;option `([%w_]+)` |"
+      if option then
+        section.defaults[option] = line:match " Default: (.*)%. |$"
+          or line:find " Required%. |$" and "required" or ""
       end
     end
   end
@@ -60,22 +74,17 @@ function reference.local_of(fn, name, seen)
   end
 end
 
---- Returns the rows below a heading. For a function with the parameter
---- 'options', these are the rows of the section to which its type links.
-function reference.rows(heading)
+-- Returns the defaults of a heading's options, or those of a function's.
+local function defaults_of(heading)
   local section = by_heading[heading] or error("no heading " .. heading)
-  local options = section.rows.options
-  if options and not heading:find " " then
-    local page, anchor = options[2]:match "%]%((.-)(#.-)%)"
+  if section.options then
+    local page, anchor = section.options:match "(.*)(#.*)"
     section = by_link[(page == "" and section.page or page) .. anchor]
   end
-  for name, cells in pairs(section.common or {}) do
-    section.rows[name] = section.rows[name] or cells
-  end
-  return section.rows
+  return section.defaults
 end
 
---- Returns the set of names that have a heading after a prefix such as "node:".
+--- Returns the set of names that have a section after a prefix such as "node:".
 function reference.names(prefix)
   local names = {}
   for heading in pairs(by_heading) do
@@ -87,7 +96,7 @@ function reference.names(prefix)
   return names
 end
 
---- Asserts that exactly the functions of a table have headings.
+--- Asserts that exactly the functions of a table have sections.
 ---@param without string? the names of those that only luaraft uses
 function reference.check_functions(prefix, functions, without)
   local names = {}
@@ -105,10 +114,13 @@ end
 
 --- Asserts that exactly the public options of a schema have rows, with the
 --- schema's defaults. See lua/raft/support/options.lua.
-function reference.check_options(heading, schema)
+---@param common string? the heading of further options
+function reference.check_options(heading, schema, common)
   local real, listed = {}, {}
-  for name, cells in pairs(reference.rows(heading)) do
-    listed[name] = cells[3]:gsub('[`"]', ""):gsub("(%d),(%d)", "%1%2")
+  for _, source in ipairs { common or heading, heading } do
+    for name, default in pairs(defaults_of(source)) do
+      listed[name] = default:gsub('[`"]', ""):gsub("(%d),(%d)", "%1%2")
+    end
   end
   for name, row in pairs(schema) do
     if type(name) == "string" and not row.alias and not row.inner then

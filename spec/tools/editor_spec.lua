@@ -15,6 +15,7 @@ local client = raft.client { "127.0.0.1:7101" }
 client:propse { "get" } -- slip
 client:query({ "get" }, { timeout = true }) -- slip
 raft.plain("127.0.0.1:7101"):qery {} -- slip
+client:query({ "get" }, { read = "folower" }) -- slip
 raft.clint {} -- slip
 raft.backup.sav {} -- slip
 raft.ordered.kyes {} -- slip
@@ -22,6 +23,10 @@ raft.unit("shop.lua"):advnce "1s" -- slip
 service.invarient() -- slip
 require("raft.atomic").limit(1000)
 require("raft.atomic").limt(1000) -- slip
+nemesis.partition { kind = "isolat" } -- slip
+nemesis.network { kind = "bandwidth" }
+nemesis.disk { kind = os.getenv "KIND" or "slow" }
+raft.scenario({ duration = "1s" }):run() -- slip
 raft.scenario {
   members = "three", -- slip
   nemesis = nemesis.partiton {}, -- slip
@@ -44,6 +49,15 @@ function Shop.command:buy(n)
 end
 function Shop.question:count() return self.count + 1 end
 function Shop.timer:expire() self:wake "shop" end
+
+---@class Counter: raft.Machine
+local Counter = {}
+Counter.__index = Counter
+function Counter.new() return setmetatable({ n = 0 }, Counter) end
+function Counter:apply(_, entry)
+  self.n = self.n + entry.time + entry.random(6)
+  return entry.tme -- slip
+end
 
 local Plain = service.new() -- without the annotation
 function Plain:helper() self.count = 1 end

@@ -53,20 +53,38 @@ describe("the generator of Lua pages #once", function ()
     local page = page_of(SOURCE)
     for _, line in ipairs {
       "## shop.open",
-      "ok, shelf, code = shop.open(options)",
-      "Result `shelf`: `table`. Its goods.",
-      "A failure returns [`nil, message, code`](../errors.md).",
+      "`shop.open(options)`",
+      "- Returns `true, shelf`, or [`nil, message, code`](../errors.md).",
+      "- `shelf` (`table`): Its goods.",
       "### Options of shop.open",
       "| `dir` | `string` | required | Where it's kept, see"
         .. " [Backup and restore](../../backup.md#take-a-backup). |",
       '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
-      "| `on_log` | `fun(text: string)` | none | Gets a line. |",
-      "| `on_end` | `fun(a: string or false): true?, string?` | none |"
+      "| `on_log` | `fun(text: string)` |  | Gets a line. |",
+      "| `on_end` | `fun(a: string or false): true?, string?` |  |"
         .. " Hears of [`shop.close`](#shopclose). |",
     } do
       assert.truthy(page:find("\n" .. line .. "\n", 1, true), line)
     end
     assert.is_nil(page:find "bug")
+  end)
+
+  it("gives the rows of a table the anchors of headings", function ()
+    local index = annotations.read({ "shop" }, function () return SOURCE end)
+    local page = render.pages(index, { { name = "shop", title = "Shop",
+      { heading = "Hours", is_table = true }, { "shop", "shop." } } }).shop
+    for _, text in ipairs {
+      '\n| <a id="shopopen"></a>`shop.open(options)` | Opens a shop.<br>'
+        .. "Returns `true, shelf`, or [`nil, message, code`](../errors.md).<br>"
+        .. "`shelf`: Its goods. |\n"
+        .. '| <a id="options-of-shopopen"></a>&emsp;option `dir` | Where',
+      "#take-a-backup). Required. |\n",
+      '\n| &emsp;option `size` | A limit for `dir`. Default: `"1GiB"`. |\n',
+      '\n| <a id="shopclose"></a>`shop.close()` | Closes it. |',
+    } do
+      assert.matches(text, page, 1, true)
+    end
+    assert.not_matches("\n#+ shop", page)
   end)
 
   for _, case in ipairs {

@@ -5,6 +5,7 @@
 -- Also runs the Lua examples of the pages on testing and on learning Raft, and
 -- checks the links of all pages.
 
+local anchors = require "spec.support.anchors"
 local whole_file = require "spec.support.whole_file"
 
 -- Commands that this spec does not run. scripts/test would run this spec again,
@@ -152,13 +153,14 @@ describe("links #once", function ()
   end
 
   local function has_anchor(page, anchor)
-    for heading in prose_of(page):gmatch "\n##* ([^\n]+)" do
-      if heading:lower():gsub("[^%w_ -]", ""):gsub(" ", "-") == anchor then
-        return true
-      end
-    end
-    return false
+    return anchors.of(page)[anchor]
   end
+
+  it("to the methods and options of earlier releases still work", function ()
+    assert.same({}, anchors.lost(function (page)
+      return anchors.of("docs/reference/" .. page .. ".md")
+    end))
+  end)
 
   it("lead from the index to every page of the manual", function ()
     for page in pages "docs/*.md docs/reference/*.md" do

@@ -23,9 +23,9 @@ function ordered.pairs(t) end
 ---@return any value its value
 function ordered.next(t, key) end
 
---- Like ordered.next, but steps backwards. It exists only in the sandbox, and
---- needs `require "raft.semantics_5"`.
----@param map table a compact map
+--- Like ordered.next, but steps backwards through a compact 'map'. It exists
+--- only in the sandbox.
+---@param map table
 ---@param key any? a key, or nil to begin at the end
 ---@return any key the key before it, or nil
 ---@return any value its value
@@ -43,14 +43,15 @@ function ordered.keys(t) end
 ---@return integer count
 function ordered.count(t, kind) end
 
---- Returns whether one key sorts before another.
----@param a any the first key
----@param b any the second key
+--- Returns whether the key 'a' sorts before the key 'b'.
+---@param a any
+---@param b any
 ---@return boolean is_less
 function ordered.less(a, b) end
 
---- Like table.sort, but equal elements keep their order, so all members agree.
----@param list any[] the list to sort in place
+--- Like table.sort, but equal elements of the 'list' keep their order, so all
+--- members agree.
+---@param list any[]
 ---@param less (fun(a: any, b: any): boolean)? whether 'a' comes before 'b';
 --- default `a < b`
 function ordered.sort(list, less) end

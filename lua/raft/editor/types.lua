@@ -4,6 +4,8 @@
 -- types.lua - types for the language server of a user's editor. Nothing loads
 -- this file. spec/tools/editor_spec.lua shows what the server finds with it.
 
+---@alias raft.ReadKind "linear"|"lease"|"follower"|"stale"
+
 -- In "function Shop.command:x()", 'self' has the type of Shop.command. So the
 -- tables of handlers are declared with the type of the service. A class with
 -- [string] comes last among parents, because it hides the fields of later ones.
@@ -43,3 +45,26 @@
 
 ---@class raft.service.NoMethods
 ---@field [string] any|fun(self: "no such method"|raft.service.Self, ...): ...
+
+-- A plain state machine has this line above "local Counter":
+--
+--   ---@class Counter: raft.Machine
+
+---@class raft.Entry
+---@field index integer the command's index in the log
+---@field time integer the leader's time, in microseconds since 1970
+---@field client string? the name in the client's certificate
+---@field random fun(m: integer?, n: integer?): number like math.random
+
+-- luacheck: no unused
+
+---@class raft.Machine
+local Machine = {}
+
+---@param command any
+---@param entry raft.Entry
+---@return any answer
+function Machine:apply(command, entry) end
+
+---@param entry raft.Entry
+function Machine:on_tick(entry) end

@@ -25,7 +25,8 @@
 ---@field caller string? the client's name for this call; default: the unit's
 ---@field wait string? how long the call may wait. Time passes meanwhile, and a
 --- day of that takes about a second.
----@field key string? only for a command: an idempotency key
+---@field key string? only for a command: an idempotency key, as for
+--- client:propose
 
 ---@class raft.unit.EventOptions
 ---@field after string? lists the events after this position; default "0-0"

@@ -63,9 +63,10 @@ local function miss(self, what)
   self.cluster:sleep "1ms" -- never returns
 end
 
---- Waits for a condition. If it does not come true, the script is missed.
----@param condition fun(): any what to wait for
----@param timeout string? the longest time to wait; default: "2s"
+--- Waits until 'condition' returns a true value. At the timeout, the script is
+--- missed.
+---@param condition fun(): any
+---@param timeout string? default: "2s"
 ---@param what string? continues the words "waited in vain for"
 function Script:await(condition, timeout, what)
   if not self.cluster:wait_until(condition, timeout or PATIENCE) then
@@ -83,9 +84,10 @@ function Script:member(id)
     commit = member.commit, base = member.base, last = #member.log }
 end
 
---- Waits until a member's log ends with the last entry that another has now.
+--- Waits until a member's log ends with the last entry that the member 'other'
+--- has now.
 ---@param id integer
----@param other integer the member whose log it must reach
+---@param other integer
 function Script:await_log(id, other)
   local members = self.monitor.members
   local last = #members[other].log
@@ -160,7 +162,7 @@ function Script:freeze(id)
   look(self)
 end
 
---- Reverts free and freeze.
+--- Reverts script:free and script:freeze.
 ---@param id integer
 function Script:as_usual(id)
   self.timers[id] = nil
@@ -254,9 +256,9 @@ end
 
 -- ---- clients and power ------------------------------------------------------
 
---- Gives one member a request, and waits until it has arrived.
+--- Proposes a 'command' at one member, and waits until it has arrived.
 ---@param id integer
----@param command table the command to propose
+---@param command table
 ---@param timeout string? how long the client waits; default: "200ms"
 ---@return Call
 function Script:request(id, command, timeout)
@@ -270,10 +272,10 @@ function Script:request(id, command, timeout)
   return call
 end
 
---- Gives a leader new commands, one by one, and waits until it has appended
---- them.
+--- Gives a leader 'count' new commands, one by one, and waits until it has
+--- appended them.
 ---@param id integer
----@param count integer? how many commands; default: 1
+---@param count integer? default: 1
 ---@return Call last
 function Script:offer(id, count)
   local call

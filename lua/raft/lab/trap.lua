@@ -86,8 +86,8 @@ function Trap:look()
   end
 end
 
---- Waits until the trap has caught a number of messages, as script:await does.
----@param count integer? how many; default: 1
+--- Waits until the trap has caught 'count' messages, as script:await does.
+---@param count integer? default: 1
 ---@return LabSent last the last of them
 function Trap:await(count)
   self.script:await(function() return self[count or 1] end, nil,
@@ -118,7 +118,7 @@ function Trap:deliver(which)
   pass_on(self, "deliver_message", which)
 end
 
---- Like deliver, but only a copy arrives, and the message stays held.
+--- Like trap:deliver, but only a copy arrives, and the message stays held.
 ---@param which integer? the Nth that was caught; default: all, in order
 function Trap:copy(which)
   pass_on(self, "copy_message", which)

@@ -128,7 +128,7 @@ local function has_raft_state(given, members)
       end
     end } }
   made.place = ""
-  made:run()
+  made:run() ---@diagnostic disable-line: discard-returns
   return is_raft
 end
 

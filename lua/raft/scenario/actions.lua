@@ -10,10 +10,10 @@ local arguments = require "raft.scenario.arguments"
 ---@class Cluster
 local Cluster = {}
 
---- Runs [an action of the driver](docs/reference/drivers.md#actions) on a
---- member, and waits for the outcome.
+--- Runs [the driver's action](docs/reference/drivers.md#actions) of that 'name'
+--- on a member, and waits.
 ---@param id integer
----@param name string a key of the driver's table 'actions'
+---@param name string
 ---@return true? has_succeeded
 ---@return string? message
 function Cluster:action(id, name)

@@ -6,18 +6,19 @@
 ---@class Simulation
 local Simulation = {}
 
---- Makes a member's Nth disk or machine operation from now on fail.
+--- Makes the 'nth' operation from now fail. 0 cancels the failure.
 ---@param id integer
 ---@param part string "disk" (writes and syncs) or "machine"
----@param nth integer? which operation fails. 0 cancels the failure; default: 1
+---@param nth integer? default: 1
 function Simulation:fail(id, part, nth)
   return self.handle:fail(id, part, nth)
 end
 
---- Makes the Nth memory allocation from now on fail.
+--- Makes 'count' allocations in a row fail, from the 'nth' on. An 'nth' of 0
+--- cancels the failure.
 ---@param id integer
----@param nth integer which allocation fails. 0 cancels the failure.
----@param count integer? how many allocations fail in a row; default: 1
+---@param nth integer
+---@param count integer? default: 1
 function Simulation:fail_memory(id, nth, count)
   return self.handle:fail_memory(id, nth, count)
 end
@@ -30,23 +31,24 @@ function Simulation:short_memory(id, which)
   return self.handle:short_memory(id, which)
 end
 
---- Holds up all requests to a member's machine, or lets them go on.
+--- As the option 'stalls' of cluster:machine, while 'state' is "on".
 ---@param id integer
----@param state "on"|"off"|nil whether the machine stalls; default: "off"
+---@param state "on"|"off"|nil default: "off"
 function Simulation:stall(id, state)
   return self.handle:stall(id, state)
 end
 
---- Delays every sync of a disk.
+--- Makes each sync take 'us' microseconds longer.
 ---@param id integer
----@param us integer? how much longer each sync takes; default: 0
+---@param us integer? default: 0
 function Simulation:slow(id, us)
   return self.handle:slow(id, us)
 end
 
---- Limits the free space of a disk.
+--- Leaves only that many 'bytes' free on the disk. Without 'bytes', it removes
+--- the limit.
 ---@param id integer
----@param bytes integer? the space that is left; default: no limit
+---@param bytes integer?
 function Simulation:fill(id, bytes)
   return self.handle:fill(id, bytes)
 end
@@ -69,25 +71,24 @@ function Simulation:rot(id, how, where)
   return self.handle:rot(id, how, where)
 end
 
---- Makes a disk acknowledge syncs without performing them, so that a crash
---- loses data.
+--- As the option 'lies' of cluster:disk, while 'state' is "on".
 ---@param id integer
----@param state string? "on" or "off"; default: "off"
+---@param state string? default: "off"
 function Simulation:lie(id, state)
   return self.handle:lie(id, state)
 end
 
---- Moves the wall clock of a member.
+--- Moves the wall clock by 'us' microseconds, which may be negative.
 ---@param id integer
----@param us integer how far. A negative number moves the clock backwards.
+---@param us integer
 function Simulation:jump(id, us)
   return self.handle:jump(id, us)
 end
 
---- Makes the monotonic clock of a member run too fast or too slow.
+--- Makes the monotonic clock too fast by 'ppm' parts per million. A negative
+--- number makes it slow, and 0 ends the drift.
 ---@param id integer
----@param ppm integer parts per million. A positive number is too fast, and 0
---- ends the drift.
+---@param ppm integer
 function Simulation:drift(id, ppm)
   return self.handle:drift(id, ppm)
 end

@@ -137,7 +137,8 @@ describe("docs/reference/lua #once", function ()
 
   for name, schema in ordered.pairs(OPTIONS) do
     it("has the options and defaults of " .. name, function ()
-      reference.check_options(name, schema)
+      reference.check_options(name, schema,
+        name == "raft.plain" and "raft.client" or nil)
     end)
   end
 

@@ -52,8 +52,9 @@ local OPTIONS = {
   Expectations = { require("raft.scenario.result.expect").read, "SCHEMA" },
   ["cluster:upgrade"] = { require("raft.scenario.upgrade").run, "SCHEMA" },
   ["cluster:rot"] = { require("raft.scenario.devices").rot, "ROT" },
-  ["raft.workload.register"] = { raft.workload.register, "SCHEMA" },
-  ["raft.workload.lock"] = { require("raft.workload.services").new, "SCHEMA" },
+  ["Options of built-in workloads"] = { raft.workload.register, "SCHEMA" },
+  ["Options of workloads for services"] = {
+    require("raft.workload.services").new, "SCHEMA" },
   ["raft.history.new"] = { raft.history.new, "SCHEMA" },
   ["history:check"] = { require("raft.check").run, "SCHEMA" },
   ["raft.lint.run"] = { require("raft.lint").run, "SCHEMA" },
@@ -79,7 +80,8 @@ describe("the Lua reference for tests #once", function ()
   it("has the options and defaults of each fault", function ()
     for name, kind in pairs(kinds) do
       if type(kind) == "table" then
-        reference.check_options("raft.nemesis." .. name, kind.schema)
+        reference.check_options("raft.nemesis." .. name, kind.schema,
+          "Options of every fault")
       end
     end
   end)

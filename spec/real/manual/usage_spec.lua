@@ -1,9 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the examples of the Lua API, and checks each result after "-->".
+-- Runs the examples of the Lua API, and checks each result after "-->". Each
+-- page must have one.
 -- docs/reference/lua/README.md explains their form.
 
 local Cluster = require "spec.real.cluster"
+local lfs = require "lfs"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local usage = require "scripts.lib.reference.lua.usage"
@@ -97,7 +99,11 @@ local function opening_of(page)
   return usage.read(page).introduction:match "```lua\n(.-\n)```"
 end
 
+-- The pages whose functions have examples of their own.
+local has_examples = {}
+
 local function examples(page, run)
+  has_examples[page] = next(usage.read(page).examples) ~= nil
   for name, code in ordered.pairs(usage.read(page).examples) do
     it(name, function ()
       check(code, run(opening_of(page), code))
@@ -137,4 +143,76 @@ describe("the example in the Lua API #once", function ()
       return assert(compile("local client = ...\n" .. body))(client)
     end)
   end)
+end)
+
+-- These examples need a member, at 127.0.0.1:7001 and in data/1.
+local NEEDS_MEMBER = { admin = true, backup = true, plain = true, state = true }
+
+-- The examples run in a directory of their own.
+local ROOT = lfs.currentdir()
+local LUA = Cluster.COMMAND:match "%S+"
+
+local function absolute(path)
+  return (path:gsub("[^;]+", function (one)
+    return one:find "^/" and one or ROOT .. "/" .. one
+  end))
+end
+
+local function run_in(dir, arguments)
+  local code, out = Cluster.sh(("cd %s && LUA_PATH='%s' LUA_CPATH='%s' %s %s")
+    :format(dir, absolute(package.path), absolute(package.cpath), LUA,
+      arguments))
+  assert.equal(0, code, out)
+  return out
+end
+
+-- A block that begins with a file's name is that file. One that returns a
+-- scenario must pass. Any other must print what follows each "-->".
+local function run_block(dir, code)
+  local name = code:match "^%-%- (%S+%.lua)\n"
+  whole_file.write(dir .. "/" .. (name or "example.lua"), code)
+  if name then
+    return false
+  elseif ("\n" .. code):find "\nreturn " then
+    assert.matches("failures: none\n$", run_in(dir,
+      ROOT .. "/scripts/luaraft sim example.lua --seeds 1..3"))
+  else
+    local promised = ""
+    for text in code:gmatch "%-%-> ([^\n]*\n)" do
+      promised = promised .. text
+    end
+    assert(promised ~= "", "the example shows no result")
+    assert.equal(promised, (run_in(dir, "example.lua"):gsub("\t", " ")))
+  end
+  return true
+end
+
+local function run_opening(page)
+  local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+  finally(function () cluster:close() end)
+  if NEEDS_MEMBER[page] then
+    cluster:start_all()
+    cluster:ready()
+  elseif page == "lab" then
+    run_in(cluster.dir, ROOT .. "/scripts/luaraft lab solution 2 > my_raft.lua")
+  end
+  local opening = whole_file.read("docs/reference/lua/" .. page .. ".md")
+    :match "^(.-)\n## ":gsub("127%.0%.0%.1:7%d+", cluster.addresses[1])
+    :gsub('"data/1"', '"1"')
+  local has_run = false
+  for code in opening:gmatch "```lua\n(.-\n)```" do
+    has_run = run_block(cluster.dir, code) or has_run
+  end
+  assert(has_run, "expected an example before the page's first section")
+end
+
+describe("the first example of the page #once", function ()
+  for file in lfs.dir "docs/reference/lua" do
+    local page = file:match "^(%l.*)%.md$"
+    if page and not has_examples[page] then
+      it(page .. (page == "chaos" and " #slow" or ""), function ()
+        run_opening(page)
+      end)
+    end
+  end
 end)

@@ -3,6 +3,7 @@
 -- Builds the manual as a site, and uses it in headless Chromium.
 
 local Cluster = require "spec.real.cluster"
+local anchors = require "spec.support.anchors"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local ordered = require "raft.ordered"
@@ -12,6 +13,7 @@ local shell = require "raft.support.shell"
 local FIRST = {
   ["--hold-features"] = "update.html",
   ["client:failed_timers"] = "reference/lua/client.html",
+  ["cluster:slow_link"] = "reference/lua/cluster.html", -- a row of a table
   ["SESSION_EXPIRED"] = "reference/errors.html",
   ["raft_elections_total"] = "reference/metrics.html",
   ["snapshot_window"] = "reference/member-limits.html",
@@ -66,6 +68,14 @@ describe("the site #once", function ()
     local code, out = Cluster.sh("scripts/site " .. dir .. "/site")
     assert.equal(0, code, out)
     assert.matches("A shrunk failure", input.read(dir .. "/site/index.html"))
+    assert.same({}, anchors.lost(function (page)
+      local ids = {}
+      for id in assert(input.read(dir .. "/site/reference/"
+          .. page:gsub("README$", "index") .. ".html")):gmatch ' id="(.-)"' do
+        ids[id] = true
+      end
+      return ids
+    end))
     local _, text = shell.finish("timeout 300 /usr/bin/python3 -B"
       .. " spec/real/site/reader.py %s/site %s/browser %s 2>&1", dir, dir,
       ordered.keys(FIRST))

@@ -7,8 +7,8 @@ local base64 = {}
 local DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
   .. "0123456789+/"
 
---- Encodes a string in base 64, padded with "=".
----@param text string any bytes
+--- Returns the bytes of 'text' in base 64, padded with "=".
+---@param text string
 ---@return string
 function base64.encode(text)
   local out = {}
@@ -27,9 +27,9 @@ function base64.encode(text)
   return table.concat(out)
 end
 
---- Decodes base 64, with or without padding. Skips line breaks, and also reads
---- the alphabet for URLs.
----@param text string the digits
+--- Returns the bytes for a 'text' in base 64, with or without padding. Skips
+--- line breaks, and also reads the alphabet for URLs.
+---@param text string
 ---@return string
 function base64.decode(text)
   local out = {}

@@ -4,9 +4,10 @@
 
 local binary = {}
 
---- Returns the bytes of an integer, in big-endian order and two's complement.
----@param value integer the integer
----@param size integer the number of bytes
+--- Returns the integer 'value' as 'size' bytes, in big-endian order and two's
+--- complement.
+---@param value integer
+---@param size integer
 ---@return string
 function binary.pack(value, size)
   local text = ""
@@ -17,8 +18,8 @@ function binary.pack(value, size)
   return text
 end
 
---- Reads a signed big-endian integer. It is exact up to 2^53.
----@param text string the bytes
+--- Returns the signed big-endian integer in 'text'. It is exact up to 2^53.
+---@param text string
 ---@param at integer? the position of its first byte; default: 1
 ---@param size integer? the number of its bytes; default: all from there
 ---@return integer

@@ -6,15 +6,15 @@ local own = require "raft.support.json"
 
 local json = {}
 
---- Returns a value as one line of JSON.
----@param value any what to encode
+--- Returns 'value' as one line of JSON.
+---@param value any
 ---@return string
 function json.encode(value)
   return own.encode(value)
 end
 
---- Returns the value of a JSON text. null inside a table becomes raft.null.
----@param text string the JSON
+--- Returns the value of a JSON 'text'. null inside a table becomes raft.null.
+---@param text string
 ---@return any value nil: the string is not JSON, or is only null
 ---@return string? message why it is not JSON
 function json.decode(text)

@@ -39,9 +39,9 @@ local function needs_quotes(text)
     or text:find '^["%s]' ~= nil or text:find '["%s]$' ~= nil
 end
 
---- Encodes a value as a string. Tables and nil cannot be encoded, and end the
---- run with the result "not applicable".
----@param value string|number|boolean a value of a command
+--- Returns a command's 'value' as a string. Tables and nil cannot be encoded,
+--- and end the run with the result "not applicable".
+---@param value string|number|boolean
 ---@return string
 function values.encode(value)
   local kind = type(value)
@@ -54,8 +54,8 @@ function values.encode(value)
     .. " booleans, got %s"):format(messages.describe(value)) }, 0)
 end
 
---- Decodes a string that values.encode produced.
----@param text string what the service has stored
+--- Returns the value for a 'text' from values.encode.
+---@param text string
 ---@return string|number|boolean
 function values.decode(text)
   local quoted = text:match '^"(.*)"$'
@@ -67,9 +67,9 @@ function values.decode(text)
   return number_of(text) or text
 end
 
---- Returns a key as a string. A string stays as it is, so "7" and 7 are the
---- same key.
----@param key string|number the key of a command
+--- Returns a command's 'key' as a string. A string stays as it is, so "7" and 7
+--- are the same key.
+---@param key string|number
 ---@return string
 function values.key(key)
   return type(key) == "string" and key or values.encode(key)

@@ -116,7 +116,8 @@ function Call:try()
   return unpack(self.results, 1, self.results.n)
 end
 
---- Waits until the call has ended. Raises an error if it failed.
+--- Waits until the call has ended, and returns the machine's answer. A failure
+--- raises an error.
 ---@return any result
 function Call:wait()
   local ok, result, code = self:try()
@@ -127,8 +128,8 @@ function Call:wait()
   return result
 end
 
---- Makes the call end with the code "cancelled". A command may still be
---- applied.
+--- Ends the call with the code "cancelled", and returns whether it was active.
+--- A command may still be applied.
 ---@return boolean was_active
 function Call:cancel()
   local client = self.client

@@ -42,6 +42,9 @@ which its handlers count the bytes that they store.]],
   ["service.compact"] = [[
 Returns a [compact map](docs/reference/machines.md#compact-maps), for very many
 keys.]],
+  ["selection:count"] = [[
+Counts the records. That takes logarithmic time, unless the index is
+computed.]],
   ["args.question"] = "Declares the arguments of a query.",
   ["args.string"] = "Accepts a string, by default of up to 1000 bytes.",
   ["args.integer"] = "Accepts an integer, by default from 0 to 2^53 - 1.",

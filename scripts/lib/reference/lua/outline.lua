@@ -18,9 +18,18 @@
 -- functions, and link to their pages. 'params' says how many of a function's
 -- parameters are public. 'given' renames that parameter; default: "options".
 --
+-- With 'is_table', the functions up to the next heading are rows of one table.
+-- Its 'text' explains the classes in 'implied', and the 'prefix' that the names
+-- in the rows lack.
+--
 -- A function or a row whose text begins with "not public" is left out.
 
+local markdown = require "scripts.lib.reference.markdown"
+
 local outline = {}
+
+-- In a table, a function with more options gets a section for them.
+local OPTIONS_IN_ROWS = 5
 
 local function is_public(text)
   return not text:find "^%s*[Nn]ot public"
@@ -104,36 +113,47 @@ function outline.classes(index, type)
 end
 
 local function add(plan, page, section)
-  local anchor = section.heading:lower():gsub("[^%w_ -]", ""):gsub(" ", "-")
-  section.link = page.name .. ".md#" .. anchor
+  section.link = page.name .. ".md#" .. markdown.id(section.heading)
   assert(not plan.is_taken[section.link], "two headings: " .. section.link)
   plan.is_taken[section.link] = true
-  table.insert(plan.sections[page], section)
+  if section.group then
+    table.insert(section.group.functions, section)
+  elseif not section.owner then
+    table.insert(plan.sections[page], section)
+  end
   return section.link
 end
 
 local add_classes
 
-local function add_section(plan, page, item, level)
-  local section = { heading = item.heading, level = level, text = item.text,
-    is_options = item.is_options, is_index = item.is_index, fields = {} }
-  local link = add(plan, page, section)
+local function add_section(plan, page, item, level, owner)
+  local section = setmetatable({ level = level, fields = {},
+    functions = item.is_table and {} or nil }, { __index = item })
   if item.class then
-    plan.classes[item.class] = link
     section.fields = selected(fields_of(plan.index, item.class, {}, {}), item,
       "")
     local class = plan.index.classes[item.class]
+    local inherited = item.is_options and not item.only
+      and plan.classes[class.parents[1]]
     section.text = item.text or table.concat(class.lines, "\n")
-    if class.parents[1] == "FaultOptions" then
-      section.fields = class.fields
-      section.text = "These add to [the common ones](#options-of-every-fault)."
-    elseif class.parents[1] == "WorkloadOptions" then
+    if inherited then
       section.fields = class.fields
     end
+    if owner and owner.group and section.text == ""
+       and #section.fields <= OPTIONS_IN_ROWS then
+      section.owner, owner.options = owner, section
+    elseif inherited and section.text == "" then
+      section.text = ("It also takes [these options](%s)."):format(inherited)
+    end
+  end
+  local link = add(plan, page, section)
+  if item.class then
+    plan.classes[item.class] = link
   end
   if not item.is_index then
     add_classes(plan, page, section.fields, item.is_options)
   end
+  return section
 end
 
 -- Adds a section for each class of these rows that has none yet.
@@ -143,13 +163,14 @@ function add_classes(plan, page, rows, is_input, owner)
       for _, class in ipairs(outline.classes(plan.index, type)) do
         local item = { class = class, heading = "Fields of " .. class,
           is_options = is_input and not type:find "^fun" }
+        local is_options = owner and type == class and row.name == "options"
         if owner and type == class and not is_input then
-          item.heading = "Result of " .. owner
-        elseif owner and type == class and row.name == "options" then
-          item.heading = "Options of " .. owner
+          item.heading = "Result of " .. owner.heading
+        elseif is_options then
+          item.heading = "Options of " .. owner.heading
         end
         if not plan.classes[class] then
-          add_section(plan, page, item, 3)
+          add_section(plan, page, item, 3, is_options and owner)
           owner = nil
         end
       end
@@ -157,7 +178,7 @@ function add_classes(plan, page, rows, is_input, owner)
   end
 end
 
-local function add_function(plan, page, fn, item)
+local function add_function(plan, page, fn, item, group)
   local name = (item.as or item[2]) .. fn.name:sub(#item[2] + 1)
   local params, object = {}, name:match "^(.*):"
   for i, param in ipairs(fn.params) do
@@ -165,20 +186,23 @@ local function add_function(plan, page, fn, item)
       and (param.name == "self" or param.name == "_" or param.name == object)
     if is_public(param.text) and not is_receiver and i <= (item.params or i)
     then
-      params[#params + 1] = setmetatable(
-        { name = param.name:gsub("^given$", item.given or "options") },
-        { __index = param })
+      local shown = param.name:gsub("^given$", item.given or "options")
+      if shown == "id" and param.types[1] == "Targets" then
+        shown = "who"
+      end
+      params[#params + 1] = setmetatable({ name = shown }, { __index = param })
     end
   end
   params = (page.params or {})[name] or params
-  plan.functions[name] = add(plan, page,
-    { heading = name, level = 2, fn = fn, params = params })
+  local section = { heading = name, level = 2, fn = fn, params = params,
+    group = group }
+  plan.functions[name] = add(plan, page, section)
   local module = name:match "([%w_]+)%.[%w_]+$"
   if module and not plan.modules[module] then
     plan.modules[module] = page.name .. ".md"
   end
-  add_classes(plan, page, params, true, name)
-  add_classes(plan, page, fn.results, false, name)
+  add_classes(plan, page, params, true, section)
+  add_classes(plan, page, fn.results, false, section)
 end
 
 ---@param index table from annotations.read
@@ -197,12 +221,14 @@ function outline.plan(index, pages)
   end
   for _, page in ipairs(pages) do
     plan.sections[page] = {}
+    local group
     for _, item in ipairs(page) do
       if item.heading then
-        add_section(plan, page, item, item.level or 2)
+        local section = add_section(plan, page, item, item.level or 2)
+        group = item.is_table and section
       else
         for _, fn in ipairs(functions_of(index, item)) do
-          add_function(plan, page, fn, item)
+          add_function(plan, page, fn, item, group)
         end
       end
     end

@@ -4,7 +4,6 @@
 -- machines. outline.lua describes the form.
 
 local library_texts = require "scripts.lib.reference.lua.library_texts"
-local usage = require "scripts.lib.reference.lua.usage"
 
 local function fields(class, heading)
   return { heading = heading or "Fields of " .. class, class = class,
@@ -13,6 +12,11 @@ end
 
 local function object(heading, class, text, only)
   return { heading = heading, class = class, text = text, only = only or "" }
+end
+
+local function methods(heading, class, text, implied)
+  return { heading = heading, class = class, text = text, only = "",
+    implied = implied, is_table = true }
 end
 
 -- ---- members and clients ----------------------------------------------------
@@ -90,7 +94,6 @@ local CALLS = {
 local client = {
   name = "client", title = "The Lua client", common = CALLS,
   summary = "`raft.client`: commands, queries, locks, leases and watches.",
-  usage = usage.read "client",
   text = [[
 A client finds the leader, and retries until a call's timeout. It has no thread:
 its loop runs only inside client:step, client:run and calls that wait.
@@ -138,10 +141,11 @@ and error codes of raft.client, but take no callback. raft.plain.null and
 raft.plain.map stand for raft.null and raft.map. For an introduction, see
 docs/clients/lua.md.]],
   { "plain", "plain.new", as = "raft.plain" },
-  object("Methods of a plain client", "raft.plain.Client",
-    "Below, 'plain' stands for a client that raft.plain has returned."),
+  methods("Methods of a plain client", "raft.plain.Client", [[
+'plain' stands for a client that raft.plain has returned. A call is
+[a call of a plain client](#a-call-of-a-plain-client).]], "raft.plain.Call"),
   { "plain", "Client:", as = "plain:" },
-  object("A call of a plain client", "raft.plain.Call", [[
+  methods("A call of a plain client", "raft.plain.Call", [[
 plain:prepare, plain:watch and plain:mirror return a call. It runs only inside
 its method 'wait'. Other coroutines can cancel it.]]),
   { "plain", "Call:", as = "plain_call:" },
@@ -215,7 +219,6 @@ local SERVICES = {
 local service = {
   name = "service", title = "Functions of raft.service", common = SERVICES,
   summary = "Handlers, timers, events and refusals of a service.",
-  usage = usage.read "service",
   texts = library_texts,
   text = [[
 Below, 'service' is `require "raft.service"`, and 'S' is your service. For an
@@ -268,7 +271,6 @@ is the error apply_failed with the text `refused(CODE): MESSAGE`.]] },
 local arguments = {
   name = "arguments", title = "Functions of raft.arguments",
   summary = "Types for the arguments of handlers.",
-  usage = usage.read "arguments",
   texts = library_texts,
   common = { part = SERVICES.part, value = SERVICES.value,
     name = "the handler's name" },
@@ -289,7 +291,6 @@ have its declared type is refused as 'invalid'.]]),
 local callers = {
   name = "callers", title = "Functions of raft.callers",
   summary = "Access control for commands, queries and events.",
-  usage = usage.read "callers",
   common = { part = SERVICES.part,
     rule = "only reads, like a query. self:caller names the reader" },
   text = [[
@@ -311,8 +312,7 @@ local RECORD_PARAMS = {
 local records = {
   name = "records", title = "Functions of raft.records", common = SERVICES,
   summary = "Collections of records with indexes.",
-  usage = usage.read "records",
-  params = RECORD_PARAMS,
+  params = RECORD_PARAMS, texts = library_texts,
   text = [[
 Below, 'records' is `require "raft.records"`, and 'collection' is a field that
 records.define has made, such as self.offers. A key of two fields is two
@@ -349,13 +349,14 @@ local ordered = {
   text = [[
 Below, 'ordered' is `require "raft.ordered"`. It sorts keys as the sandbox does:
 first numbers, then strings byte by byte, then 'false' and 'true'.]],
+  { heading = "Functions", is_table = true,
+    text = "'t' is a table or a compact map." },
   { "editor/ordered", "ordered." },
 }
 
 local unit = {
   name = "unit", title = "Functions of raft.unit", common = CALLS,
   summary = "Unit tests of a state machine.",
-  usage = usage.read "unit",
   text = [[
 A bug in the state machine raises an error at the test's line. For an
 introduction, see docs/debugging.md#unit-tests.]],

@@ -7,11 +7,30 @@ local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local COMMON = { id = "the member", cluster = "the cluster of the run",
-  from = "the senders", to = "the receivers" }
+  from = "the senders", to = "the receivers", who = "the members",
+  one = "a group of members", other = "the other group",
+  value = "the command or query", verb = "the kind of call",
+  ["..."] = "the members" }
 
 -- A section for a class whose fields are not public.
 local function object(class, heading, text)
   return { heading = heading, class = class, only = "", text = text }
+end
+
+-- A section whose functions are the rows of a table.
+local function rows(heading, text, implied)
+  return { heading = heading, text = text, implied = implied, is_table = true }
+end
+
+local function methods(class, heading, text, implied)
+  local section = rows(heading, text, implied)
+  section.class, section.only = class, ""
+  return section
+end
+
+local function of_cluster(file, only, without)
+  return { "scenario/" .. file, "Cluster:", as = "cluster:", only = only,
+    without = without }
 end
 
 local scenario = {
@@ -36,30 +55,73 @@ local cluster = {
   name = "cluster", title = "The cluster of a scenario", common = COMMON,
   summary = "A scenario causes faults, waits, and makes calls.",
   object("Cluster", "Methods of a cluster", [[
-The functions of [a scenario](docs/scenarios.md) receive a cluster. Members are
-numbers from 1. Durations are strings such as "150ms", and so are sizes, as in
-"64KiB". An end of a link is a member, a list of members, or "clients".]]),
-  { "scenario/cluster", "Cluster:", as = "cluster:" },
-  { "scenario/apps", "Cluster:", as = "cluster:" },
-  { "scenario/events", "Cluster:", as = "cluster:" },
-  { "scenario/faults", "Cluster:", as = "cluster:" },
-  { "scenario/devices", "Cluster:", as = "cluster:" },
-  { "scenario/healing", "Cluster:", as = "cluster:" },
-  { "scenario/actions", "Cluster:", as = "cluster:" },
-  object("Process", "Methods of a process", "cluster:spawn returns a process."),
+'id' is a member's number, from 1. 'who', 'from', 'to' and a group are each an
+id, [a name](docs/reference/chaos.md#targets) of an application, or a list of
+these. An end of a link may be "clients". Times and sizes are strings, such as
+"150ms" and "64KiB". `?` marks an optional argument.]]),
+  rows "Processes",
+  of_cluster("faults", "kill crash restart start pause resume"),
+  of_cluster "actions",
+  rows "Network",
+  of_cluster("faults", "partition join cut mend slow_link reset network"),
+  rows "Disks, clocks and machines",
+  of_cluster("devices", "disk clock machine"),
+  rows("Lost data", [[
+The first four cut the power, so call cluster:start afterwards.]]),
+  of_cluster("faults", "lose_names"),
+  of_cluster("devices", "wipe set_back rot undo_set_back"),
+  rows "End the faults",
+  of_cluster "healing",
+  rows "Wait",
+  of_cluster("cluster", "sleep await_leader"),
+  of_cluster("events", "await wait_until"),
+  rows "Inspect",
+  of_cluster("cluster", nil,
+    "sleep await_leader spawn client upgrade not_applicable"),
+  of_cluster("apps", "ids"),
+  of_cluster("events", "events"),
+  rows "Notes and verdicts",
+  of_cluster("events", "note"),
+  of_cluster("cluster", "not_applicable"),
+  rows "Administration",
+  of_cluster("faults", "transfer set_members snapshot"),
+  of_cluster("cluster", "upgrade"),
+  methods("Process", "Methods of a process", [[
+A *process* is a concurrent coroutine. A scenario ends when all its processes
+have ended.]], "Process"),
+  of_cluster("cluster", "spawn"),
   { "scenario/processes", "Process:", as = "process:" },
-  object("Client", "Methods of a client", [[
-cluster:client returns [a client](docs/scenarios.md#clients), which is named
-cluster_client here. Its methods 'lock', 'watch', 'lease' and 'mirror' need
-luaraft's own members. They run
-[in the background](docs/reference/scenarios.md#calls-in-the-background).]]),
+  methods("Client", "Methods of a client", [[
+[A client](docs/scenarios.md#clients) is named cluster_client here. **Unlike
+raft.client and raft.unit, it returns the answer alone, and raises an error if
+the call fails.** 'value' is the command or the query. 'verb' is "propose" or
+"query".]], "Client ProposeOptions QueryOptions"),
+  of_cluster("cluster", "client"),
   { "scenario/client", "Client:", as = "cluster_client:",
-    only = "propose query try start lock watch lease mirror" },
-  object("Call", "Methods of a started call",
+    only = "propose query try start" },
+  { heading = "Options of cluster_client:propose", class = "ProposeOptions",
+    only = "", level = 3, text = [[
+It takes [the options](client.md#options-of-clientpropose) 'timeout', 'wait' and
+'key'. A key needs luaraft's own members, and
+[format 2](docs/reference/formats.md#in-the-simulator).]] },
+  { heading = "Options of cluster_client:query", class = "QueryOptions",
+    only = "", level = 3, text = [[
+It takes [the options](client.md#options-of-clientquery) 'timeout', 'read',
+'max_age', 'index' and 'wait'.]] },
+  rows("Locks, leases, watches and mirrors", [[
+These need luaraft's own members. They run
+[in the background](docs/reference/scenarios.md#calls-in-the-background) until
+you end them, or stop the process that has made them. 'fn' may stand in place of
+the options.]]),
+  { "scenario/client", "Client:", as = "cluster_client:",
+    only = "lock lease watch mirror" },
+  methods("Call", "Methods of a started call",
     "cluster_client:start returns a call, which is named cluster_call here."),
   { "scenario/client/calls", "Call:", as = "cluster_call:" },
   object("ScenarioMirror", "A mirror in a scenario",
     "This call also has mirror:age and mirror:sync."),
+  rows "HTTP",
+  of_cluster("apps", nil, "ids"),
 }
 
 local workload = {
@@ -68,15 +130,20 @@ local workload = {
   text = [[
 A workload is the value of the option 'workload' of raft.scenario. Its machine
 is the scenario's default.]],
-  object("BuiltInWorkload", "Built-in workloads",
-    "See [what each workload finds](docs/reference/nemeses.md#workloads)."),
+  methods("BuiltInWorkload", "Built-in workloads", [[
+Each takes [the options below](#options-of-built-in-workloads), unless its row
+names others. See
+[what each workload finds](docs/reference/nemeses.md#workloads).]],
+    "WorkloadOptions BuiltInWorkload Workload"),
   { "workload", "workload.", as = "raft.workload.",
     without = "parts all custom lock jobs watch" },
   { heading = "Options of built-in workloads", class = "WorkloadOptions",
     is_options = true },
-  object("ServiceWorkload", "Workloads for services", [[
+  methods("ServiceWorkload", "Workloads for services", [[
 These test a built-in service, or your own with
-[the same handlers](docs/reference/nemeses.md#workloads-for-services).]]),
+[the same handlers](docs/reference/nemeses.md#workloads-for-services). They take
+[the options below](#options-of-workloads-for-services).]],
+    "ServiceWorkloadOptions ServiceWorkload"),
   { "workload", "workload.", as = "raft.workload.", only = "lock jobs watch" },
   { heading = "Options of workloads for services",
     class = "ServiceWorkloadOptions", is_options = true },
@@ -110,34 +177,62 @@ pipe:close()
 local nemesis = {
   name = "nemesis", title = "Nemeses in Lua", common = COMMON,
   summary = "`raft.nemesis` decides which faults occur, and when.",
-  object("Nemesis", "Built-in nemeses", [[
+  text = [[
 A nemesis is the value of the option 'nemesis' of raft.scenario. You can use one
-nemesis for many runs. For an introduction, see docs/reference/nemeses.md.]]),
+nemesis for many runs. For an introduction, see docs/reference/nemeses.md.]],
   { heading = "Options of every fault", class = "FaultOptions",
     is_options = true,
     text = 'A time is "2s", or { "100ms", "2s" } for a random time in between.',
   },
-  { "nemesis/faults", "nemesis.", as = "raft.nemesis." },
-  { "nemesis", "nemesis.", as = "raft.nemesis." },
+  methods("Nemesis", "Built-in nemeses", [[
+Each function returns a nemesis that injects one kind of fault. It takes the
+options above, and those below its row.]],
+    "FaultOptions Nemesis NetworkKind"),
+  { "nemesis/faults", "nemesis.", as = "raft.nemesis.", without = "strikes" },
+  rows("Combine nemeses", [[
+Each function returns a nemesis, and takes only the options below its row. 'one'
+is a nemesis.]], "Nemesis"),
+  { "nemesis", "nemesis.", as = "raft.nemesis.", without = "bands counts" },
+  rows("The faults of a run", nil, "Cluster"),
+  { "nemesis", "nemesis.", as = "raft.nemesis.", only = "bands counts" },
+  { "nemesis/faults", "nemesis.strikes", as = "raft.nemesis.strikes" },
   { heading = "Your own nemesis", class = "ScenarioNemesis" },
 }
+
+local function of_simulation(only)
+  return { "sim/simulation", "Simulation:", as = "simulation:", only = only }
+end
 
 local sim = {
   name = "sim", title = "The simulator in Lua", common = COMMON,
   summary = "`raft.sim` runs simulated clusters, whole or step by step.",
   text = "For an introduction, see docs/reference/simulation.md.",
+  rows "Functions of raft.sim",
   { "sim", "sim.", as = "raft.sim.", only = "run new mix options" },
   { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
 'names' lists all but 'slow_leader' and 'balancer'.]] },
-  object("Simulation", "Methods of a simulation", [[
-raft.sim.new returns a simulation. Times are microseconds. Members are numbers
-from 1. As the end of a link, 0 stands for all clients.]]),
-  { "sim/simulation", "Simulation:", as = "simulation:" },
+  methods("Simulation", "Methods of a simulation", [[
+raft.sim.new returns a simulation. Times are microseconds. 'id' is a member's
+number, from 1. 'from', 'to', 'one' and 'other' are members or lists of members.
+As the end of a link, 0 stands for all clients.]]),
+  of_simulation "begin run run_for step run_until await_leader settle",
+  of_simulation "set client close",
+  rows "Processes",
+  of_simulation "start start_all kill crash pause resume",
+  rows "Network",
+  of_simulation "partition join cut mend slow_link reset heal",
+  rows "Disks, clocks and memory",
   { "sim/devices", "Simulation:", as = "simulation:" },
-  object("SimClient", "The client of a simulation",
-    "simulation:client returns a client, which is named sim_client here."),
+  rows "Administration",
+  of_simulation "set_members transfer snapshot upgrade",
+  rows "Inspect",
+  of_simulation "now leader status others result schedule",
+  of_simulation "records operations conversation",
+  methods("SimClient", "The client of a simulation",
+    "simulation:client returns a client, which is named sim_client here."
+    .. " 'value' is the command or the query."),
   { "sim/client", "Client:", as = "sim_client:" },
 }
 
@@ -153,17 +248,23 @@ local schedule = {
 
 local history = {
   name = "history", title = "Histories in Lua",
+  common = { number = "the operation", time_us = "the time of the event",
+    reason = "the error" },
   summary = "`raft.history`, `raft.check` and `raft.check_report` record and"
     .. " check calls.",
   text = [[
 For an introduction, see docs/reference/histories.md. raft.check needs its own
 `require "raft.check"`.]],
+  rows "Make a history",
   { "history", "history.", as = "raft.history.", only = "new read" },
-  object("History", "Methods of a history",
-    "The order in which you add events counts, and not their times."),
+  methods("History", "Methods of a history", [[
+The order in which you add events counts, and not their times. 'number' is an
+operation's number, from 1. time_us is the time of an event, in microseconds.
+'reason' is the error that the client saw.]]),
   { "history", "History:", as = "history:" },
-  { heading = "The result of a check", class = "CheckResult" },
   { "history", "History.bytes", as = "history:bytes" },
+  { heading = "The result of a check", class = "CheckResult" },
+  rows("Checks and their reports", nil, "History"),
   { "check/report", "check_report.", as = "raft.check_report." },
   { "check", "check.", as = "raft.check.", only = "run transactions" },
   { heading = "A counterexample of transactions",
@@ -177,6 +278,8 @@ local report = {
   { "trace", "trace.of", as = "raft.trace.of" },
   { heading = "A collected run", class = "Run", only =
     "title nodes seed now records operations faults notes violation dropped" },
+  rows("Functions of raft.report",
+    "'run' is [a collected run](#a-collected-run).", "Run"),
   { "report", "report.", as = "raft.report." },
 }
 
@@ -189,11 +292,13 @@ For an introduction, see docs/debugging.md#lint.]],
   { "lint", "lint.", as = "raft.lint." },
   { "drive", "drive.scenario", as = "raft.drive.scenario" },
   { heading = "The report of a driven run", class = "DriveReport" },
+  rows "Functions of raft.saved",
   { "saved", "saved.", as = "raft.saved." },
-  object("raft.coverage.File", "Line hits", [[
+  methods("raft.coverage.File", "Line hits", [[
 With the option 'lines', the result of scenario:run has line_hits. raft.coverage
 sums the hits of several runs, and says
-[which lines never ran](docs/reference/testing.md#code-coverage).]]),
+[which lines never ran](docs/reference/testing.md#code-coverage). 'all' is such
+a sum.]], "raft.coverage.File[]"),
   { "coverage", "coverage.", as = "raft.coverage.",
     without = "lines discount" },
   { heading = "A summary of coverage", class = "raft.coverage.Summary" },
@@ -213,6 +318,9 @@ This module is a function. It takes a table of shell commands, and returns
   object("DriverConnection", "The connection of a driver", [[
 A driver's functions receive
 [a connection](docs/reference/drivers.md#the-connection-conn) to one member.]]),
+  { heading = "Modules for drivers", is_table = true,
+    prefix = "raft.chaos.driver.", text = [[
+Load these as in `local http = require "raft.chaos.driver.http"`.]] },
 }
 for _, name in ipairs { "http", "json", "base64", "binary", "values" } do
   table.insert(chaos, { "chaos/driver/" .. name, name .. ".",
@@ -222,11 +330,12 @@ end
 local textbook = {
   name = "textbook", title = "The engine by hand",
   summary = "`raft.textbook` is the engine without disk, network or clock.",
-  text = "For an example, see docs/learning.md#the-engine-by-hand.",
+  text = "For three nodes, see docs/learning.md#the-engine-by-hand.",
+  rows "Functions of raft.textbook",
   { "textbook", "textbook.", as = "raft.textbook." },
-  object("TextbookStorage", "Methods of a storage"),
+  methods("TextbookStorage", "Methods of a storage"),
   { "textbook", "Storage:", as = "storage:" },
-  object("TextbookNode", "Methods of a textbook node", [[
+  methods("TextbookNode", "Methods of a textbook node", [[
 Process each result of textbook_node:ready in this order: store it durably, send
 its messages, apply its committed entries, and call textbook_node:advance.]]),
   { "textbook", "Node:", as = "textbook_node:", without = "event" },
@@ -256,12 +365,15 @@ docs/reference/learning.md#for-teachers.]],
   { "lab", "lab.scenario", as = "raft.lab.scenario" },
   { heading = "Options of raft.lab.scenario", class = "LabOptions",
     only = "script", is_options = true },
+  rows("Parts of a scenario", nil, "Cluster"),
   { "lab", "lab.", as = "raft.lab.", without = "scenario" },
-  object("LabScript", "Methods of a script", [[
+  methods("LabScript", "Methods of a script", [[
 A script leads any Raft into one situation. If it waits in vain, the script is
-*missed*: it ends there, and that is not a failure.]]),
+*missed*: it ends there, and that is not a failure. 'id' is a member's number.
+The methods with a [filter](#fields-of-labfilter) return
+[a trap](#methods-of-a-trap).]], "LabFilter LabTrap"),
   { "lab/script", "Script:", as = "script:" },
-  object("LabTrap", "Methods of a trap",
+  methods("LabTrap", "Methods of a trap",
     "A trap is the list of the messages that it has caught."),
   { "lab/trap", "Trap:", as = "trap:", without = "look" },
 }

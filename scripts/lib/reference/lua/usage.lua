@@ -5,8 +5,9 @@
 -- Examples are not comments in the sources, because a cluster stores the source
 -- of each library that its machine requires.
 --
--- A file begins with an introduction. Then it has a heading "## NAME" and one
--- block of Lua for each function. spec/real/manual/usage_spec.lua runs them.
+-- A file begins with the page's first example. Then it may have a heading
+-- "## NAME" and one block of Lua for each function.
+-- spec/real/manual/usage_spec.lua runs them.
 
 local input = require "raft.support.input"
 
@@ -16,14 +17,16 @@ local usage = {}
 ---@return { introduction: string, examples: table<string, string> }
 function usage.read(page)
   local path = "scripts/lib/reference/usage/" .. page .. ".md"
-  local introduction, rest = assert(input.read(path)):match "^(.-)\n(\n## .*)"
+  local introduction, rest = (assert(input.read(path)) .. "\n## ")
+    :match "^(.-)\n(\n## .*)"
   local examples = {}
   rest = rest:gsub("\n## (%S+)\n```lua\n(.-\n)```\n", function (name, code)
     assert(not examples[name], path .. " has two examples of " .. name)
     examples[name] = code
     return ""
   end)
-  assert(rest == "", path .. ": expected a heading and a block, got " .. rest)
+  assert(rest == "\n## ",
+    path .. ": expected a heading and a block, got " .. rest)
   return { introduction = introduction, examples = examples }
 end
 

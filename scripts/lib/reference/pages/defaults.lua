@@ -23,6 +23,16 @@ test inconclusive, and the exit code is 3. Without, most doubts are only
 remarks. In the simulator, one seed may prove what another has left in doubt.
 If a doubt is intended, name it in the scenario: `accept = { "no_read" }`.]]
 
+local STRIKES = [[
+## Faults that wait for a line
+
+With any defaults, [a fault at a log line](nemeses.md#faults-at-a-log-line)
+makes a run inconclusive in these cases:
+
+- The line never comes.
+- The run ends before the fault's turn.
+- The run has fewer than `strikes` strikes within `duration`.]]
+
 ---@return table<string, string> texts by path
 function page.pages()
   local rules, doubts = {}, {}
@@ -35,7 +45,8 @@ function page.pages()
   end
   return { ["docs/reference/defaults.md"] = table.concat({ HEAD,
     markdown.table({ "since", "rule" }, rules), DOUBTS,
-    markdown.table({ "doubt", "since", "meaning" }, doubts) }, "\n\n") }
+    markdown.table({ "doubt", "since", "meaning" }, doubts),
+    STRIKES }, "\n\n") }
 end
 
 return page

@@ -7,6 +7,7 @@ local input = require "raft.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local render = require "scripts.lib.reference.lua.render"
 local shell = require "raft.support.shell"
+local usage = require "scripts.lib.reference.lua.usage"
 
 local lua = {}
 
@@ -33,7 +34,8 @@ Most functions return `ok, result`, where `ok` is `true`. A failure returns
 [`nil, message, code, detail`](../errors.md). Some return an object in place of
 `true`, such as `raft.node` and `client:lock`. Wrong arguments raise an error.
 
-A name with a colon, such as `node:run`, is a method of an object.
+A name with a colon, such as `node:run`, is a method of an object. A parameter
+with `?` is optional. So is each option that is not marked as required.
 
 ## Examples
 
@@ -44,6 +46,7 @@ End that file with `return S`. The examples use these comments:
 |---|---|
 | `-- In a command:` | The next lines run in the handler of a command. |
 | `-- In a test:` | The next lines run with `unit = raft.unit "shop.lua"`. |
+| `print(…) --> 3` | What the line prints. |
 | `--> true, 3` | The expression's first results. `"…"` is any string. |
 | `--> refused: CODE` | The expression refuses the call with this code. |
 | `--> error: WORDS` | It raises an error that contains these words. |]]
@@ -66,7 +69,7 @@ function lua.pages()
     for _, group in ipairs(require("scripts.lib.reference.lua." .. name)) do
       local rows = {}
       for i, page in ipairs(group) do
-        pages[#pages + 1] = page
+        pages[#pages + 1], page.usage = page, usage.read(page.name)
         rows[i] = { ("[%s](%s.md)"):format(page.title, page.name),
           page.summary }
       end
