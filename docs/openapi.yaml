@@ -420,7 +420,7 @@ components:
       properties:
         id: {type: integer}
         cluster_name: {type: string}
-        role: {type: string, enum: [follower, pre_candidate, candidate, leader]}
+        role: {type: string, enum: [follower, pre_candidate, candidate, leader, waiting]}
         term: {type: integer, format: int64}
         leader: {type: integer, description: 0 if unknown.}
         commit: {type: integer, format: int64}

@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import re
+from html import unescape
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
@@ -15,6 +16,7 @@ from mkdocs.structure.files import File
 log = logging.getLogger("mkdocs.hooks")  # a warning fails the build
 
 LINK = re.compile(r"(?<=\]\()[\w./@-]+(?=[#)])")
+ROW = re.compile(r'<a id="([^"]+)"></a><code>([^(<]+)(.*?)</tr>', re.DOTALL)
 ITEM = re.compile(r"^- \[([^]]+)\]\(([^)#]+)\)", re.MULTILINE)
 
 
@@ -128,6 +130,15 @@ def check_anchors(site: Path) -> None:
                             path.relative_to(site), file, anchor)
 
 
+def add_rows(entries: list[dict[str, Any]], site: Path) -> None:
+    """Makes each row of a table that has an anchor a section of the search."""
+    for path in sorted(site.rglob("*.html")):
+        for anchor, name, rest in ROW.findall(path.read_text()):
+            entries.append({"location": f"{path.relative_to(site)}#{anchor}",
+                            "title": name,
+                            "text": unescape(re.sub("<[^>]*>", " ", rest))})
+
+
 def add_phrases(entries: list[dict[str, Any]], path: Path) -> None:
     """Gives sections the words with which readers search for them."""
     sections = {entry["location"]: entry for entry in entries}
@@ -144,6 +155,7 @@ def on_post_build(config: Any) -> None:
     site = Path(config["site_dir"]).resolve()
     check_anchors(site)
     index = json.loads((site / "search/search_index.json").read_text())
+    add_rows(index["docs"], site)
     add_phrases(index["docs"], Path(config["docs_dir"]) / "search.txt")
     # A page that is opened as a file may load scripts, but no JSON.
     (site / "search/texts.js").write_text(

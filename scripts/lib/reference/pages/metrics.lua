@@ -57,13 +57,15 @@ local LABELS = {
   cluster_name = "The name of the cluster.",
   le = "The upper bound of a histogram's bucket, in seconds.",
   machine_hash = "The hash of the machine's source.",
-  member = "The id of the member that reports the metric.",
+  member = "The id of the member that reports the metric, or the address of a"
+    .. " host without a log.",
   outcome = "`ok`, `refused` by a service, or an [error code](errors.md).",
   part = "`disk`, `links`, `machine` or `process`.",
   peer = "The id of another member. A trouble has this label only if it is"
     .. " about another member.",
   protocol = "The newest version of the protocol that the member speaks.",
-  role = "`follower`, `pre_candidate`, `candidate` or `leader`.",
+  role = "`follower`, `pre_candidate`, `candidate` or `leader`. A host without"
+    .. " a log has only `waiting`.",
   severity = "`critical` or `warning`.",
   trouble = "The name of a [trouble](../troubles.md).",
   vm = "The member's version of Lua.",
