@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Three members with TLS, for Kubernetes 1.31 or later:
-# see docs/reference/kubernetes.md.
+# see docs/reference/kubernetes-by-hand.md.
 
 apiVersion: v1
 kind: Service
@@ -80,7 +80,7 @@ spec:
             - >-
               [ -e /data/initialised ] || echo "waiting for /data/initialised:
               create a new cluster's directories, or replace a lost volume's
-              member, as in docs/reference/kubernetes.md";
+              member, as in docs/reference/kubernetes-by-hand.md";
               until [ -e /data/initialised ]; do sleep 1; done
           securityContext: &restricted
             allowPrivilegeEscalation: false

@@ -2,10 +2,17 @@
 #
 # Runs the commands of docs/reference/containers.md.
 # scripts/platforms/containers calls this file with the name of one step, each
-# time as after a reboot.
+# time as after a reboot. A second argument, "by_hand", takes the Compose file
+# without --peers.
 
 set -eu
 ip link set lo up
+
+FILE=docs/deploy/compose/compose.yaml
+[ "${2:-}" != by_hand ] || FILE=docs/deploy/compose.yaml
+# podman-compose 1.0 names a project after the file's directory.
+NAME=$(basename "$(dirname $FILE)")
+export COMPOSE_PROJECT_NAME="$NAME"
 
 KEYS=100
 LIMIT=120 # seconds that a wait may take
@@ -13,14 +20,14 @@ LIMIT=120 # seconds that a wait may take
 fail() {
   echo "FAILED: $1"
   podman ps -a
-  for id in 1 2 3; do podman logs --tail 5 "deploy_member${id}_1" || true; done
+  for id in 1 2 3; do podman logs --tail 5 "${NAME}_member${id}_1" || true; done
   exit 1
 }
 
 # block N: prints the Nth shell block of the page.
 block() {
   awk -v n="$1" '/^```/ { if (/sh/) n--; on = /sh/ && !n; next } on' \
-    docs/reference/containers.md
+    docs/reference/containers.md | sed "s,docs/deploy/[a-z/]*.yaml,$FILE,"
 }
 
 # await WHAT COMMAND...: repeats COMMAND until it succeeds.
@@ -35,12 +42,12 @@ await() {
 }
 
 compose() {
-  podman-compose -f docs/deploy/compose.yaml "$@"
+  podman-compose -f $FILE "$@"
 }
 
 # lua CODE: runs CODE in the service client, with a raft.client named client.
 lua() {
-  podman run --rm --network deploy_default -v deploy_client:/tls:ro \
+  podman run --rm --network "${NAME}_default" -v "${NAME}_client:/tls:ro" \
     --entrypoint lua5.4 luaraft -e "
       local client = assert(require('raft').client { 'member1:7101',
         'member2:7101', 'member3:7101', tls = '/tls', timeout = '60s' })
@@ -64,7 +71,7 @@ has_caught_up() {
 }
 
 has_logged() {
-  podman logs "deploy_$1_1" 2>&1 | grep -q "$2"
+  podman logs "${NAME}_$1_1" 2>&1 | grep -q "$2"
 }
 
 step_reset() {
@@ -83,21 +90,23 @@ step_first_boot() {
   grep -qx 1 /run/said && grep -q leader /run/said ||
     fail "expected the client to read x, and to show a leader"
   for id in 1 2 3; do
-    seen=$(podman exec "deploy_member${id}_1" \
+    seen=$(podman exec "${NAME}_member${id}_1" \
       find /data /etc/luaraft /setup -name '*.key')
-    [ "$seen" = "/etc/luaraft/tls/member-$id.key" ] ||
+    own=$id
+    [ "$NAME" = deploy ] || own=1
+    [ "$seen" = "/etc/luaraft/tls/member-$own.key" ] ||
       fail "expected member $id to see only its own key, got $seen"
   done
 
   write 1 $KEYS
   leader=$(lua "print(select(2, assert(client:status(1))).leader)")
-  podman kill "deploy_member${leader}_1"
+  podman kill "${NAME}_member${leader}_1"
   read_all $KEYS "after the container of leader $leader was killed"
   write $((KEYS + 1)) $((2 * KEYS))
   block 1 | sh
   await "member $leader back after up" has_caught_up "$leader" $((2 * KEYS))
 
-  kill -KILL "$(podman inspect -f '{{.State.Pid}}' deploy_member1_1)"
+  kill -KILL "$(podman inspect -f '{{.State.Pid}}' "${NAME}_member1_1")"
   write $((2 * KEYS + 1)) $((3 * KEYS))
   await "member 1 back after a crash" has_caught_up 1 $((3 * KEYS))
 }
@@ -105,7 +114,25 @@ step_first_boot() {
 step_second_boot() {
   podman start --all --filter restart-policy=always # podman-restart.service
   read_all $((3 * KEYS)) "after a reboot"
+}
 
+step_replace() {
+  compose down
+  podman volume rm "${NAME}_data3"
+  block 1 | sh
+  await "host 3 back with a new volume" has_caught_up 3 $((3 * KEYS))
+  eval "$(block 2 | sed 1q)" # sets client
+  await "member 4 to vote" sh -c "$client members | grep '^4 .*member3.* voter'"
+
+  compose down
+  podman volume rm "${NAME}_authority"
+  block 1 | sh
+  [ "$(podman wait "${NAME}_setup_1")" = 0 ] || fail "expected a new CA"
+  read_all $((3 * KEYS)) "with a new CA"
+  compose down -v
+}
+
+step_refuse() {
   compose down
   podman volume rm deploy_data3
   block 1 | sh
@@ -146,7 +173,7 @@ step_machine() {
   eval "$(block 4)"
   book A4 || fail "expected a limit of two seats after the upgrade"
   book A5 2>&1 | grep "too many seats" || fail "expected the state to be kept"
-  podman run --rm -v deploy_backups:/backups --entrypoint find luaraft \
+  podman run --rm -v "${NAME}_backups:/backups" --entrypoint find luaraft \
     /backups -name before-version-2.backup | grep . || fail "expected a backup"
 
   block 5 | sh

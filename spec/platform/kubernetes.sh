@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# The check of scripts/platforms/kubernetes, in its namespaces.
+# The check of scripts/platforms/kubernetes, in its namespaces. The argument
+# names a manifest in docs/deploy.
 
 set -eu
 docs=$PWD/docs
@@ -70,7 +71,15 @@ await "the API server" kubectl label namespace default \
 kube-controller-manager --kubeconfig .kube/config --leader-elect=false \
   --controllers statefulset,disruption --secure-port 0 > controllers.log 2>&1 &
 
-kubectl apply -f "$docs/deploy/kubernetes.yaml"
+if [ "$1" = kustomize ]; then
+  cp -R "$docs/deploy/kustomize" .
+  cd kustomize/cluster
+  mkdir tls
+  touch tls/ca.crt tls/member-1.crt tls/member-1.key
+  kubectl apply -k .
+else
+  kubectl apply -f "$docs/deploy/$1"
+fi
 await "three pods" kubectl get pod luaraft-1 luaraft-2 luaraft-3
 set_ready 1 False
 set_ready 2 True
@@ -90,3 +99,16 @@ stay 1
 set_ready 2 True
 await "a new pod 1" is_new 1
 wait $!
+
+# has_command TEXT: whether the pods' template has this command.
+has_command() {
+  [ "$1" = "$(kubectl get statefulset luaraft \
+    -o 'jsonpath={.spec.template.spec.containers[0].command}')" ]
+}
+
+if [ "$1" = kustomize ]; then
+  kubectl apply -k ../maintenance
+  await "idle pods" has_command '["sleep","infinity"]'
+  kubectl apply -k .
+  await "members again" has_command ''
+fi

@@ -7,15 +7,23 @@
 --
 -- A person who follows the manual types slowly enough for the members to catch
 -- up between commands, but a script has to wait. This program exits when the
--- initial members of each cluster have applied the same entries, and the
--- members that joined later respond. The file LIST has a line "PID serve
--- ARGUMENTS" for each member, in which the argument of --dir must be an
--- absolute path.
+-- members of each cluster have applied the same entries. A member that joins by
+-- hand only needs to respond. The file LIST has a line "PID serve ARGUMENTS"
+-- for each member, in which the argument of --dir must be an absolute path.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 
 local NO_PARAMS = "\144"
+
+local function is_listed(status)
+  for _, member in ipairs(status.members) do
+    if member.id == status.id then
+      return true
+    end
+  end
+  return false
+end
 
 -- Returns the line of the LIST file for a running member that has not caught
 -- up, or nil.
@@ -25,9 +33,9 @@ local function lagging()
     if not Cluster.has_ended(line:match "^%d+") then
       local status = core.ask(line:match "%-%-dir (%S+)", "status", NO_PARAMS,
         10e6)
-      if not status then
+      if not status or status.role == "waiting" or status.awaits_vote then
         return line
-      elseif not line:find "%-%-listen" then
+      elseif is_listed(status) then
         lasts[status.cluster] = lasts[status.cluster] or status.last
         if not Cluster.has_caught_up(status, lasts[status.cluster]) then
           return line

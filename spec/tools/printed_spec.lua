@@ -69,16 +69,20 @@ describe("the printed command lines #once", function ()
   it("are accepted as the arguments of containers", function ()
     local lines = {}
     for name, pattern in pairs { Containerfile = "CMD (%b[])",
-      ["compose.yaml"] = 'command: (%["[^/].-%])' } do
+      ["compose.yaml"] = 'command: (%["[^/].-%])',
+      ["compose/compose.yaml"] = 'command: (%b[])' } do
       for list in read("docs/deploy/" .. name):gmatch(pattern) do
         table.insert(lines, (select(2, assert(json.decode(list)))))
       end
     end
-    for list in read "docs/deploy/kubernetes.yaml":gmatch "args:(.-)\n +%a" do
-      local script = "luaraft" .. list:gsub("\n +%-", "")
+    local manifests = read "docs/deploy/kubernetes.yaml"
+      .. read "docs/deploy/kustomize/cluster/members.yaml"
+    for list in manifests:gmatch "args:(.-)\n +%a" do
+      local script = "luaraft" .. list:gsub("%$%(%u+%)", "name")
+        :gsub("# (%- %S+) #[^\n]*", "%1"):gsub("\n +%-", "")
       table.insert(lines, printed.in_script(script)[1])
     end
-    assert.is_true(#lines >= 4)
+    assert.is_true(#lines >= 7)
     assert.equal("", mistakes_of(lines))
   end)
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs the commands shown in docs/reference/http.md and
--- docs/reference/kubernetes.md.
+-- docs/reference/kubernetes-by-hand.md.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
@@ -99,7 +99,7 @@ describe("the commands of #once", function ()
   it("the Kubernetes page start, use and replace members", function ()
     local pod = web.python "manifest"
     local net = Cluster.host():match "^.*%."
-    local blocks = blocks_of "docs/reference/kubernetes.md"
+    local blocks = blocks_of "docs/reference/kubernetes-by-hand.md"
     -- With these timings, a busy computer causes no election amid the steps.
     local arguments = pod.arguments
       .. [[ --timings '{"election_timeout":"1s","check_quorum":"1h"}']]

@@ -37,8 +37,8 @@ describe("HTTP knows #once", function ()
     assert.equal(wanted, out, web.read(dir .. "/log"))
   end
 
-  it("the name in the command for spares of docs/membership.md", function ()
-    local command = table.remove(page.blocks "docs/membership.md")
+  it("the name in the command of docs/reference/spares.md", function ()
+    local command = page.blocks "docs/reference/spares.md"[1]
     expect("200 421 ", "IP=127.0.0.1\n" .. command:sub(1, -2) .. [[ --create &
       await write localhost
       write raft.example

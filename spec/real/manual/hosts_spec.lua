@@ -14,31 +14,41 @@ local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
 local read = whole_file.read
 
+local UNIT = "\nExecStart=/usr/local/bin/luaraft ([^\n]+)\n"
+local SERVE = "\nluaraft (serve [^\n]+)\n"
+local COMPOSE = "\n  command: %[(.-)%]\n"
+
 -- For each member: a deployment file, and a pattern that extracts the arguments
 -- of luaraft from it.
-local COMMANDS = {
-  { "docs/deploy/luaraft@.service",
-    "\nExecStart=/usr/local/bin/luaraft ([^\n]+)\n" },
-  { "docs/deploy.md", "\nluaraft (serve [^\n]+)\n" },
-  { "docs/deploy/compose.yaml", "\n  command: %[([^\n]+)%]\n" },
+local WITH_PEERS = {
+  { "docs/deploy/luaraft.service", UNIT },
+  { "docs/deploy.md", SERVE },
+  { "docs/deploy/compose/compose.yaml", COMPOSE },
+}
+local BY_HAND = {
+  { "docs/deploy/luaraft@.service", UNIT },
+  { "docs/reference/by-hand.md", SERVE },
+  { "docs/deploy/compose.yaml", COMPOSE },
 }
 
 -- Returns those arguments, with the default of each ${VARIABLE:-default}.
-local function arguments_of(id)
-  local words = read(COMMANDS[id][1]):match(COMMANDS[id][2])
+local function arguments_of(command)
+  local words = read(command[1]):match(command[2])
   return (words:gsub("%${[%u_]+:%-(.-)}", "%1"))
 end
 
-local function words_of(id, dir)
-  local words = arguments_of(id)
-  return (words:gsub("[\",]+", ""):gsub("/etc/luaraft/machine.lua",
-    "lua/raft/kv.lua"):gsub("%-%-dir [^ ]+", ("--dir %s/%d"):format(dir, id))
+local function words_of(commands, id, dir)
+  return (arguments_of(commands[id]):gsub('",?%s*', " ")
+    :gsub("${PEERS}", read "docs/deploy.md":match "echo PEERS=(%S+)")
+    :gsub("member(%d):", "10.0.0.%1:")
+    :gsub("/etc/luaraft/machine.lua", "lua/raft/kv.lua")
+    :gsub("%-%-dir +%S+", ("--dir %s/%d"):format(dir, id))
     :gsub("/etc/luaraft/tls", dir .. "/tls" .. id))
 end
 
--- Returns the nth shell block of docs/deploy.md, adapted to member 'id'.
-local function block(nth, id, dir)
-  for text in read "docs/deploy.md":gmatch "\n```sh\n(.-\n)```" do
+-- Returns the nth shell block of a page, adapted to member 'id'.
+local function block(page, nth, id, dir)
+  for text in read(page):gmatch "\n```sh\n(.-\n)```" do
     nth = nth - 1
     if nth == 0 then
       return (text:gsub("^id=1", "id=" .. id):gsub("~/tls", dir .. "/tls")
@@ -136,19 +146,14 @@ describe("docs/deploy.md #once", function ()
       rm -rf %s]]):format(dir, tag, dir))
   end)
 
-  it("runs on three hosts, and survives the isolation of one", function ()
-    local why = obstacle()
-    if why then
-      pending(why)
-      return
-    end
-    build()
-    assert.equal(0, (on(1, block(2, 1, dir))))
+  local function start_by_hand()
+    local page = "docs/reference/by-hand.md"
+    assert.equal(0, (on(1, block(page, 2, 1, dir))))
     for id = 1, 3 do
-      local code, out = on(id, block(3, id, dir)
+      local code, out = on(id, block(page, 3, id, dir)
         .. "install -D -t $tls$id $tls/ca.crt $tls/member-$id.*")
       assert.equal(0, code, out)
-      local words = words_of(id, dir)
+      local words = words_of(BY_HAND, id, dir)
       if id == 1 then
         code, out = on(1, "luaraft " .. words:gsub(" %-%-tls %S+", ""))
         assert.equal(1, code)
@@ -156,7 +161,26 @@ describe("docs/deploy.md #once", function ()
       end
       serve(id, words)
     end
-    local code, out = on(1, block(5, 1, dir))
+  end
+
+  local function start_with_peers()
+    assert.equal(0, (on(1, block("docs/deploy.md", 2, 1, dir))))
+    for id = 1, 3 do
+      assert.equal(0, (on(id,
+        ("install -D -t ${tls}%d $tls/ca.crt $tls/member-1.*"):format(id))))
+      serve(id, words_of(WITH_PEERS, id, dir))
+    end
+  end
+
+  local function survives_isolation(start)
+    local why = obstacle()
+    if why then
+      pending(why)
+      return
+    end
+    build()
+    start()
+    local code, out = on(1, block("docs/deploy.md", 4, 1, dir))
     assert.equal(0, code, out)
     local leader = await("a leader", function ()
       for id, row in pairs(status(1)) do
@@ -180,11 +204,19 @@ describe("docs/deploy.md #once", function ()
           --to 10.0.0.%d:7101]]):format(leader))
       return seen == "2\n"
     end)
+  end
+
+  it("runs on three hosts, and survives the isolation of one", function ()
+    survives_isolation(start_with_peers)
+  end)
+
+  it("does the same with members that were set up by hand", function ()
+    survives_isolation(start_by_hand)
   end)
 
   it("starts a container as the compose file does", function ()
     -- Users of the bare image may rely on redirects.
-    local arguments = arguments_of(3):gsub('"%-%-forward", ', "")
+    local arguments = arguments_of(BY_HAND[3]):gsub('"%-%-forward", ', "")
     assert.matches("\nCMD [" .. arguments .. "]\n",
       read "docs/deploy/Containerfile", 1, true)
     assert.matches('\nENTRYPOINT ["lua5.4", "/usr/local/bin/luaraft"]\n',
@@ -200,7 +232,7 @@ describe("docs/deploy.md #once", function ()
     assert.matches("mount /etc/luaraft/member1 in place of tls1", said)
   end)
 
-  it("has a valid systemd unit", function ()
+  it("has valid systemd units", function ()
     if Cluster.sh "command -v systemd-analyze" ~= 0 then
       pending "systemd-analyze is not installed"
       return
@@ -213,6 +245,7 @@ describe("docs/deploy.md #once", function ()
       return code == 0 and out or "exit code " .. code .. ": " .. out
     end
     assert.equal("", judged(unit))
+    assert.equal("", judged(read "docs/deploy/luaraft.service"))
     assert.matches("Unknown key", judged((unit:gsub("Restart=", "Restat="))))
   end)
 end)

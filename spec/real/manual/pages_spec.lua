@@ -10,16 +10,23 @@ local function commands_of(path)
 end
 
 describe("the commands of #once", function ()
-  -- spec/real/http/names_spec.lua runs the last block.
-  it("docs/membership.md and its reference succeed", function ()
-    local blocks = page.blocks "docs/membership.md"
-    assert.matches("--join raft.example", table.remove(blocks), 1, true)
-    local code, out = page.run(table.concat(blocks)
-      .. commands_of "docs/reference/clusters.md")
+  it("docs/membership.md add, remove and replace a member", function ()
+    local code, out = page.run(commands_of "docs/membership.md")
     assert.equal(0, code, out)
-    assert.truthy(out:find('{"leader":4}', 1, true), out)
-    -- The result of the query, then the change of priorities and the join.
-    assert.matches('\n1\n{"index":%d+}\n{"index":%d+}\n$', out)
+    assert.matches('\n4 +[%d.]+:7104 +voter.*{"leader":2}.*\n1\n{"index":%d+}\n'
+      .. ".*5 +[%d.]+:7103 +voter", out)
+  end)
+
+  -- hosts_spec.lua runs the blocks for several hosts, and registry_spec.lua
+  -- runs the last one.
+  it("docs/reference/by-hand.md add members, and restore", function ()
+    local blocks = page.blocks "docs/reference/by-hand.md"
+    assert.equal(8, #blocks)
+    local code, out = page.run(blocks[1] .. table.concat(blocks, "", 5, 6)
+      .. "luaraft members --dir data/1\n" .. blocks[7])
+    assert.equal(0, code, out)
+    assert.matches("\n4 +[%d.]+:7104 +voter.*\n5 +[%d.]+:7105 +learner", out)
+    assert.matches('"name":"raft%-2",[^\n]*\n1\n$', out)
   end)
 
   -- hosts_spec.lua runs the other blocks.
@@ -38,7 +45,8 @@ describe("the commands of #once", function ()
   end)
 
   it("docs/backup.md restore a backup, and recover a cluster", function ()
-    local code, out = page.run(commands_of "docs/backup.md")
+    local code, out = page.run(commands_of "docs/backup.md"
+      .. "luaraft members --dir data/1\n")
     assert.equal(0, code, out)
     assert.equal(4, select(2, out:gsub('"checksum":[^\n]*"name":"shop",', "")),
       out)
@@ -48,8 +56,9 @@ describe("the commands of #once", function ()
     assert.matches("are LOST", recovered, 1, true)
     assert.matches('{"cluster":"%x+","dir":"[^"]+/data/1.new","id":1,',
       recovered)
-    -- The queries before and after joining see the write after the backup.
-    assert.matches("\n0\n.*\n0\n$", recovered)
+    -- The query sees the write after the backup, and the hosts have new ids.
+    assert.matches("\n0\n.*\n1 [^\n]* voter.*\n4 [^\n]* voter.*\n5 [^\n]* voter",
+      recovered)
   end)
 
   it("docs/reference/snapshots.md succeed", function ()

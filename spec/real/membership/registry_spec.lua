@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the registry of docs/embed.md, with the commands of that page.
+-- Runs the registry, with the commands of docs/embed.md and
+-- docs/reference/by-hand.md.
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.membership.site"
 local raft = require "raft"
 
 local DIR = "docs/examples/registry/"
-local PAGE = Site.read "docs/embed.md"
+local PAGE = Site.read "docs/reference/by-hand.md":match "\n## Create and.*"
 
 -- With TLS, a copy's id is the name of its directory.
 local PRELUDE = [[
@@ -48,6 +49,22 @@ describe("the embedded registry", function ()
     local glue = Site.read(DIR .. "regd.lua"):match "\n%-%- Raft\n(.-\n)\n"
     assert.is_true(select(2, glue:gsub("\n", "")) <= 15)
     assert.matches(glue:gsub("[^\n]+", "    %0"), PAGE, 1, true)
+  end)
+
+  it("founds a cluster of peers, as the guide shows #long", function ()
+    local guide = Site.read "docs/embed.md":gsub("127%.0%.0%.1", site.host)
+    Site.write(site.dir .. "/app.lua", guide:match "```lua\n(.-)```")
+    local out = run(guide:match "```sh\n(.-)```"
+      :gsub("lua5.4 app.lua $port", "%0 > $port.log") .. [[
+      for port in 7101 7102 7103; do
+        until [ $(grep -c ^added $port.log) = 3 ]; do sleep 0.1; done
+      done
+      for pid in $(jobs -p); do kill $pid; wait $pid; done
+      cat 710?.log]])
+    for port = 7101, 7103 do
+      assert.equal(3, select(2, out:gsub("added\thost%-" .. port, "")), out)
+    end
+    assert.matches("leads\ttrue", out)
   end)
 
   for _, mode in ipairs { "without TLS", "with TLS" } do

@@ -24,7 +24,7 @@ trap 'kill -KILL $(jobs -p); wait' EXIT
 -- The expected output names a leader, so no election may happen after the first
 -- one. With this flag of luaraft serve, only member 1 starts elections.
 local STEADY = [[ --timings '{"check_quorum":"1h","election_spread":"']]
-  .. [[$([ $id = 1 ] && echo 10ms || echo 1h)'"}']]
+  .. [[$([ $n = 1 ] && echo 10ms || echo 1h)'"}']]
 
 describe("TLS #once", function ()
   local runs
