@@ -55,6 +55,7 @@ describe("the printed command lines #once", function ()
       -- These two abbreviate commands for containers.
       local text = read(path):gsub("%$client ", "luaraft ")
         :gsub("\n *issue (%l+ %S+ %-%-)", "\nluaraft cert %1")
+        :gsub("${PEERS} $FLAGS", "a:1,b:1,c:1") -- in the unit for systemd
       local lines = find(text)
       local has_target = text:find "LUARAFT_TO" or text:find "compose%.yaml"
         or path:find "^docs/reference/commands/"

@@ -77,7 +77,7 @@ end
 function Reader:run(commands)
   -- Other specs may use the same ports.
   commands = commands:gsub("127%.0%.0%.1( %-%-tls)", self.host .. "%1")
-    :gsub("127%.0%.0%.1(:710%d%f[%D])", self.host .. "%1")
+    :gsub("127%.0%.0%.1(:710[%d$]%f[^%d$])", self.host .. "%1")
   self.bash.child:write("failed=0; trap failed=1 ERR\n" .. commands
     .. '\necho "<failed $failed>"\n')
   local out = self.bash:expect "^(.-)<failed "
