@@ -86,7 +86,7 @@ set_ready 2 True
 set_ready 3 True
 
 kubectl set image statefulset/luaraft '*=luaraft:next'
-sed -n '/^## Update/,$p' "$docs/reference/kubernetes.md" |
+sed -n '/^## Update/,/^### /p' "$docs/reference/kubernetes.md" |
   sed -n '/^```sh/,/^```$/{/^```/!p}' > update.sh
 sh update.sh >> update.log 2>&1 &
 stay 2 3
