@@ -145,6 +145,18 @@ describe("hosts with the option peers", function ()
     assert.equal(1, x_at(3))
   end)
 
+  it("join again although an upgrade has left its backup #all", function ()
+    site:found()
+    local backup = site:dir_of(3) .. "/before-version-2.backup"
+    Site.write(backup, "the old state")
+    assert(site.nodes[3]:leave())
+    assert.equal("removed", (site:fate(3)))
+    site:stop(3)
+    assert(site:run(3))
+    site:await "1 2 4"
+    assert.equal("the old state", Site.read(backup))
+  end)
+
   it("leave an operator's file in a removed member's directory #all",
   function ()
     site:found()
