@@ -107,6 +107,20 @@ describe("a host that waits", function ()
     assert(raft.init { id = 1, dir = dir, members = site.addresses })
   end)
 
+  it("stops if a log is moved into the place of its directory", function ()
+    local dir = site:dir_of(3)
+    assert(site:run(3))
+    assert(raft.init { id = 1, dir = dir .. ".new", members = { site:at(3) } })
+    Cluster.sh(("mv %s %s.old && mv %s.new %s"):format(dir, dir, dir, dir))
+    assert(site:run(1))
+    assert(site:run(2))
+    site:wait("an outcome", function ()
+      return site:has_log(1) or not site.nodes[3]:step()
+    end)
+    assert.equal("not_empty", select(3, site.nodes[3]:step()))
+    assert.is_false(site:has_log(1))
+  end)
+
   it("opens its room again if that has failed", function ()
     local Room = require "raft.node.peers.room"
     local room = assert(Room.open { dir = site:dir_of(1), name = "spec",
