@@ -95,6 +95,25 @@ describe("hosts with the option peers", function ()
     site:await "1 2 3"
   end)
 
+  it("do not call all peers empty while two of them serve #all", function ()
+    site:found()
+    site:stop(1)
+    site:stop(2)
+    site:wipe(3)
+    assert(site:run(3))
+    site:waits(3, site:at(1))
+    assert(site:run(1))
+    assert(site:run(2))
+    repeat -- only node:step asks the peers
+      raft.core.poll({}, {}, 10000)
+    until site:status(3).greetings_dropped > 0 and site:status(1).leader ~= 0
+      and site:status(2).leader ~= 0
+    site:wait("the join", function ()
+      assert.is_nil((site:status(3).waiting_for or ""):find "all peers")
+      return site.nodes[3]:fd()
+    end)
+  end)
+
   it("send clients elsewhere, and are not ready, until they vote #all",
   function ()
     site.options = { tls = false }
