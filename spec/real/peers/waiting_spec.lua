@@ -41,6 +41,19 @@ describe("a host that waits", function ()
       :format(site:at(1)), select(2, site.nodes[1]:metrics()), 1, true)
   end)
 
+  it("says so to an operator who gives its directory", function ()
+    local dir = site:dir_of(1)
+    assert(site:run(1))
+    site:waits(1, site:at(2))
+    local code, out = luaraft("members --dir %s", dir)
+    assert.equal(1, code, out)
+    assert.matches("waits for its peers: .*" .. site:at(2), out)
+    site:stop(1)
+    assert(raft.core.file_directory(files.path(dir, "room"))) -- as after a kill
+    assert.matches(dir .. " (", select(2, luaraft("status --dir %s", dir)), 1,
+      true)
+  end)
+
   it("is alive, is not ready, and serves nothing else", function ()
     assert(site:run(1))
     site:waits(1, site:at(2))
