@@ -131,6 +131,8 @@ describe("hosts with the option peers", function ()
     assert.equal("not_leader", select(3, site:ask(nil, "query",
       { { "get", "x" }, "stale" })))
     assert.is_true(site:status(site:leader()).members[4].joining)
+    assert.matches("learner +joining", (select(2, Cluster.sh(Cluster.COMMAND
+      .. " members --dir " .. site:dir_of(1)))))
     site:await "1 2 3 4"
     assert.equal(1, site:ask(nil, "query", { { "get", "x" }, "stale" }))
   end)
