@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the rules of the option 'peers' that matter only after a mishap.
+
+local Cluster = require "spec.real.cluster"
+local Site = require "spec.real.peers.site"
+local files = require "raft.node.peers.files"
+local raft = require "raft"
+
+describe("a host with the option peers", function ()
+  local site
+
+  before_each(function ()
+    site = Site.new()
+    site.options = { tls = false }
+  end)
+
+  after_each(function () site:close() end)
+
+  it("takes its seat after a restart in the founding #all", function ()
+    for n = 1, 3 do
+      assert(site:run(n))
+    end
+    site:wait("the first log", function () return site:has_log(1) end)
+    site:stop(2)
+    site:stop(3)
+    assert(site:run(2))
+    assert(site:run(3))
+    site:await "1 2 3"
+  end)
+
+  it("does not remove a running member at its address, and says so #all",
+  function ()
+    site:found()
+    assert(site:run(4, { advertise = site:at(3) }))
+    site:waits(4, "cannot join: member 3 at " .. site:at(3)
+      .. " is still running")
+    assert.equal("1 2 3", site:members())
+  end)
+
+  it("finishes moving its files aside after a crash #all", function ()
+    site:found()
+    site:stop(3)
+    assert(site:admin():set { voters = { 1, 2 } })
+    Cluster.sh(("cd %s && mkdir -p peers.d/retiring && mv log-0000000001"
+      .. " peers.d/retiring"):format(site:dir_of(3)))
+    assert(site:run(3))
+    assert.truthy(raft.core.file_look(
+      files.path(site:dir_of(3), "retired/log-0000000001")))
+    site:await "1 2 4"
+  end)
+
+  it("joins again in the same luaraft serve after a removal #all", function ()
+    site:found()
+    site:stop(3)
+    assert(site:admin():set { voters = { 1, 2 } })
+    local code, out = Cluster.sh(([[%s serve raft.kv --dir %s --peers %s \
+        --listen %s --name spec & pid=$!
+      until %s members --dir %s | grep -q '^4 .* voter'
+      do kill -0 $pid || exit; sleep .2; done
+      kill $pid; wait $pid]]):format(Cluster.COMMAND, site:dir_of(3),
+      table.concat(site.addresses, ","), site:at(3), Cluster.COMMAND,
+      site:dir_of(1)))
+    assert.equal(0, code, out)
+  end)
+
+  it("follows no link when it removes its own files", function ()
+    Site.write(site.tls .. "/kept", "mine")
+    Cluster.sh(("mkdir -p %s/peers.d && ln -s %s %s"):format(site:dir_of(1),
+      site.tls, files.path(site:dir_of(1), "retired")))
+    files.clear(site:dir_of(1))
+    assert.is_nil(raft.core.file_look(site:dir_of(1) .. "/peers.d"))
+    assert.equal("mine", Site.read(site.tls .. "/kept"))
+  end)
+end)
