@@ -38,6 +38,33 @@ describe("a host with the option peers", function ()
     assert.equal("1 2 3", site:members())
   end)
 
+  it("joins no leader of another cluster among its peers #all", function ()
+    for n, name in ipairs { "other", "spec" } do
+      assert(site:start(n, { create = true, admit = true, name = name,
+        listen = site:at(n), tls = false }))
+      assert(site:client_of(n):propose { "set", "x", 1 })
+    end
+    assert(site:run(3))
+    site:wait("a log", function () return site.nodes[3]:fd() end)
+    assert.equal(site:status(2).cluster, site:status(3).cluster)
+  end)
+
+  it("takes no place of an operator's learner in a full cluster #all",
+  function ()
+    local learners = {}
+    for id = 4, 15 do
+      learners[id - 3] = { id, site:at(20 + id) }
+    end
+    site:found()
+    assert(site:admin():set { voters = { 1, 2, 3 }, learners = learners })
+    site:wait("silence", function ()
+      return site:status(site:leader() or 1).members[4].silent
+    end)
+    assert(site:run(4))
+    site:waits(4, "cannot join")
+    assert.matches("^1 2 3 %(4%) .* %(15%)$", site:members())
+  end)
+
   it("does not start on a copy of a running member #all", function ()
     site:found()
     site:stop(3)
