@@ -65,6 +65,21 @@ describe("a host with the option peers", function ()
     assert.matches("^1 2 3 %(4%) .* %(15%)$", site:members())
   end)
 
+  it("reads its certificates again while it waits #all", function ()
+    local own = site.dir .. "/own"
+    site.options = {}
+    assert(raft.cert.authority { tls = own, name = "spec" })
+    assert(raft.cert.member { tls = own, id = 1, any_id = true })
+    assert(site:run(1, { tls = own }))
+    assert(site:run(2))
+    assert(site:run(3))
+    site:waits(1, site:at(2) .. ": ")
+    for _, name in ipairs { "/ca.crt", "/member-1.key", "/member-1.crt" } do
+      Site.write(own .. name, Site.read(site.tls .. name))
+    end
+    site:await "1 2 3"
+  end)
+
   it("does not start on a copy of a running member #all", function ()
     site:found()
     site:stop(3)
