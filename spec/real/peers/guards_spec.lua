@@ -116,6 +116,13 @@ describe("a host with the option peers", function ()
     assert.equal(0, code, out)
   end)
 
+  it("counts as empty beside the socket of a killed member", function ()
+    assert(raft.core.file_directory(site:dir_of(1)))
+    Site.write(site:dir_of(1) .. "/admin.sock", "")
+    assert(site:run(1))
+    site:waits(1, site:at(2))
+  end)
+
   it("follows no link when it removes its own files", function ()
     Site.write(site.tls .. "/kept", "mine")
     Cluster.sh(("mkdir -p %s/peers.d && ln -s %s %s"):format(site:dir_of(1),
