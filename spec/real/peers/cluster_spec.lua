@@ -49,7 +49,9 @@ describe("hosts with the option peers", function ()
     site:wipe(3)
     site:wait("the second member", function () return site.nodes[2]:fd() end)
     assert(site:client_of(1):propose { "set", "x", 1 })
-    assert.is_true(site:status(1).machine_semantics >= 8)
+    assert.is_true(site:wait("the version", function () -- it may be a follower
+      return site:status(1).machine_semantics
+    end) >= 8)
   end)
 
   it("take no seat twice after the loss of only the log #all", function ()
