@@ -1,0 +1,221 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests "serve --peers", and certificates for any id, beside release 1.7.0.
+
+local Cluster = require "spec.real.cluster"
+local Fleet = require "spec.real.peers.fleet"
+local earlier = require "spec.support.earlier"
+local raft = require "raft"
+local shell = require "raft.support.shell"
+local tables = require "raft.support.tables"
+local whole_file = require "spec.support.whole_file"
+
+local RELEASE = "1f4a3a48"
+
+-- Each program adds 1 to a counter of its own, and reads it.
+local PROGRAMS = {
+  { Fleet.LUA, "main.lua", [[
+local options = { tls = os.getenv "LUARAFT_TLS", timeout = "60s" }
+for at in os.getenv "LUARAFT_TO":gmatch "[^,]+" do
+  options[#options + 1] = at
+end
+for _, module in ipairs { "raft.client", "raft.plain" } do
+  local client = assert(require(module)(options))
+  assert(client:propose { "add", module, 1 })
+  assert(select(2, client:query { "get", module }) == 1)
+  client:close()
+end]] },
+  { "/usr/bin/python3", "main.py", [[
+from luaraft_client import Client
+with Client(timeout=60) as client:
+    client.propose(["add", "python", 1])
+    assert client.query(["get", "python"]) == 1]] },
+  { "node", "main.mjs", [[
+import assert from "node:assert";
+import { Client } from "./luaraft_client.mjs";
+const client = new Client(undefined, { timeout: 60000 });
+await client.propose(["add", "node", 1]);
+assert.equal(await client.query(["get", "node"]), 1);
+await client.close();]] },
+}
+
+describe("release 1.7.0 and peers #full", function ()
+  local old, fleet, hosts, own, shared
+
+  local function sh(format, ...)
+    local code, printed = Cluster.sh("(" .. format:format(...) .. ")")
+    if code ~= 0 then
+      fleet:fail("%s: exit code %d: %s", format:format(...), code, printed)
+    end
+    return printed
+  end
+
+  local function issue(id)
+    sh("%s cert member %d --tls %s", old.command, id, own)
+  end
+
+  setup(function ()
+    old = earlier.build(RELEASE)
+  end)
+
+  -- The directory 'own' has a certificate for each id, which 1.7.0 has issued.
+  -- 'shared' has one for any id, with the number 1, from the same CA.
+  before_each(function ()
+    fleet = Fleet.new(4)
+    hosts = { fleet.hosts[1], fleet.hosts[2], fleet.hosts[3] }
+    own, shared = fleet.dir .. "/own", fleet.dir .. "/shared"
+    sh("%s cert authority --tls %s && cp -a %s %s", old.command, own, own,
+      shared)
+    assert(raft.cert.member { tls = shared, id = 1, any_id = true })
+    for id = 1, 3 do
+      issue(id)
+    end
+    sh("%s cert client ann --role admin --tls %s", old.command, own)
+    fleet.tls = own .. "/client-ann.crt"
+  end)
+
+  after_each(function ()
+    fleet:close()
+  end)
+
+  local function as_old(host, tls)
+    return { "sh", "-c", old.environment:gsub("; env", "; exec env")
+      .. shell.line("%s", Fleet.serve(host, { "--tls", tls })).text }
+  end
+
+  local function as_new(host, tls, ...)
+    return Fleet.serve(host, { "--tls", tls, ... })
+  end
+
+  local function as_peer(host, ...)
+    return Fleet.serve(host, fleet:with_peers(host, { "--tls", shared, ... }))
+  end
+
+  local function init()
+    for id, host in ipairs(hosts) do
+      sh("%s init --id %d --dir %s --members 1=%s,2=%s,3=%s", old.command, id,
+        host.dir, hosts[1].at, hosts[2].at, hosts[3].at)
+    end
+  end
+
+  local function start_all(words_of, ...)
+    for _, host in ipairs(hosts) do
+      Fleet.start(host, words_of(host, ...))
+    end
+    local ids = fleet:settle()
+    fleet:await_writes(10)
+    return ids
+  end
+
+  -- Restarts one host after the other. Writes must succeed without each host,
+  -- so the two others must accept each other.
+  local function roll(step, words_of, ...)
+    for number, host in ipairs(hosts) do
+      fleet.story = ("%s, host %d"):format(step, number)
+      fleet:stop(host, "TERM")
+      fleet:await_writes(5)
+      Fleet.start(host, words_of(host, ...))
+      fleet:settle()
+      fleet:await_writes(5)
+    end
+  end
+
+  it("adopts peers host by host, replaces a disk, and goes back", function ()
+    init()
+    fleet:allow_writes(math.huge)
+    start_all(as_old, own)
+    roll("the update", as_new, own, "--accept-any-id", "--hold-features")
+    roll("the adoption", as_peer, "--hold-features")
+    assert.same({ 1, 2, 3 }, fleet:settle())
+
+    fleet.story = "the replacement"
+    fleet:stop(hosts[2])
+    Fleet.wipe(hosts[2])
+    Fleet.start(hosts[2], as_peer(hosts[2], "--hold-features"))
+    local ids = fleet:settle()
+    assert.is_true(ids[2] > 3)
+
+    issue(ids[2])
+    roll("the return to own certificates", as_new, own, "--accept-any-id",
+      "--hold-features")
+    roll("the downgrade", as_old, own)
+    assert.same(ids, fleet:settle())
+    fleet:check_writes()
+  end)
+
+  it("opens a cluster that peers have founded", function ()
+    start_all(as_peer)
+    for _, host in ipairs(hosts) do
+      fleet:stop(host, "TERM")
+    end
+    assert.same({ 1, 2, 3 }, start_all(as_old, own))
+    fleet:check_writes()
+  end)
+
+  it("has clients that accept the mark, and pass a waiting host", function ()
+    start_all(as_peer)
+    -- This host waits for good, because its other peers never run.
+    local waiting = fleet.hosts[4]
+    local peers = ("IP:7101,IP:7102,IP:7103"):gsub("IP", waiting.ip)
+    Fleet.start(waiting, as_new(waiting, shared, "--advertise", waiting.at,
+      "--peers", peers))
+    fleet:wait("a waiting host", function ()
+      return Fleet.log(waiting):find "member.waiting"
+    end)
+    local to = table.concat(tables.append({ waiting.at }, fleet.peers), ",")
+    local client = ("%s LUARAFT_TO=%s LUARAFT_TLS=%s"):format(old.environment,
+      to, fleet.tls)
+    local function luaraft(words)
+      return sh("%s %s %s --timeout 60s", client, Cluster.COMMAND, words)
+    end
+    luaraft [[propose '["add", "shell", 1]']]
+    assert.equal("1\n", luaraft [[query '["get", "shell"]']])
+    assert.equal(3, select(2, luaraft "members":gsub("voter", "")))
+
+    sh("cp %s/docs/clients/luaraft_client.* %s", old.root, fleet.dir)
+    for _, program in ipairs(PROGRAMS) do
+      local path = fleet.dir .. "/" .. program[2]
+      whole_file.write(path, program[3])
+      sh("%s %s %s", client, program[1], path)
+    end
+    assert.matches('"role":"waiting"', sh("%s status --json --dir %s || :",
+      Cluster.COMMAND, waiting.dir))
+  end)
+
+  for _, case in ipairs { { "of 1.7.0", as_old },
+      { "without the options", as_new } } do
+    local name, as_strict = case[1], case[2]
+
+    it("lets a member " .. name .. " use the mark only as its id", function ()
+      init()
+      local certificate = shared .. "/member-1.crt"
+      local words = as_strict(hosts[2], certificate)
+      local code, printed = Cluster.sh(shell.line("timeout 60 %s", words).text)
+      assert.equal(1, code, printed)
+      assert.matches("certificate of member 2, got that of member 1", printed)
+
+      Fleet.start(hosts[1], as_strict(hosts[1], certificate))
+      Fleet.start(hosts[2], as_strict(hosts[2], own))
+      fleet:await_writes(1)
+    end)
+
+    it("lets a member " .. name .. " accept it only for that id", function ()
+      init()
+      Fleet.start(hosts[2], as_new(hosts[2], shared .. "/member-1.crt",
+        "--accept-any-id"))
+      Fleet.start(hosts[3], as_strict(hosts[3], own))
+      fleet:wait("a refusal", function ()
+        return Fleet.log(hosts[3]):find
+          "certificate of member 2, got that of member 1"
+      end)
+      local status = fleet:wait("a status", function ()
+        return fleet:status(hosts[3])
+      end)
+      assert.same({ 0, 0 }, { status.links_up, status.leader })
+
+      fleet:stop(hosts[2])
+      Fleet.start(hosts[1], as_peer(hosts[1]))
+      fleet:await_writes(1)
+    end)
+  end
+end)
