@@ -79,9 +79,11 @@ function Fleet:with_peers(host, flags)
     "--advertise", host.at }, flags)
 end
 
---- Starts a host. 'words' are as for core.process_start.
+--- Starts a host. 'words' are as for core.process_start. Set host.may_end if
+-- the process is allowed to exit.
 function Fleet.start(host, words)
   assert(not host.process)
+  host.may_end = false
   host.process = assert(core.process_start(
     tables.copy(words, { log = host.log })))
 end

@@ -15,7 +15,8 @@ local handle = require "raft.chaos.supervisor.handle"
 local input = require "raft.support.input"
 local raft = require "raft"
 
-local LIMITS = { segment_bytes = 65536, snapshot_bytes = 65536 }
+local LIMITS = { segment_bytes = 65536 }
+local REMOVED = 5 -- the exit code
 local LOSE, UNDO = 1, 2 -- see Handle:lose_power
 
 local function words_of(fleet, host)
@@ -34,7 +35,7 @@ local function start_armed(fleet, host, from, count)
   Cluster.sh("rm -rf " .. shared)
   host.disk = handle.new { dir = host.home, shared = shared, with_clock = false,
     is_strict = true }
-  host.report, host.may_end = shared .. "/cut", false
+  host.report = shared .. "/cut"
   fleet.story = ("a cut at call %d from %q"):format(count, from)
   local words = host.disk:command(words_of(fleet, host))
   table.insert(words, #words - 1, "-e")
@@ -50,7 +51,7 @@ end
 local function lose_power(fleet, host, way)
   host.disk:stop(host.process)
   host.process:close()
-  host.process, host.may_end = nil, false
+  host.process = nil
   assert.is_nil(host.disk:report "disk")
   host.disk:lose_power(function (bound)
     local drawn = way or bound -- first the way, and then all changes of names
@@ -77,7 +78,9 @@ local function await_cut(fleet, victim, is_through)
 end
 
 local function recover(fleet, victim)
-  start(fleet, victim)
+  if not victim.process then
+    start(fleet, victim)
+  end
   local ids = fleet:settle()
   fleet:await_writes(1)
   fleet:check_writes()
@@ -138,10 +141,14 @@ describe("a power cut of a host with peers", function ()
         start(fleet, host)
       end
       fleet:await_writes(1)
-      for _ = 1, 20 do
-        assert(fleet.client:propose({ "set", "ballast", ("x"):rep(20000) },
-          { timeout = Cluster.WAIT .. "s" }))
-      end
+      fleet:settle()
+      fleet:wait("the log to be compacted", function ()
+        for _, host in ipairs(fleet.hosts) do
+          if raft.admin(host.dir):erase_history() then -- only at the leader
+            return true
+          end
+        end
+      end)
     end
     local id = fleet:settle()[3]
     fleet:stop(fleet.hosts[3], "TERM")
@@ -174,6 +181,16 @@ describe("a power cut of a host with peers", function ()
     local victim, id = stop_third()
     start_armed(fleet, victim, from, count)
     local call = await_cut(fleet, victim, remove_third())
+    -- If no file has moved yet, the member learns of its removal once more.
+    start(fleet, victim)
+    victim.may_end = true
+    fleet:wait("a second end, or a join", function ()
+      return victim.process:ended(0) or fleet:ids()
+    end)
+    if victim.process:ended(0) then
+      assert.same({ "exit", REMOVED }, { victim.process:ended(0) })
+      fleet:stop(victim)
+    end
     assert.is_true(recover(fleet, victim)[3] > id)
     return call
   end
@@ -204,8 +221,8 @@ describe("a power cut of a host with peers", function ()
     { "a removal", removal, from = "^mkdir /data/peers.d", least = 12,
       samples = { { "^rename /data/log%-0", 3 },
         { "^rename /data/peers.d/retiring", 2 } } },
-    { "the deletion of a removed member's files", comeback, least = 5,
-      from = "^remove /data/joining",
+    { "the deletion of a removed member's files", comeback, least = 4,
+      from = "^remove /data/peers.d/retired",
       samples = { { "^remove /data/peers.d/retired/", 2 } } },
   }
 
@@ -222,7 +239,6 @@ describe("a power cut of a host with peers", function ()
       local calls = {}
       repeat
         local call = cut(story.from, #calls + 1)
-        print(#calls + 1, call, os.date "%X") io.flush() --DEBUG
         calls[#calls + 1] = call
       until not call
       assert.is_true(#calls >= story.least, table.concat(calls, "\n"))

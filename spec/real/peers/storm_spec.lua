@@ -73,7 +73,6 @@ function Storm:restart(hosts, signal, is_wiped)
   end
   for _, host in ipairs(hosts) do
     self.fleet:stop(host, signal)
-    host.may_end = false
     if is_wiped then
       Fleet.wipe(host)
     end
@@ -107,7 +106,7 @@ function Storm:pause()
   host.process:signal "CONT"
 end
 
--- Two hosts come or go. A host that comes again has the log of a removed member.
+-- Two hosts come or go. One that returns has the log of a removed member.
 function Storm:scale()
   for number = 4, 5 do
     local host = self.fleet.hosts[number]
@@ -174,7 +173,6 @@ describe("hosts with peers and a shared certificate", function ()
       assert.equal(3, #ids)
       fleet:await_writes(5)
       fleet:check_writes()
-      print(fleet.story, fleet.acknowledged, #fleet.outcomes, table.concat(ids, " ")) --DEBUG
     end)
   end
 end)
