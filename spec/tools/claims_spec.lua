@@ -2,6 +2,7 @@
 --
 -- Compares statements of the manual with the product, and with the tree.
 
+local defaults = require "raft.support.defaults"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local whole_file = require "spec.support.whole_file"
@@ -43,6 +44,29 @@ describe("the manual says #once", function()
   it("that a learner without TLS forwards", function()
     says("reference/balancers.md", "Without TLS, spares and learners forward")
     write_through(true)
+  end)
+
+  it("what earlier defaults lack", function()
+    for _, row in ipairs(defaults.ROWS) do
+      if row.rule == "settings" then
+        says("reference/older-releases.md", ('`defaults = "%s"`'):format(
+          row.since))
+      elseif row.since ~= defaults.VERSIONS[1] then
+        says("reference/older-releases.md", row.text)
+      end
+    end
+  end)
+
+  it("how to fix each error for which errors.md promises a fix", function()
+    local page, count = whole_file.read "docs/reference/errors.md", 0
+    for code, text in page:gsub("\n#", "\n\n\n#")
+        :gmatch "### `([%w_]+)`(.-)\n\n\n" do
+      if text:find("[the fix]", 1, true) then
+        says("troubles.md", ("| `%s` |"):format(code))
+        count = count + 1
+      end
+    end
+    assert.equal(13, count)
   end)
 
   it("that raft.cli.run is public", function()

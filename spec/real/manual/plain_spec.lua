@@ -52,6 +52,24 @@ describe("the manual #once #all", function()
       end)
     end
 
+    it("takes an invariant without a result for true, but not nil", function()
+      local function with(body)
+        return (lint((counter:gsub("return self.n >= 0", body))))
+      end
+      assert.equal(0, with "assert(self.n >= 0)")
+      assert.equal(1, with "return nil")
+    end)
+
+    it("answers the lines that the guide types into dev", function()
+      local command, query = whole_file.read(GUIDE)
+        :match "Type `(.-)` for a command, and `(.-)` for a query"
+      folder:write("counter.lua", counter)
+      folder:write("lines", command .. "\n" .. query .. "\n")
+      local code, out, err = folder:shell "luaraft dev counter.lua < lines"
+      assert.equal(0, code, out .. err)
+      assert.matches('\n5\n> %? "count"\n5\n', out)
+    end)
+
     it("serves the counter", function()
       local code, out = shell_page.run((shell_page.blocks(GUIDE)[1]
         :gsub("counter%.lua", folder:write("counter.lua", counter))))

@@ -42,7 +42,7 @@ describe("docs/scenarios.md #once #all", function()
         count = count + 1
       end
     end
-    assert.equal(8, count)
+    assert.equal(9, count)
   end)
 
   it("finds a lost state only with the snapshot", function()
@@ -53,6 +53,44 @@ describe("docs/scenarios.md #once #all", function()
     assert.equal(1, code, out)
     assert.matches("example.lua:12: assertion failed", out, 1, true)
     assert.equal(0, sim((source:gsub("[^\n]*snapshot[^\n]*", ""))))
+  end)
+
+  describe("on a lost disk", function()
+    local source = page:match "## Lose a disk.-```lua\n(.-)```"
+
+    it("has an example that also passes on real processes", function()
+      folder:write("example.lua", source)
+      local code, out, err = folder:shell "luaraft chaos example.lua"
+      assert.equal(0, code, out .. err)
+      assert.matches("wipes 1", out)
+    end)
+
+    it("is right that the simulator refuses to wipe a follower", function()
+      local code, out = sim((source:gsub("cluster:leader%(%)",
+        "cluster:others(%0)[1]")))
+      assert.equal(1, code, out)
+      assert.matches("a quorum might not recover", out)
+    end)
+
+    it("is right that a new leader refuses set_members in silence", function()
+      raft.scenario { defaults = "1.8", sim_options = { spares = 1 },
+        run = function(cluster)
+          local voters = cluster:others(cluster:await_leader())
+          assert.is_true(cluster:set_members(voters))
+          cluster:sleep "3s"
+          assert.equal(0, cluster:status(4).applied)
+        end }:check { seeds = "1..1", dir = folder.folder }
+    end)
+  end)
+
+  it("is inconclusive if a line never comes, even without defaults", function()
+    folder:write("example.lua", [[
+local raft = require "raft"
+return raft.scenario { duration = "1s", workload = raft.workload.register {},
+  nemesis = raft.nemesis.kill { on = "no such line" } }]])
+    local code, out, err = folder:shell "luaraft chaos example.lua"
+    assert.equal(3, code, out .. err)
+    assert.matches("no target printed a line", out .. err)
   end)
 
   it("is right about results, and about heal", function()

@@ -24,6 +24,10 @@ Returns the time of the entry, or in a query that of the last entry. In
   ["self:wait"] = [[
 In a query: asks to run it again when the topic is woken. The query must still
 return an answer, which is sent when the client's wait has ended.]],
+  ["service.invariant"] = [[
+States something that is true of the state after every entry. Call it at the top
+of a file. The [invariant](docs/debugging.md#invariants) holds if 'check'
+returns true or nothing. It is broken if 'check' returns nil.]],
   ["service.whole"] = [[
 Returns an integer from 0 to 2^52 - 1. Refuses any other value as 'invalid',
 also a negative number.]],

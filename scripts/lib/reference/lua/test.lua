@@ -67,7 +67,14 @@ these. An end of a link may be "clients". Times and sizes are strings, such as
   rows "Disks, clocks and machines",
   of_cluster("devices", "disk clock machine"),
   rows("Lost data", [[
-The first four cut the power, so call cluster:start afterwards.]]),
+The first four cut the power, so call cluster:start afterwards. After
+cluster:wipe, the member stops with the code `wiped`, until you
+[replace it](docs/scenarios.md#lose-a-disk-and-replace-the-member).
+
+Fewer than half of the members may lose data. cluster:wipe and cluster:set_back
+also refuse until every other member would notice the loss. In the simulator,
+each must have voted for the member, or exchanged entries with it. That holds
+for the leader after cluster:settle, but seldom for a follower.]]),
   of_cluster("faults", "lose_names"),
   of_cluster("devices", "wipe set_back rot undo_set_back"),
   rows "End the faults",

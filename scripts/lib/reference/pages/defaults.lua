@@ -3,50 +3,43 @@
 -- defaults.lua - generates docs/reference/defaults.md.
 
 local defaults = require "raft.support.defaults"
+local input = require "raft.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 
 local page = {}
 
 local HEAD = [[
-# Defaults of tests
+# Defaults of tests, and inconclusive runs
 
 Write `defaults = "1.8"` in each new scenario, or give `--defaults 1.8` to
-`luaraft sim` or `luaraft chaos`. The test then has the rules below, and later
-releases add none to it. A saved failure keeps the defaults of its run: neither
-the flag nor the file that `of` names changes them.]]
+`luaraft sim` or `luaraft chaos`. The test then has the rules and doubts of this
+page, and later releases add none to it. A saved failure keeps the defaults of
+its run: neither the flag nor the file that `of` names changes them.
 
-local DOUBTS = [[
-## Doubts
+A test with earlier defaults, or with none, has
+[fewer rules](older-releases.md#earlier-defaults).
 
-A doubt is a reason why a pass may mean nothing. With `defaults`, it makes the
-test inconclusive, and the exit code is 3. Without, most doubts are only
-remarks. In the simulator, one seed may prove what another has left in doubt.
-If a doubt is intended, name it in the scenario: `accept = { "no_read" }`.]]
+## Rules
 
-local STRIKES = [[
-## Faults that wait for a line
+- Simulated members have the [settings](simulation.md#settings) of a new
+  cluster, unless you choose others.
+- A slow leader hands over, also among real members.]]
 
-With any defaults, [a fault at a log line](nemeses.md#faults-at-a-log-line)
-makes a run inconclusive in these cases:
-
-- The line never comes.
-- The run ends before the fault's turn.
-- The run has fewer than `strikes` strikes within `duration`.]]
+local INCONCLUSIVE = "scripts/lib/reference/texts/inconclusive.md"
 
 ---@return table<string, string> texts by path
 function page.pages()
-  local rules, doubts = {}, {}
+  local rules, doubts = { HEAD }, {}
   for _, row in ipairs(defaults.ROWS) do
     if row.doubt then
-      table.insert(doubts, { "`" .. row.doubt .. "`", row.since, row.text })
-    else
-      table.insert(rules, { row.since, row.text })
+      table.insert(doubts, { "`" .. row.doubt .. "`", row.text })
+    elseif row.rule ~= "settings" then -- HEAD has the newest of these
+      table.insert(rules, "- " .. row.text)
     end
   end
-  return { ["docs/reference/defaults.md"] = table.concat({ HEAD,
-    markdown.table({ "since", "rule" }, rules), DOUBTS,
-    markdown.table({ "doubt", "since", "meaning" }, doubts),
-    STRIKES }, "\n\n") }
+  return { ["docs/reference/defaults.md"] = table.concat(rules, "\n") .. "\n\n"
+    .. assert(input.read(INCONCLUSIVE)) .. "\n"
+    .. markdown.table({ "doubt", "meaning" }, doubts) }
 end
 
 return page
