@@ -263,6 +263,7 @@ paths:
                   id: {type: integer}
                   cluster_name: {type: string}
                   clock_us: {type: integer, format: int64, description: The monotonic clock of this member.}
+                  waiting_for: {type: string, description: Why a host without a log waits.}
                   members:
                     type: array
                     items:

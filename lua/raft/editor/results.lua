@@ -79,6 +79,8 @@
 ---@field voter boolean whether it votes
 ---@field learner boolean whether it gets the log without a vote
 ---@field spare boolean? true if it waits to become a voter
+---@field joining boolean? true if it joins with the option 'peers', and does
+--- not vote yet
 ---@field witness boolean? true if it stores no state
 ---@field outgoing boolean whether it is an old voter in joint consensus
 ---@field match integer? leader only: the last index that it has replicated

@@ -18,6 +18,10 @@ function ending.reason(self)
   end
   local failure, o = self.failure or {}, self.options
   if failure.code == "removed" and o.peers then
+    if self.handle and not self.is_retiring then -- the program may not close it
+      self.is_retiring = true
+      peers_files.begin_retiring(o.dir)
+    end
     return failure.message .. "; its next start joins under a new id",
       failure.code
   elseif failure.code == "removed" and (o.join or o.replace_after) then

@@ -70,7 +70,9 @@ local function labels_of_address(list, address)
     for _, member in ipairs(status.members) do
       id = id or member.address == address and member.id
     end
-    if id then
+    if id == 0 then
+      return tables.append(labels, labels_of(status))
+    elseif id then
       labels[2] = { "cluster", status.name }
       labels[3] = { "member", ("%.0f"):format(id) }
       return labels

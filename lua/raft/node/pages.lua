@@ -105,13 +105,14 @@ function pages.cluster(input, settings)
   local now = core.now()
   if now >= cached.expires then
     local status, events = input[1], {}
-    for i, event in ipairs(input[2]) do
+    -- The events of a waiting host are those of its scratch directory.
+    for i, event in ipairs(status.role ~= "waiting" and input[2] or {}) do
       events[i] = { time_us = event[1], level = LEVELS[event[2]],
         term = event[3], text = event[4] }
     end
     cached.text = json.encode { id = status.id, cluster_name = status.name,
       clock_us = now, members = member_rows(status, settings),
-      events = events } .. "\n"
+      events = events, waiting_for = status.waiting_for } .. "\n"
     cached.expires = core.now() + CACHE_US
   end
   return cached.text

@@ -5,11 +5,11 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local core = require "raft.core"
-local driver = require "raft.chaos.driver"
+local installed = require "spec.real.installed"
 local process = require "spec.real.process"
 
 local it_with_links = require("raft.chaos.hosts").obstacle() and pending or it
-local it_with_redis = pcall(driver.load, "redis") and it or pending
+local it_with_redis = installed("redis") and it or pending
 
 local HEAD = [[
 local PYTHON, ECHO, LONG = "/usr/bin/python3", %q, { timeout = "60s" }

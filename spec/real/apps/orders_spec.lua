@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local driver = require "raft.chaos.driver"
+local installed = require "spec.real.installed"
 local input = require "raft.support.input"
 local user = require "spec.real.supervisor.user"
 
@@ -20,7 +20,7 @@ local MISTAKES = { { "retry", "api>store reset", "REPEATED" },
 local function it_with(store)
   if require("raft.chaos.hosts").obstacle() then
     return pending
-  elseif store == "postgres" and not (pcall(driver.load, store)
+  elseif store == "postgres" and not (installed(store)
          and Cluster.sh(user.PYTHON .. " -c 'import psycopg2'") == 0) then
     return pending
   end

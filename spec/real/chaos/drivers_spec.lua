@@ -7,6 +7,7 @@ local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local driver = require "raft.chaos.driver"
+local installed = require "spec.real.installed"
 local elections = require("raft.chaos.service.elected").elections
 local raft = require "raft"
 local readiness = require "raft.chaos.service.readiness"
@@ -14,7 +15,7 @@ local service_cluster = require "raft.chaos.service.cluster"
 local user = require "spec.real.supervisor.user"
 
 local function it_with(name)
-  return pcall(driver.load, name) and it or pending
+  return installed(name) and it or pending
 end
 
 describe("a driver #once", function()

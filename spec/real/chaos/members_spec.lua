@@ -5,7 +5,7 @@
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local core = require "raft.core"
-local driver = require "raft.chaos.driver"
+local installed = require "spec.real.installed"
 local enough = require "spec.real.enough"
 local raft = require "raft"
 local recovery = require("raft.chaos.service.readiness").recovery
@@ -218,7 +218,7 @@ for request in map(json.loads, sys.stdin):
     assert.matches("member 2 has ended", result.violation.text)
   end)
 
-  local it_with_etcd = pcall(driver.load, "etcd") and it or pending
+  local it_with_etcd = installed("etcd") and it or pending
 
   it_with_etcd("#full replaces members of etcd", function()
     local code, said = user.run(runs, user.ROOT

@@ -133,6 +133,7 @@ describe("hosts with the option peers", function ()
     assert.equal("not_leader", select(3, site:ask(nil, "query",
       { { "get", "x" }, "stale" })))
     assert.is_true(site:status(site:leader()).members[4].joining)
+    assert.equal(0, site:status(4).recent_queries.failed)
     assert.matches("learner +joining", (select(2, Cluster.sh(Cluster.COMMAND
       .. " members --dir " .. site:dir_of(1)))))
     site:await "1 2 3 4"
@@ -192,6 +193,21 @@ describe("hosts with the option peers", function ()
     assert.is_nil(node)
     assert.matches("give an empty directory", message)
     assert.equal("mine", Site.read(own))
+  end)
+
+  it("tell a host with an older copy to empty it #all", function ()
+    local dir = site:dir_of(3)
+    site:found()
+    site:stop(3)
+    Cluster.sh(("cp -a %s %s.old"):format(dir, dir))
+    assert(site:run(3))
+    site:stop(2)
+    assert(site:client_of(1):propose { "set", "x", 2 })
+    site:stop(3)
+    Cluster.sh(("rm -r %s && mv %s.old %s"):format(dir, dir, dir))
+    local node, message = site:run(3)
+    assert.matches("empty it to join under a new id",
+      node and select(2, site:fate(3)) or message)
   end)
 
   it("found a cluster in the loop of a host program", function ()

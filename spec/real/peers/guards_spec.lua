@@ -102,6 +102,17 @@ describe("a host with the option peers", function ()
     site:await "1 2 4"
   end)
 
+  it("joins at its next start, even if it was not closed #all", function ()
+    site:found()
+    site:stop(3)
+    assert(site:admin():set { voters = { 1, 2 } })
+    assert(site:run(3))
+    assert.equal("removed", (site:fate(3)))
+    site.nodes[3].handle:close() -- as the end of the process does
+    assert(site:run(3))
+    site:await "1 2 4"
+  end)
+
   it("joins again in the same luaraft serve after a removal #all", function ()
     site:found()
     site:stop(3)

@@ -255,7 +255,12 @@ function show(view) {
   put(byId("source"), `luaraft cluster, seen from member ${view.id}`);
   byId("data").hidden = false;
   byId("data").className = "";
-  showSummary(view.members, leader);
+  if (view.waiting_for) {
+    put(byId("summary"), "This host has no log yet, and waits for its peers: "
+      + textOf(view.waiting_for), "error");
+  } else {
+    showSummary(view.members, leader);
+  }
   showTiles(view, leader);
   showMembers(view.members, leader);
   showEvents(view);
