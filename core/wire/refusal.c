@@ -20,7 +20,7 @@ int wire_refusal_encode (struct raft_buffer *out,
   status |= wire_value_unsigned (out, (uint64_t)-(int64_t)refusal->code);
   status |= wire_value_unsigned (out, refusal->cluster);
   status |= wire_value_unsigned (out, refusal->member);
-  status |= wire_value_string (out, why, strlen (why));
+  status |= wire_value_text (out, why);
   if (status != RAFT_OK) {
     out->size = start;
     return RAFT_ENOMEM;

@@ -76,7 +76,7 @@ void map_numbers (struct status_map *map, const char *key,
 
 void map_text (struct status_map *map, const char *key,
                       const char *text) {
-  map_add (map, key, wire_value_string (&map->values, text, strlen (text)));
+  map_add (map, key, wire_value_text (&map->values, text));
 }
 
 void map_hash (struct status_map *map, const char *key,

@@ -53,7 +53,7 @@ void replica_admin_pair (struct replica *replica,
                          uint64_t number) {
   struct raft_buffer *value = replica_answer_begin (replica);
   int status = wire_value_map (value, 1);
-  status |= wire_value_string (value, key, strlen (key));
+  status |= wire_value_text (value, key);
   status |= wire_value_unsigned (value, number);
   replica_admin_result (replica, caller, value,
                         status == RAFT_OK ? RAFT_OK : RAFT_ENOMEM);

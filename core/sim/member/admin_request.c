@@ -59,7 +59,7 @@ static int put_members (struct simulation *sim, struct raft_buffer *out,
     if ((set >> id & 1) != 0) {
       status |= wire_value_array (out, 2);
       status |= wire_value_unsigned (out, id);
-      status |= wire_value_string (out, address, strlen (address));
+      status |= wire_value_text (out, address);
     }
   }
   return status;
@@ -136,9 +136,9 @@ void sim_admin_set_self (struct sim_member *member, raft_id id, unsigned how) {
   (void)snprintf (address, sizeof address, "10.0.0.%u:%u", (unsigned)id, port);
   status = wire_value_array (&params, how == SIM_SELF_VOTER ? 2 : 3);
   status |= wire_value_unsigned (&params, id);
-  status |= wire_value_string (&params, word, strlen (word));
+  status |= wire_value_text (&params, word);
   if (how != SIM_SELF_VOTER) {
-    status |= wire_value_string (&params, address, strlen (address));
+    status |= wire_value_text (&params, address);
   }
   raft_assert (status == RAFT_OK);
   request_as (member, id, "set_self", &params);

@@ -36,7 +36,7 @@ struct http_stream {
 /* ---- asking the member -------------------------------------------------- */
 
 static bool add_text (struct raft_buffer *out, const char *text) {
-  return wire_value_string (out, text, strlen (text)) == RAFT_OK;
+  return wire_value_text (out, text) == RAFT_OK;
 }
 
 static bool add_optional (struct raft_buffer *out, const char *text) {
