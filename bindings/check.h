@@ -11,8 +11,6 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the function 'check', which creates a linearizability search, to the
 ** table on top of the stack. */
 void binding_check_open (lua_State *L);
@@ -33,7 +31,5 @@ int binding_check_push (lua_State *L, int options, uint32_t count,
 
 /* Returns the enum check_action named by the string at stack index 'index'. */
 int binding_check_action (lua_State *L, int index);
-
-RAFT_HIDDEN_END
 
 #endif

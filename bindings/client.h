@@ -12,14 +12,10 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds three functions to the table on top of the stack. 'client' creates a
 ** raft.client userdata, or returns nil, message, code. 'now' reads the
 ** monotonic clock, and 'wall' returns the time since 1970, both in
 ** microseconds. */
 void binding_client_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -13,8 +13,6 @@
 
 struct history;
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds two functions to the table on top of the stack. 'history' creates an
 ** empty raft.history userdata, and 'parse' parses one JSON or EDN value. */
 void binding_history_open (lua_State *L);
@@ -22,7 +20,5 @@ void binding_history_open (lua_State *L);
 /* Returns the history in the userdata at stack index 'index'. Raises an error
 ** if that value is not an open history. */
 const struct history *binding_history_get (lua_State *L, int index);
-
-RAFT_HIDDEN_END
 
 #endif

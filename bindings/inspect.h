@@ -8,12 +8,8 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the functions survey and survey_entry (see inspect.c) to the table on
 ** top of the stack. */
 void binding_inspect_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -11,13 +11,9 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the function 'read_json' to the table on top of the stack. It takes a
 ** text, and returns true and the value, or nil, a message and the position of
 ** the mistake, from 1. */
 void binding_json_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -12,12 +12,8 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the function 'parts' to the table on top of the stack. That function
 ** creates the userdata that splits a history by key. */
 void binding_parts_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -8,8 +8,6 @@
 #include "bindings/compat.h"
 #include "recover/recover.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the following functions to the table on top of the stack. On failure,
 ** they return nil, message, code.
 **
@@ -32,7 +30,5 @@ void binding_recover_open (lua_State *L);
 ** usable snapshot, or 0. 'configuration' is encoded as in a log entry. */
 void binding_survivor_push (lua_State *L,
                             const struct replica_survivor *survivor);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -9,12 +9,8 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the functions 'ask' and 'connection' (see request.c) to the table on top
 ** of the stack. */
 void binding_request_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

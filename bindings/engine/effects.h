@@ -11,8 +11,6 @@
 #include "bindings/value/field.h"
 #include "raft/raft.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes a list with one table per effect. The field 'kind' names the effect,
 ** such as "persist", and determines the other fields. */
 void raft_effects_push (lua_State *L, const struct raft_effect *effects,
@@ -25,7 +23,5 @@ void raft_status_push (lua_State *L, const struct raft_status *status);
 ** 'voters', 'outgoing' and 'learners'. */
 void raft_configuration_push (lua_State *L,
                               const struct raft_configuration *value);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -11,8 +11,6 @@
 
 struct raft;
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds two fields to the table on top of the stack: the function 'new', which
 ** creates a raft.engine userdata, and 'timings', a table of the engine's
 ** default timings in microseconds. */
@@ -20,7 +18,5 @@ void binding_engine_open (lua_State *L);
 /* Returns the engine in the userdata at stack index 1. Raises an error if the
 ** engine was closed or has failed an assertion. */
 struct raft *binding_engine_check (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

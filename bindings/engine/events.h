@@ -13,8 +13,6 @@
 #include "bindings/value/field.h"
 #include "raft/raft.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Converts the Lua table at 'index' to an event. The field 'kind' names the
 ** event, such as "propose", and determines which other fields are read. */
 void raft_event_read (lua_State *L, int index, struct raft_event *event);
@@ -30,7 +28,5 @@ void raft_options_read (lua_State *L, int index, struct raft_options *options,
 ** entries from index 4 up to the next run have term 2. */
 void raft_recovered_read (lua_State *L, int index,
                           struct raft_recovered *recovered);
-
-RAFT_HIDDEN_END
 
 #endif

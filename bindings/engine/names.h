@@ -11,15 +11,11 @@
 
 #include "bindings/value/field.h"
 
-RAFT_HIDDEN_BEGIN
-
 extern const struct field_words raft_words_entry;
 extern const struct field_words raft_words_message;
 extern const struct field_words raft_words_event;
 extern const struct field_words raft_words_effect;
 extern const struct field_words raft_words_read;
 extern const struct field_words raft_words_role;
-
-RAFT_HIDDEN_END
 
 #endif

@@ -13,8 +13,6 @@
 #include "bindings/compat.h"
 #include "wire/value.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Makes require take luaraft's modules from the compiled files. Pushes the Lua
 ** function that does so: search (module, chunk name?) -> function. It keeps the
 ** present package.path, and returns nothing if the caller must search. */
@@ -29,7 +27,5 @@ int machine_rewritten (lua_State *L);
 /* Makes a later call of that function quick. Any thread may call this. */
 void machine_cache_rewritten (struct wire_view text, const char *package_path,
                               uint64_t revision);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,14 +7,10 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes the table 'host', which gives the sandbox's Lua code access to the C
 ** functions of host.c. */
 void machine_host_push (lua_State *L, struct lua_machine *self);
 /* The Lua function hash (text) -> XXH3-64 as 16 hexadecimal digits. */
 int machine_hash_text (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

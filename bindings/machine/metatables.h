@@ -11,8 +11,6 @@
 #define MACHINE_REFUSED_COUNT 3
 #define MACHINE_REFUSED_MODE 2 /* the place of __mode among them, from 0 */
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields. */
 void machine_push_refused (lua_State *L);
 /* Notes that the machine's code has the metatable at the stack index 'at'. */
@@ -26,7 +24,5 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
 /* Calls machine_push_refused and machine_check_metatables. To be run through
 ** machine_protected_call. */
 void machine_body_check_metatables (lua_State *L, struct machine_job *job);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -15,15 +15,11 @@ struct machine_held {
   bool has_files; /* the machine has the method opened() */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* The protected call of MACHINE_OPEN. */
 void machine_body_open (lua_State *L, struct machine_job *job);
 /* Returns what the machine's opened() method reports, or zeros if there is no
 ** such method. This function may raise a Lua error, so the caller must be
 ** inside a protected call. */
 struct machine_held machine_read_held (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

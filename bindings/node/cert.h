@@ -9,11 +9,7 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the functions cert_… to the table on top of the stack. */
 void binding_cert_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -22,8 +22,6 @@ struct node_init_options {
   struct raft_limits limits;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the functions node_* (see node.c) and await_stderr to the table on top
 ** of the stack. */
 void binding_node_open (lua_State *L);
@@ -68,7 +66,5 @@ void binding_node_read_http (lua_State *L, int index,
 /* Creates the HTTP page renderer (pages.c) from the settings at 'index'. The
 ** caller must free *pages, even if this function raises an error. */
 void binding_node_pages (lua_State *L, int index, struct real_pages **pages);
-
-RAFT_HIDDEN_END
 
 #endif

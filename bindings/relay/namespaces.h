@@ -27,8 +27,6 @@ struct namespaces {
   const char *failed; /* the step that has failed, as a string literal */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Creates the hosts 0 to 'last', and moves the calling thread to host 0. A
 ** process without the right to do so first enters a user namespace, in which it
 ** keeps its user and group. Returns 0 or an errno value. In both cases the
@@ -38,7 +36,5 @@ int namespaces_open (struct namespaces *self, int last);
 /* Closes all descriptors. The thread returns to its former namespace, unless it
 ** has entered a user namespace, which no process can leave. */
 void namespaces_close (struct namespaces *self);
-
-RAFT_HIDDEN_END
 
 #endif

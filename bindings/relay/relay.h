@@ -8,11 +8,7 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the table "relay" to the table on top of the stack. */
 void binding_relay_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -17,8 +17,6 @@ struct ring {
   size_t next;  /* the frame of the next packet */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Opens the socket, without close-on-exec. Returns 0 or an errno value. The
 ** caller closes *file in both cases, unless it is -1. */
 int ring_open_socket (int *file);
@@ -34,7 +32,5 @@ size_t ring_receive (struct ring *self, char packet[RING_FRAME_BYTES],
 /* Sends a packet to the Ethernet address 'to', or loses it. */
 void ring_send (const struct ring *self, int index, const char *to,
                 const char *packet, size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

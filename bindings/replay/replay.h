@@ -27,12 +27,8 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the function 'replay', which creates the userdata, to the table on top
 ** of the stack. */
 void binding_replay_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

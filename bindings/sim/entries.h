@@ -20,8 +20,6 @@ struct kept_entries {
   struct raft_buffer bytes; /* their payloads and callers */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void kept_entries_init (struct kept_entries *kept);
 void kept_entries_free (struct kept_entries *kept);
 /* Notes a request that a machine is about to perform. 'now' counts from the
@@ -32,7 +30,5 @@ void kept_entries_add (struct kept_entries *kept,
 void kept_entries_switch (struct kept_entries *kept, raft_index proposed);
 /* Pushes a list of raft.story.Entry, which is empty unless all were kept. */
 void kept_entries_push (lua_State *L, const struct kept_entries *kept);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -8,8 +8,6 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes a table that describes a file, without following a last link unless
 ** 'follows' is set. Returns 0, or an errno value and pushes nothing. */
 int files_push (lua_State *L, const char *path, bool follows);
@@ -20,7 +18,5 @@ int files_push_open (lua_State *L, int thread, int fd);
 
 /* Adds the functions of files.c to the table on top of the stack. */
 void files_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -38,15 +38,11 @@ struct filter_rule {
   uint32_t value;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Installs the filter in this process and its future children. Returns the
 ** descriptor on which their calls arrive, or -1 and errno. */
 int filter_install (struct filter_options options);
 
 /* Returns the rule that can stop a call, or NULL, as for another ABI. */
 const struct filter_rule *filter_rule_of (const struct seccomp_data *call);
-
-RAFT_HIDDEN_END
 
 #endif

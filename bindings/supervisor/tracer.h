@@ -8,8 +8,6 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Traces a child, and all threads and processes that it starts, if that is of
 ** use. Returns whether it does. */
 bool tracer_seize (int program, bool with_clock);
@@ -20,7 +18,5 @@ bool tracer_continue (int thread, int status, bool with_clock);
 
 /* Adds interrupt to the table on top of the stack. */
 void tracer_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

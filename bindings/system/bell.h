@@ -9,8 +9,6 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the function bell (other) to the table on top of the stack. It returns a
 ** bell, or nil if no descriptor is left. If the descriptor 'other' is given,
 ** the bell is also readable while that one is, and outlives it.
@@ -20,7 +18,5 @@ RAFT_HIDDEN_BEGIN
 **   bell:clear ()  undoes all rings
 **   bell:close () */
 void binding_bell_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

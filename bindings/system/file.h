@@ -9,15 +9,11 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the file_* functions (see file.c) to the table on top of the stack. */
 void binding_file_open (lua_State *L);
 /* Opens /dev/null on any of descriptors 0, 1 and 2 that are closed. Otherwise
 ** the next sockets and files that the process opens would get these numbers.
 ** Log output would then be written into them, and libuv would abort. */
 void binding_open_standard_files (void);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -12,11 +12,7 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the table 'posix' to the table on top of the stack. */
 void binding_posix_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -9,15 +9,11 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds socket_connect and socket_listen to the table on top of the stack. */
 void binding_socket_open (lua_State *L);
 
 /* Pushes the results of socket_listen for the arguments 1 and 2. Returns the
 ** listener's descriptor, or NULL. A caller that takes it over sets it to -1. */
 int *binding_socket_listen (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

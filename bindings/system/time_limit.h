@@ -20,8 +20,6 @@ struct timed_turn {
   int patience; /* multiplies the limit on processor time */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds two Lua functions to the table on top of the stack.
 **
 ** patience (seconds) limits the processor time of one uninterrupted run of user
@@ -42,7 +40,5 @@ void binding_time_limit_check (lua_State *L);
 ** It skips luaraft's own Lua files, whose names begin with 'prefix'. Returns
 ** false if there is no such frame. */
 bool binding_find_user_line (lua_State *L, const char *prefix, lua_Debug *at);
-
-RAFT_HIDDEN_END
 
 #endif

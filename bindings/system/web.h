@@ -19,11 +19,7 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds web_listen to the table on top of the stack. */
 void binding_web_open (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

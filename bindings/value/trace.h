@@ -9,13 +9,9 @@
 #include "base/trace.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes a trace record as a table with its time, member, term, kind and level.
 ** The values that depend on the kind are in the nested table 'fields'. Times
 ** are microseconds of the monotonic clock. */
 void binding_trace_push (lua_State *L, const struct raft_trace *trace);
-
-RAFT_HIDDEN_END
 
 #endif

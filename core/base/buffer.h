@@ -21,8 +21,6 @@ struct raft_buffer {
   size_t capacity;
 };
 
-RAFT_HIDDEN_BEGIN
-
 static inline void raft_buffer_init (struct raft_buffer *buffer,
                                      struct raft_memory *memory) {
   buffer->memory = memory;
@@ -61,7 +59,5 @@ static inline int raft_buffer_append (struct raft_buffer *buffer,
 /* Removes the first 'size' bytes, which must exist, and moves the remaining
 ** ones to the front. */
 void raft_buffer_consume (struct raft_buffer *buffer, size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -8,8 +8,6 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the XXH3-64 of 'size' bytes with 'salt' as its seed. A salt of 0
 ** gives the standard, unseeded XXH3-64. */
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt);
@@ -27,7 +25,5 @@ static inline uint64_t raft_mix (uint64_t value) {
   value = (value ^ value >> 27) * 0x94d049bb133111ebu;
   return value ^ value >> 31;
 }
-
-RAFT_HIDDEN_END
 
 #endif

@@ -26,8 +26,6 @@ struct raft_chunk {
   size_t used;              /* bytes of 'block' that are allocated */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void raft_chunk_init (struct raft_chunk *chunk, struct raft_memory *memory);
 void raft_chunk_free (struct raft_chunk *chunk); /* the chunk stays usable */
 
@@ -36,7 +34,5 @@ void raft_chunk_free (struct raft_chunk *chunk); /* the chunk stays usable */
 ** Errors: RAFT_ENOMEM. */
 int raft_chunk_copy (struct raft_chunk *chunk, const void *data, size_t size,
                      struct raft_slice *slice);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -18,10 +18,6 @@ struct raft_durations {
   uint64_t longest; /* in microseconds */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void raft_durations_add (struct raft_durations *durations, raft_time took);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -66,8 +66,6 @@ enum {
 #undef X
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the short name of a code, such as "not_leader". Returns "ok" for 0
 ** and "unknown_code" for a number that is not in the table. Never NULL. */
 const char *raft_error_name (int code);
@@ -100,7 +98,5 @@ int raft_fail (struct raft_detail *detail, int code, const char *format, ...)
 
 /* Removes an incomplete UTF-8 character from the end of a truncated text. */
 void raft_trim_character (char *text);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -44,8 +44,6 @@ struct raft_arena {
   size_t spare_bytes;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* An allocator that calls malloc, realloc and free directly. It is used for
 ** memory that belongs to no member. */
 extern struct raft_memory raft_memory_plain;
@@ -103,7 +101,5 @@ void raft_arena_init (struct raft_arena *arena);
 ** released, because the arena keeps released blocks for reuse and would
 ** otherwise leak them. */
 void raft_arena_clear (struct raft_arena *arena);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -30,8 +30,6 @@
   ((expression) ? (void)0                                        \
                 : raft_panic (#expression, __FILE_NAME__, __LINE__))
 
-RAFT_HIDDEN_BEGIN
-
 /* The point to which a failed assertion jumps. The struct lives on the stack of
 ** the function that calls setjmp. */
 struct raft_guard {
@@ -51,7 +49,5 @@ void raft_guard_leave (struct raft_guard *guard);
 ** or aborts if there is none. Never returns. */
 void raft_panic (const char *expression, const char *file, int line)
   __attribute__ ((cold, noreturn));
-
-RAFT_HIDDEN_END
 
 #endif

@@ -31,8 +31,6 @@ struct raft_pool {
 
 #define RAFT_POOL_NONE UINT32_MAX
 
-RAFT_HIDDEN_BEGIN
-
 void raft_pool_init (struct raft_pool *pool, struct raft_memory *memory);
 void raft_pool_free (struct raft_pool *pool); /* the pool remains usable */
 
@@ -45,7 +43,5 @@ int raft_pool_add (struct raft_pool *pool, const void *data, size_t size,
 /* Returns the string with this number. */
 const struct raft_pool_entry *raft_pool_get (const struct raft_pool *pool,
                                              uint32_t number);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -27,8 +27,6 @@ struct raft_slice {
   size_t size;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Allocates a block of 'size' uninitialised bytes with one owner. Returns NULL
 ** if out of memory. */
 struct raft_block *raft_block_new (struct raft_memory *memory, size_t size);
@@ -89,7 +87,5 @@ static inline void raft_slice_release (struct raft_slice *slice) {
   slice->data = NULL;
   slice->size = 0;
 }
-
-RAFT_HIDDEN_END
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** types.h - the basic number types of Raft, and symbol visibility.
+** types.h - the basic number types of Raft.
 **
 ** Invariant: ids, terms, indexes and times stay below 2^53, so that every Lua
 ** version and LuaJIT can represent them exactly. */
@@ -11,13 +11,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-/* The Lua module exports only its luaopen_* functions, because another library
-** with the same symbols (Debian's libraft) may be loaded into the process. Each
-** header in core/ therefore encloses its declarations in these two macros. This
-** works without the compiler flag -fvisibility=hidden. */
-#define RAFT_HIDDEN_BEGIN _Pragma("GCC visibility push(hidden)")
-#define RAFT_HIDDEN_END _Pragma("GCC visibility pop")
 
 typedef uint64_t raft_id;    /* a member, from 1; 0: none */
 typedef uint64_t raft_term;  /* from 1; 0: before the first term */

@@ -46,8 +46,6 @@ struct memo {
   size_t words;              /* number of words in a configuration */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 
@@ -59,7 +57,5 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
 int memo_add (struct memo *memo, const uint64_t *words,
               const struct memo_entry *parent, uint32_t operation,
               struct memo_entry **entry);
-
-RAFT_HIDDEN_END
 
 #endif

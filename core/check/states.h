@@ -36,8 +36,6 @@ struct states {
   size_t step_places;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void states_init (struct states *states, struct raft_memory *memory);
 
 /* Interns a state, and sets *number to the number that identifies it. Returns
@@ -67,7 +65,5 @@ int states_step (struct states *states,
 ** CHECK_WRITE, the two states must be equal. */
 bool states_may_become (const struct states *states, uint32_t state,
                         uint32_t later, enum check_action kind);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -17,8 +17,6 @@
 
 #include "check/configuration.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* For each value that an operation observes in a register, records the event
 ** after which no operation can observe that value any more. Call this function
 ** after plan_finish, and before the functions below. Returns RAFT_OK or
@@ -38,7 +36,5 @@ int visible_merge_state (struct configuration *configuration,
 ** the next event; that operation must act on 'component'. */
 bool visible_read_is_impossible (const struct configuration *configuration,
                                  uint32_t component, uint32_t waiting);
-
-RAFT_HIDDEN_END
 
 #endif

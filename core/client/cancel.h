@@ -7,8 +7,6 @@
 
 #include "client/client.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* The cancelled calls that one endpoint has yet to hear of (cancel.c). */
 struct client_cancels {
   unsigned endpoint;
@@ -28,7 +26,5 @@ void client_cancels_on_leave (struct client *client, unsigned endpoint);
 void client_cancels_on_late (struct client *client, unsigned endpoint);
 /* Called when a member has answered 'overloaded'. */
 void client_cancels_on_full (struct client *client, unsigned endpoint);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,12 +7,8 @@
 
 #include "client/client.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Handles a connection that ended because a certificate was refused. Implements
 ** client_on_denied. */
 void client_deny (struct client *client, unsigned endpoint, const char *reason);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -27,8 +27,6 @@ struct client_forward {
   raft_time probe_at; /* when the leader is dialled again */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Called when the endpoint 'follower' redirects to the endpoint 'leader'. */
 void client_forward_on_redirect (struct client *client, unsigned follower,
                                  unsigned leader, raft_id member);
@@ -44,7 +42,5 @@ void client_forward_end (struct client *client);
 /* Makes the leader the target once it is reachable. Returns false while
 ** requests must wait for the follower's last commands. */
 bool client_forward_maybe_return (struct client *client);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -93,8 +93,6 @@ struct client {
   struct raft_block *spare[CLIENT_SLOTS];
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- client.c --------------------------------------------------------- */
 void client_enter (struct client *client);
 void client_leave (struct client *client);
@@ -247,7 +245,5 @@ void client_unreachable (struct client *client, struct client_call *request);
 /* ---- answer.c --------------------------------------------------------- */
 void client_on_answer (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "client/client.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Counts a call that was just started, and queues it if its lane is paced. */
 void client_lane_enter (struct client *client, struct client_call *call);
 /* Called before a call leaves its list because it has finished. */
@@ -19,7 +17,5 @@ void client_lanes_advance (struct client *client);
 static inline bool client_is_queued (const struct client_call *call) {
   return call->place == CLIENT_QUEUED || call->place == CLIENT_QUEUED_URGENT;
 }
-
-RAFT_HIDDEN_END
 
 #endif

@@ -17,8 +17,6 @@
 /* The status_due of a connection on which the member has denied the status. */
 #define CLIENT_STATUS_DENIED RAFT_TIME_MAX
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the endpoint with this address, which becomes the newest. In a full
 ** table, it replaces the oldest learned one. Returns CLIENT_NO_ENDPOINT if the
 ** address is invalid, or if all endpoints are in use. */
@@ -40,7 +38,5 @@ void client_pass_on_denial (struct client *client, unsigned endpoint);
 void client_meet (struct client *client, unsigned endpoint);
 /* Returns whether a request waits for a response from this endpoint. */
 bool client_awaits (const struct client *client, unsigned endpoint);
-
-RAFT_HIDDEN_END
 
 #endif

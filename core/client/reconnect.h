@@ -14,8 +14,6 @@
 /* A kind of call is an enum wire_read, or this. */
 #define CLIENT_WRITES (WIRE_READ_FOLLOWER + 1)
 
-RAFT_HIDDEN_BEGIN
-
 unsigned client_kind_of (const struct client_call *request);
 void client_on_served (struct client *client, unsigned kind);
 /* Called when the member at this endpoint cannot serve this kind of call. */
@@ -29,7 +27,5 @@ bool client_leave_silent (struct client *client, unsigned endpoint);
 bool client_finish_leaving (struct client *client, unsigned endpoint);
 /* Closes the parked connections that no call needs any more. */
 void client_close_parked (struct client *client);
-
-RAFT_HIDDEN_END
 
 #endif

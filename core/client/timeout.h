@@ -26,8 +26,6 @@
 ** the error of an earlier attempt. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether the connection may be closed. It must stay open if it carries
 ** a request that cannot be sent again, whose response may still arrive. */
 bool client_may_hang_up (const struct client *client, unsigned endpoint);
@@ -38,7 +36,5 @@ raft_time client_silence_end (const struct client *client,
 /* Returns the time at which a sent request reaches its deadline or its
 ** connection has to be checked for silence, whichever is earlier. */
 raft_time client_sent_due (const struct client_call *request);
-
-RAFT_HIDDEN_END
 
 #endif

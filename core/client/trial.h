@@ -24,8 +24,6 @@ struct client_trial {
   raft_time next_at; /* hints start no other trial before this time */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Called when a member says that it is slow. */
 void client_trial_on_hint (struct client *client, unsigned endpoint);
 /* Called when a read that any member can answer has been sent. */
@@ -34,7 +32,5 @@ void client_trial_on_read (struct client *client,
 void client_trial_on_answer (struct client *client, unsigned endpoint,
                              const struct wire_rpc *rpc);
 void client_trial_end (struct client *client);
-
-RAFT_HIDDEN_END
 
 #endif

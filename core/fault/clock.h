@@ -22,8 +22,6 @@ struct fault_clock {
   raft_time ours;         /* time of this clock when 'ppm' was set */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* 'below' must stay valid as long as 'clock' is used. */
 void fault_clock_init (struct fault_clock *clock, struct port_clock *below);
 /* Moves the wall clock forwards or backwards. */
@@ -31,7 +29,5 @@ void fault_clock_jump (struct fault_clock *clock, int64_t by_us);
 /* Sets the drift of the monotonic clock, limited to FAULT_CLOCK_PPM_MAX in
 ** either direction. */
 void fault_clock_drift (struct fault_clock *clock, int64_t ppm);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -23,8 +23,6 @@
 
 struct fault_disk;
 
-RAFT_HIDDEN_BEGIN
-
 /* 'below' and 'clock' must stay valid until fault_disk_free. Returns NULL when
 ** out of memory. */
 struct fault_disk *fault_disk_new (struct port_fs *below,
@@ -55,7 +53,5 @@ void fault_disk_on_sync_failed (struct fault_disk *fault,
 ** delayed requests; RAFT_TIME_MAX: never. */
 raft_time fault_disk_deadline (const struct fault_disk *fault);
 void fault_disk_on_time (struct fault_disk *fault);
-
-RAFT_HIDDEN_END
 
 #endif

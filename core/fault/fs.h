@@ -21,8 +21,6 @@
 
 struct fault_fs;
 
-RAFT_HIDDEN_BEGIN
-
 /* 'below' must stay valid until fault_fs_free. Returns NULL when out of
 ** memory. */
 struct fault_fs *fault_fs_new (struct port_fs *below);
@@ -60,7 +58,5 @@ void fault_fs_write_held (struct fault_fs *fault, uint64_t bits,
 /* Returns the number of bytes that wait in memory for a sync. Writes whose sync
 ** has failed do not count. */
 uint64_t fault_fs_held (const struct fault_fs *fault);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -48,8 +48,6 @@ struct held {
   uint64_t bytes;              /* total size of writes that await a sync */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Allocates zeroed memory. Never returns NULL. */
 void *held_need (size_t size);
 void held_free (struct held *held);
@@ -85,7 +83,5 @@ uint64_t held_settle (struct held_file *file);
 /* Returns the size of a file including its held writes. 'size' is its size on
 ** the underlying disk. 'file' may be NULL. */
 uint64_t held_end (const struct held_file *file, uint64_t size);
-
-RAFT_HIDDEN_END
 
 #endif

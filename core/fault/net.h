@@ -43,8 +43,6 @@
 
 struct fault_net;
 
-RAFT_HIDDEN_BEGIN
-
 /* 'below' and 'clock' must stay valid until fault_net_free. The wrapper calls
 ** 'is_exempt' for each reply to a client, and injects no faults into the reply
 ** if the result is true. Returns NULL when out of memory. */
@@ -83,7 +81,5 @@ int fault_net_set (struct fault_net *fault, const char *name,
 ** messages that are due; RAFT_TIME_MAX: never. */
 raft_time fault_net_deadline (const struct fault_net *fault);
 void fault_net_on_time (struct fault_net *fault);
-
-RAFT_HIDDEN_END
 
 #endif

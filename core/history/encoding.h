@@ -21,8 +21,6 @@ struct encoding {
   enum { ENDS_UNKNOWN, ENDS_USUAL, ENDS_RETURN } ends;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Converts the next bytes of a file, and appends them to 'text'. 'encoding'
 ** must be zeroed before the first call. 'is_last' is true for the last bytes of
 ** the file.
@@ -32,7 +30,5 @@ int encoding_read (struct encoding *encoding, const uint8_t *data, size_t size,
 
 /* Appends a code point as UTF-8. Errors: RAFT_ENOMEM. */
 int encoding_put (struct raft_buffer *text, uint32_t point);
-
-RAFT_HIDDEN_END
 
 #endif

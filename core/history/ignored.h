@@ -51,8 +51,6 @@ struct ignored {
   bool has_output;                          /* a read has returned a value */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Sets *number to the number of a field's name, or to IGNORED_MAX if there are
 ** too many names. Errors: as raft_pool_add. */
 int ignored_name (struct ignored *ignored, const void *name, size_t size,
@@ -61,7 +59,5 @@ int ignored_name (struct ignored *ignored, const void *name, size_t size,
 /* Records an event and its ignored fields. */
 void ignored_note (struct ignored *ignored, const struct ignored_event *event,
                    const struct ignored_set *set);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -58,8 +58,6 @@ struct parse {
   struct raft_detail detail;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void parse_init (struct parse *parse, struct raft_buffer *out,
                  int64_t integer_max);
 void parse_free (struct parse *parse);
@@ -113,7 +111,5 @@ int parse_edn_space (struct parse *parse, unsigned depth);
 
 /* Returns whether a byte ends an EDN number, keyword or symbol. */
 bool parse_edn_ends_word (uint8_t byte);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -43,8 +43,6 @@ struct reader {
   uint32_t line;     /* from 1; after an error, the line of the mistake */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Prepares to read events into 'history', which must be empty. 'integer_max' is
 ** the largest integer that the caller can represent exactly. */
 void reader_init (struct reader *reader, struct history *history,
@@ -88,7 +86,5 @@ int reader_read_line (struct reader *reader);
 ** field "message" as a line of a plain log. */
 int reader_read_record (struct reader *reader,
                         const struct reader_event *record);
-
-RAFT_HIDDEN_END
 
 #endif

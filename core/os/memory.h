@@ -7,8 +7,6 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns how many more bytes this process may use according to the kernel and
 ** its cgroup limits, or UINT64_MAX if unknown. 'root' is the directory that
 ** contains proc/ and sys/; pass "" for the real ones. */
@@ -16,7 +14,5 @@ uint64_t os_spare_memory (const char *root);
 /* Returns the free memory of malloc to the system. This takes time by the
 ** amount of that memory, in the whole process. */
 void os_trim_memory (void);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -28,8 +28,6 @@ struct raft_idle {
   uint64_t last_round;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Called after each event. Ends idleness if the event brings work or suggests
 ** that a member has failed. */
 void raft_idle_after_event (struct raft *raft, const struct raft_event *event);
@@ -62,7 +60,5 @@ raft_time raft_silence_us (const struct raft *raft,
 /* Returns whether the follower was silent for less than check_quorum_us. */
 bool raft_responds (const struct raft *raft,
                     const struct raft_progress *progress);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -9,8 +9,6 @@
 
 struct raft;
 
-RAFT_HIDDEN_BEGIN
-
 /* Blocks voting for 'lease_us', as a leader's AppendEntries has requested. */
 void raft_lease_acknowledge (struct raft *raft, raft_time lease_us);
 /* Blocks voting for one lease duration. Called when a member starts, since it
@@ -23,7 +21,5 @@ void raft_lease_on_result (struct raft *raft, struct raft_progress *progress,
                            uint64_t round);
 /* Returns whether this member holds a lease, so that no other can be leader. */
 bool raft_lease_is_valid (const struct raft *raft);
-
-RAFT_HIDDEN_END
 
 #endif

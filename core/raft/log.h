@@ -58,8 +58,6 @@ struct raft_log {
   uint64_t ticket_done;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Initialises the log with the recovered state. Errors: RAFT_ENOMEM. */
 int raft_log_init (struct raft_log *log, struct raft_memory *memory,
                    const struct raft_recovered *recovered);
@@ -135,7 +133,5 @@ void raft_log_compact_with_term (struct raft_log *log, raft_index index,
 /* Replaces the whole log by a snapshot whose last entry has this index and
 ** term. The next entry gets the index 'index' + 1. */
 void raft_log_reset (struct raft_log *log, raft_index index, raft_term term);
-
-RAFT_HIDDEN_END
 
 #endif

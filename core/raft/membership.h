@@ -22,8 +22,6 @@ struct raft_membership {
   raft_index previous_index; /* 0: none */
 };
 
-RAFT_HIDDEN_BEGIN
-
 bool raft_id_set_has (const struct raft_id_set *set, raft_id id);
 /* Returns whether the set is sorted, without duplicates and without id 0. */
 bool raft_id_set_is_valid (const struct raft_id_set *set);
@@ -66,7 +64,5 @@ uint32_t raft_id_set_difference (const struct raft_id_set *one,
                                  const struct raft_id_set *other);
 bool raft_id_set_equals (const struct raft_id_set *one,
                          const struct raft_id_set *other);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -42,8 +42,6 @@ enum raft_need {
   RAFT_NEED_ALL   /* the term, the vote and all log entries */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Reserves memory for the effects of one step. 'reads' is the maximum number of
 ** read requests that the step's event brings. Errors: RAFT_ENOMEM. */
 int raft_outbox_reserve (struct raft *raft, size_t reads);
@@ -65,8 +63,6 @@ void raft_outbox_persist (struct raft *raft);
 ** options.trace_levels disables records of this kind. */
 struct raft_trace *raft_outbox_trace (struct raft *raft,
                                       enum raft_trace_kind kind);
-
-RAFT_HIDDEN_END
 
 /* The fields are assigned one by one, not with memcpy, so that the compiler can
 ** optimise away the caller's temporary array. */

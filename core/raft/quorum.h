@@ -14,8 +14,6 @@
 
 enum raft_vote_outcome { RAFT_VOTE_PENDING, RAFT_VOTE_WON, RAFT_VOTE_LOST };
 
-RAFT_HIDDEN_BEGIN
-
 /* Inserts 'value' into an ascending array that has 'count' elements so far.
 ** This is a step of insertion sort without a branch that depends on the
 ** values, which is the fastest way to sort so few elements. */
@@ -44,7 +42,5 @@ uint64_t raft_quorum_reached (const uint64_t *reached, uint32_t count);
 ** joint configuration. */
 enum raft_vote_outcome raft_quorum_vote (uint32_t granted, uint32_t refused,
                                          uint32_t count);
-
-RAFT_HIDDEN_END
 
 #endif

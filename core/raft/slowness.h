@@ -46,8 +46,6 @@ struct raft_slowness {
   struct raft_gauge gauges[RAFT_GAUGES];
 };
 
-RAFT_HIDDEN_BEGIN
-
 raft_time raft_slowness_deadline (const struct raft *raft);
 void raft_slowness_on_time (struct raft *raft);
 void raft_slowness_on_work (struct raft *raft);
@@ -70,7 +68,5 @@ void raft_slowness_on_election (struct raft *raft, raft_term term);
 void raft_slowness_end_loan (struct raft *raft);
 /* Asks the leader to return lent leadership, if the time has come. */
 void raft_slowness_maybe_recall (struct raft *raft);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "raft/progress.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether 'one' is preferred to 'other' as the next leader. */
 bool raft_is_preferred (const struct raft *raft,
                         const struct raft_progress *one,
@@ -21,7 +19,5 @@ bool raft_knows_better_candidate (const struct raft *raft);
 /* Returns whether this pre-candidate should withdraw in favour of the sender of
 ** the pre-vote request 'm'. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m);
-
-RAFT_HIDDEN_END
 
 #endif

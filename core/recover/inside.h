@@ -74,8 +74,6 @@ struct recover_job {
   bool is_complete;           /* the last entry is written */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- recover.c --------------------------------------------------------- */
 
 /* Records an error, unless an earlier error is already recorded. */
@@ -125,7 +123,5 @@ void recover_log_options (struct recover_job *job, struct wal_options *options);
 /* Opens the log of the new directory, copies the snapshot and then the entries
 ** into that directory, and finally calls recover_end. */
 void recover_open_log (struct recover_job *job);
-
-RAFT_HIDDEN_END
 
 #endif

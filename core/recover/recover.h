@@ -95,8 +95,6 @@ struct replica_recover_options {
                 const struct raft_detail *detail);
 };
 
-RAFT_HIDDEN_BEGIN
-
 struct recover_job;
 
 /* Starts the recovery, which ends by calling options->done. Sets *job to a
@@ -108,7 +106,5 @@ int replica_recover (struct recover_job **job,
 ** once it is certain that none of the recovery's pending disk requests will
 ** complete. NULL is ignored. */
 void replica_recover_free (struct recover_job *job);
-
-RAFT_HIDDEN_END
 
 #endif

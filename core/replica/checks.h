@@ -7,8 +7,6 @@
 
 #include "replica/replica.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the position of the log's last durable write (wal/wal.h). */
 struct wal_position replica_position (const struct replica *replica);
 /* Returns whether the member has just started, and ignores Raft messages
@@ -20,7 +18,5 @@ bool replica_next_parked (const struct replica *replica, uint32_t *slot,
 /* On the leader of a new cluster: returns the voter to which it tries to hand
 ** over, because a majority runs that voter's code. Otherwise returns 0. */
 raft_id replica_first_successor (const struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

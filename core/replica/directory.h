@@ -9,8 +9,6 @@
 #include "wal/wal.h"
 #include "wire/configuration.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Creates the directory of member 'id' of the cluster's initial configuration,
 ** 'value'. Always calls 'done' once. After a failure, 'done' receives the error
 ** and its explanation. Errors: RAFT_EINVALID, and those of wal_init. */
@@ -27,7 +25,5 @@ int replica_join (const struct wal_options *options, raft_id id,
                   struct raft_slice first,
                   void (*done) (void *owner, int status,
                                 const struct raft_detail *detail));
-
-RAFT_HIDDEN_END
 
 #endif

@@ -50,12 +50,8 @@ struct replica_past_news {
   raft_index last;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Fills in the record. Returns false if the member has never opened. */
 bool replica_get_past (const struct replica *replica,
                        struct replica_past *past);
-
-RAFT_HIDDEN_END
 
 #endif

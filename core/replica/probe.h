@@ -26,8 +26,6 @@ struct replica_probes {
   bool has_to_wake;      /* see replica_wake_soon */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Tells the engine how slow this member's disk and machine are, and sends the
 ** probes that are due. */
 void replica_probes_on_time (struct replica *replica);
@@ -40,7 +38,5 @@ void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe);
 /* Adds timeouts and clocks to the status page. */
 void replica_probes_map (const struct replica *replica, struct status_map *map);
-
-RAFT_HIDDEN_END
 
 #endif

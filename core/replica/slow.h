@@ -9,8 +9,6 @@
 
 struct replica;
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether to cancel this QUERY, which has been running for 'ran_us'. */
 bool replica_should_cancel (const struct replica *replica,
                             const struct machine_request *query,
@@ -23,7 +21,5 @@ void replica_warn_of_call (struct replica *replica,
 /* Returns whether the machine's state is not that of the applied index, because
 ** a query has spoiled it. */
 bool replica_is_spoiled (const struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,12 +7,8 @@
 
 #include "replica/common/status_map.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds the key "troubles" to a member's status, which must have all its other
 ** keys. 'wall' is the time in microseconds since 1970. */
 void replica_troubles_map (struct status_map *status, raft_time wall);
-
-RAFT_HIDDEN_END
 
 #endif

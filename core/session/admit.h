@@ -18,8 +18,6 @@
 
 #include "session/session.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the session number that a leader derives from 64 random bits. It has
 ** 14 digits: more than the indexes of earlier sessions, and no more than Lua
 ** 5.1 and lua-cjson print exactly. */
@@ -55,7 +53,5 @@ int replica_admit_again (struct session_table *table, uint64_t *agreed,
 ** machine version has lowered the limit, call this function until it returns
 ** 0. */
 uint64_t replica_session_expire_excess (struct session_table *table);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -37,8 +37,6 @@ struct session_slots {
   size_t count;  /* number of stored objects */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_slots_init (struct session_slots *slots,
                          struct raft_memory *memory);
 /* Frees the memory of the table. The table can be used again afterwards. */
@@ -55,7 +53,5 @@ void replica_slots_remove (struct session_slots *slots,
 ** The chain may also contain links with other hashes. */
 struct session_link *replica_slots_chain (const struct session_slots *slots,
                                           uint64_t hash);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -94,8 +94,6 @@ struct sim_queue {
   struct sim_event *slots[SIM_WHEEL_WORDS * 64];
 };
 
-RAFT_HIDDEN_BEGIN
-
 void sim_queue_init (struct sim_queue *queue);
 /* Frees the queued events, and those kept for reuse. */
 void sim_queue_free (struct sim_queue *queue);
@@ -124,7 +122,5 @@ struct sim_event *sim_queue_first (const struct sim_queue *queue);
 /* Removes and returns the next event if its time is 'end' or earlier. Otherwise
 ** returns NULL. */
 struct sim_event *sim_queue_pop (struct sim_queue *queue, raft_time end);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -14,8 +14,6 @@
 
 struct sim_client;
 
-RAFT_HIDDEN_BEGIN
-
 /* Starts the members (unless the option 'starts' is 0), the clients of the
 ** random workload and the random faults. */
 void sim_run_start (struct simulation *sim);
@@ -33,7 +31,5 @@ void sim_run_record_client (struct simulation *sim, bool has_session,
 bool sim_run_settle (struct simulation *sim);
 /* Runs all phases. Returns false when the run has a violation. */
 bool sim_run (struct simulation *sim);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -8,14 +8,10 @@
 
 #include "uv/disk.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Makes the subdirectory "replay-LAST", with the log and the snapshots before
 ** the entry 'first', and describes the outcome in *outcome. Does nothing if the
 ** subdirectory exists. Call this on the disk's thread. */
 void real_set_aside (struct real_disk *disk, raft_index first, raft_index last,
                      struct raft_detail *outcome);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -92,8 +92,6 @@ struct real_client {
   char what[200];            /* the failed assertion */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Initialises a client. 'caller' must be all zeros. After an error, call
 ** real_client_free to release what was allocated.
 ** Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EIO with an explanation in *detail
@@ -145,7 +143,5 @@ raft_time real_client_timeout (struct real_client *caller);
 void real_client_close (struct real_client *caller);
 /* Closes the client and frees everything except the struct itself. */
 void real_client_free (struct real_client *caller);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "uv/client.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns a new pending call, or NULL if memory runs out. */
 struct real_call *real_call_new (struct real_client *caller,
                                  raft_time deadline_us);
@@ -23,7 +21,5 @@ void real_call_withdraw (struct real_client *caller, struct real_call *call);
 void real_call_abandon (struct real_client *caller, int status,
                         const char *text, const char *cause);
 void real_call_free_all (struct real_client *caller);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -19,11 +19,7 @@ struct real_buffered_clock {
   size_t left;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void real_clock_init (struct port_clock *clock);
 void real_buffered_clock_init (struct real_buffered_clock *clock);
-
-RAFT_HIDDEN_END
 
 #endif

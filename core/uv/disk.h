@@ -74,8 +74,6 @@ struct real_disk_job {
   void (*perform) (struct real_disk *disk, struct real_disk_job *job);
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the error code for an errno value. */
 int real_disk_error (int number);
 
@@ -119,7 +117,5 @@ void real_disk_run (struct real_disk *disk, struct real_disk_job *job);
 /* Ends the disk thread. Returns false if the thread is still busy after
 ** 'bound_us' (see real_worker_end). */
 bool real_disk_end (struct real_disk *disk, raft_time bound_us);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -66,8 +66,6 @@ struct real_faults {
   raft_id last_sender;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Creates the fault-injecting wrappers for disk and network, if the options ask
 ** for them. Errors: RAFT_ENOMEM, RAFT_EINVALID (standard input is not a
 ** pipe). */
@@ -98,7 +96,5 @@ void real_faults_maybe_forge (struct real_server *server, raft_id from,
 ** 'member', and whether they let client requests through. */
 bool real_faults_can_reach (struct real_server *server, raft_id member);
 bool real_faults_receives_clients (struct real_server *server);
-
-RAFT_HIDDEN_END
 
 #endif

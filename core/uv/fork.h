@@ -12,8 +12,6 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Starts to count forks, and stores the current generation in *generation.
 ** Errors: RAFT_ENOMEM. */
 int real_fork_watch (unsigned *generation);
@@ -21,7 +19,5 @@ int real_fork_watch (unsigned *generation);
 /* Returns whether 'generation' is that of an ancestor of this process. May be
 ** called in a signal handler. */
 bool real_fork_is_inherited (unsigned generation);
-
-RAFT_HIDDEN_END
 
 #endif

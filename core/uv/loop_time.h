@@ -23,8 +23,6 @@ struct real_loop_time {
   uint64_t idle;  /* total time spent waiting for events, in ns */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Starts measuring. Returns 0 or a libuv error. */
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop);
 /* Call this on a thread that starts the loop or takes it over from another
@@ -32,7 +30,5 @@ int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop);
 void real_loop_time_change_thread (struct real_loop_time *loop_time);
 /* Call at the end of each iteration. */
 void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop);
-
-RAFT_HIDDEN_END
 
 #endif

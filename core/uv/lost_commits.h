@@ -12,8 +12,6 @@
 
 #include "base/error.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Writes the file into the directory 'dir', durably. If that fails, replaces
 ** *why by a message that says so. */
 void real_lost_commits_record (const char *dir, struct raft_detail *why);
@@ -21,7 +19,5 @@ void real_lost_commits_record (const char *dir, struct raft_detail *why);
 /* Returns RAFT_ELOST_COMMITS, with the stored message in *why, if the directory
 ** 'dir' has the file. */
 int real_lost_commits_check (const char *dir, struct raft_detail *why);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,12 +7,8 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether the regular file 'name' in 'directory' begins with 'magic'
 ** and a zero byte. A file that this process has open is not read. */
 bool real_has_magic (int directory, const char *name, const char *magic);
-
-RAFT_HIDDEN_END
 
 #endif

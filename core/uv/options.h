@@ -9,12 +9,8 @@
 
 struct real_server;
 
-RAFT_HIDDEN_BEGIN
-
 /* Fills in *options, except for the owner and its callbacks. */
 void real_options_fill (struct real_server *server,
                         struct replica_options *options);
-
-RAFT_HIDDEN_END
 
 #endif

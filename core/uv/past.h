@@ -40,8 +40,6 @@ struct real_past {
   struct real_past_job last_job;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Reads the record in the directory 'dir'. Missing bytes stay as they are. */
 void real_past_read (const char *dir, struct replica_past *record);
 /* Writes the record if it has changed. */
@@ -50,7 +48,5 @@ void real_past_store (struct real_server *server);
 void real_past_end (struct real_server *server);
 /* The member's callback 'past_changed'. 'owner' is the server. */
 void real_past_on_changed (void *owner, const struct replica_past_news *news);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -26,8 +26,6 @@ struct real_file {
   uint64_t reserved; /* end of the preallocated space; 0: do not prefill */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Reserves space without fallocate(2): writes zeros after the file's data, up
 ** to 'size' bytes. Returns 0 or an errno. */
 int real_prefill_extend (const struct real_file *file, uint64_t size);
@@ -37,7 +35,5 @@ void real_prefill_on_allocated (struct real_file *file, uint64_t size);
 ** those bytes. */
 void real_prefill_on_written (struct real_file *file, uint64_t offset,
                               uint64_t size);
-
-RAFT_HIDDEN_END
 
 #endif

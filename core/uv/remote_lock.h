@@ -12,8 +12,6 @@
 
 #include "base/types.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Locks the file named "lock" in 'directory', with a shared lock if 'is_reader'
 ** is set, else with an exclusive one. A missing file is created only on a
 ** network file system, and only if 'is_reader' is false. Sets *file to the
@@ -22,7 +20,5 @@ RAFT_HIDDEN_BEGIN
 int real_remote_lock (int directory, bool is_reader, int *file);
 /* Unlocks the file, even if a forked child still has the descriptor. */
 void real_remote_unlock (int file);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -25,8 +25,6 @@ struct real_report {
   struct raft_detail advice;    /* the last one logged about the limit bytes */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Begins a report, if one is due. */
 void real_report_sweep (struct real_server *server);
 /* Completes a request that the machine has performed. The switch to another
@@ -34,7 +32,5 @@ void real_report_sweep (struct real_server *server);
 ** a version with the usage and the limits of the one before. */
 void real_report_complete (struct real_server *server,
                            struct machine_request *request);
-
-RAFT_HIDDEN_END
 
 #endif

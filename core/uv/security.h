@@ -17,8 +17,6 @@ struct real_security {
   struct raft_detail problem; /* the problem logged last; empty: none */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Loads the certificates. The member's log must already be open. On failure,
 ** calls real_server_fail and returns false. */
 bool real_security_start (struct real_server *server);
@@ -51,7 +49,5 @@ void real_security_deny (struct real_server *server, const char *format, ...)
 ** as long as there is no open TLS connection from that member. */
 bool real_security_allows_plain (const struct real_server *server,
                                  raft_id member);
-
-RAFT_HIDDEN_END
 
 #endif

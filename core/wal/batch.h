@@ -72,8 +72,6 @@ struct wal_batch_place {
   size_t note_count;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns an empty batch, or NULL if out of memory. */
 struct wal_batch *wal_batch_new (struct raft_memory *memory);
 void wal_batch_free (struct wal_batch *batch);
@@ -120,7 +118,5 @@ void wal_batch_seal (struct wal_batch *batch,
 void wal_batch_apply (const struct wal_batch *batch,
                       const struct wal_batch_place *place,
                       struct wal_contents *contents);
-
-RAFT_HIDDEN_END
 
 #endif

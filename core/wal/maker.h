@@ -51,8 +51,6 @@ struct wal_maker {
   void *owner;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void wal_maker_init (struct wal_maker *maker, struct port_fs *fs);
 
 /* Starts to create a segment. The caller has set 'head', 'slices', 'done' and
@@ -61,7 +59,5 @@ void wal_maker_start (struct wal_maker *maker);
 
 /* Returns the name of the failed step, such as "sync", for error messages. */
 const char *wal_maker_step_name (const struct wal_maker *maker);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -223,8 +223,6 @@ struct wal_bytes {
   uint64_t salt;   /* salt of the segment */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Writes the name of a segment, such as "log-0000000042", to 'name', which
 ** must have WAL_NAME_BYTES bytes. */
 void wal_segment_name (uint64_t number, char *name);
@@ -280,7 +278,5 @@ uint64_t wal_find_proof (const struct wal_bytes *bytes, uint64_t at,
 static inline uint64_t wal_sectors (uint64_t size) {
   return (size + WAL_SECTOR - 1) / WAL_SECTOR * WAL_SECTOR;
 }
-
-RAFT_HIDDEN_END
 
 #endif

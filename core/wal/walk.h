@@ -26,8 +26,6 @@ struct wal_walk {
   bool is_decoded;          /* 'entry' holds the decoded current record */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* 'data' is the first byte of a batch that has passed wal_batch_check. */
 void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
                      const uint8_t *data);
@@ -37,7 +35,5 @@ bool wal_walk_next (struct wal_walk *walk);
 ** if it cannot be decoded. The result is valid until the next call of
 ** wal_walk_next. */
 const struct wire_entry *wal_walk_entry (struct wal_walk *walk);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -27,8 +27,6 @@ struct wire_envelope {
   uint64_t batch;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Sets *params to the params of the message [2, "raft", params] in 'data',
 ** without validating them.
 ** Errors: RAFT_EMALFORMED. */
@@ -39,7 +37,5 @@ int wire_envelope_find (const uint8_t *data, size_t size,
 ** at the body or verify the checksum. Errors: RAFT_EMALFORMED. */
 int wire_envelope_decode (struct wire_view params,
                           struct wire_envelope *envelope);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -15,8 +15,6 @@ struct wire_follow {
   uint64_t origin; /* a hash of the state, query and client that gave it */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Reads a cursor, which is empty or has 32 hex digits, and sets 'is_on'.
 ** Returns false for any other string. */
 bool wire_follow_parse (const void *cursor, size_t size,
@@ -29,7 +27,5 @@ int wire_follow_cursor (struct raft_buffer *out,
 int wire_follow_result (struct raft_buffer *out,
                         const struct wire_follow *follow, const uint8_t *answer,
                         size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

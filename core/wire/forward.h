@@ -54,8 +54,6 @@ struct wire_record {
   struct wire_view body;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* For wire_message_decode: reads the fields of the message after its term. */
 int wire_forward_read (struct wire_cursor *cursor, struct wire_message *message,
                        struct raft_detail *detail);
@@ -68,7 +66,5 @@ int wire_record_encode (struct raft_buffer *out,
 ** 'body_max' bytes. */
 int wire_record_decode (struct wire_view bytes, size_t body_max,
                         struct wire_record *record, size_t *size);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -72,8 +72,6 @@ struct wire_greeting {
   char address[WIRE_ADDRESS_MAX]; /* the member's own address, or empty */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Appends the complete message. Errors: RAFT_ENOMEM. */
 int wire_greeting_encode (struct raft_buffer *out,
                           const struct wire_greeting *greeting);
@@ -85,7 +83,5 @@ int wire_greeting_encode (struct raft_buffer *out,
 int wire_greeting_decode (struct wire_view params,
                           struct wire_greeting *greeting,
                           struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -31,10 +31,6 @@ struct wire_head {
   uint8_t mask;        /* bits of the first byte that hold the length */
 };
 
-RAFT_HIDDEN_BEGIN
-
 extern const struct wire_head wire_heads[256];
-
-RAFT_HIDDEN_END
 
 #endif

@@ -25,8 +25,6 @@ struct wire_refusal {
   struct raft_detail why;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Appends the complete message. Errors: RAFT_ENOMEM. */
 int wire_refusal_encode (struct raft_buffer *out,
                          const struct wire_refusal *refusal);
@@ -36,7 +34,5 @@ bool wire_rpc_is_refusal (const struct wire_rpc *rpc);
 /* Decodes the params of a refusal. Errors: RAFT_EMALFORMED. */
 int wire_refusal_decode (struct wire_view params,
                          struct wire_refusal *refusal);
-
-RAFT_HIDDEN_END
 
 #endif

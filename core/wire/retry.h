@@ -17,8 +17,6 @@
 /* The same for a member at which callers give up (replica_is_overloaded). */
 #define WIRE_OVERLOADED_HINT "\x91\xaaoverloaded"
 
-RAFT_HIDDEN_BEGIN
-
 /* Appends the detail map. Errors: RAFT_ENOMEM. */
 int wire_retry_detail (struct raft_buffer *out, uint64_t ms);
 /* Returns the milliseconds in a detail map, or 0 if it has none. */
@@ -27,7 +25,5 @@ uint64_t wire_retry_detail_decode (struct wire_view detail);
 ** text before them to 'rest'. Returns 0 for any other text, or if 'size' is too
 ** small. */
 uint64_t wire_retry_split (const char *text, char *rest, size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -40,8 +40,6 @@ struct wire_scan {
   int status;      /* 0, or the error that ended the scan */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void wire_scan_init (struct wire_scan *scan,
                      const struct wire_scan_limits *limits);
 
@@ -56,7 +54,5 @@ void wire_scan_init (struct wire_scan *scan,
 ** returns the same error. */
 int wire_scan_feed (struct wire_scan *scan, const uint8_t *data, size_t size,
                     uint64_t *object_size);
-
-RAFT_HIDDEN_END
 
 #endif

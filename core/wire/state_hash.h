@@ -30,8 +30,6 @@ struct wire_state_hash {
   uint64_t restored;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Appends the complete notification (message_encode.c). Errors: RAFT_ENOMEM. */
 int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
                             raft_id from, raft_id to,
@@ -40,7 +38,5 @@ int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
 ** Errors: RAFT_EMALFORMED. */
 int wire_state_read (struct wire_cursor *cursor, struct wire_message *message,
                      struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -63,8 +63,6 @@ struct wire_upgrade_report {
 
 struct wire_message;
 
-RAFT_HIDDEN_BEGIN
-
 /* Appends the complete notification (message_encode.c). Errors: RAFT_ENOMEM. */
 int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
                          raft_id to, const struct wire_upgrade_report *report);
@@ -72,7 +70,5 @@ int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
 ** wire_message_decode. Errors: RAFT_EMALFORMED. */
 int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
                        struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

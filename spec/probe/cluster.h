@@ -165,8 +165,6 @@ struct cluster_handle {
   struct cluster *cluster;   /* NULL: freed */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns NULL when out of memory. */
 struct cluster *cluster_new (raft_id count);
 void cluster_free (struct cluster *cluster);
@@ -218,7 +216,5 @@ void cluster_post (struct cluster *cluster, raft_id from, raft_id to,
 struct cluster_message *cluster_queue_take (struct cluster_queue *queue);
 /* Removes and returns the oldest answer, or NULL. The caller frees it. */
 struct cluster_message *cluster_take_answer (struct cluster *cluster);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -16,8 +16,6 @@
 #include "bindings/compat.h"
 #include "spec/probe/cluster.h"
 
-RAFT_HIDDEN_BEGIN
-
 void cluster_machine_perform (struct cluster_member *member,
                               struct machine_request *request);
 void cluster_machine_clear (struct cluster_member *member);
@@ -34,7 +32,5 @@ void cluster_damage_add_methods (lua_State *L);
 struct cluster_member *cluster_member_at (lua_State *L, int index);
 /* Returns the cluster at stack index 1. */
 struct cluster *cluster_at (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -49,8 +49,6 @@ struct crash_states {
   bool may_be_missing; /* the log may not exist yet */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void crash_options (uint64_t seed, struct test_log_options *options);
 void crash_fail (struct crash_run *run, const char *what,
                  const char *detail);
@@ -64,7 +62,5 @@ void crash_perform (struct crash_run *run, struct test_log *log);
 void crash_valid_states (const struct crash_run *run,
                          const struct test_log *log,
                          struct crash_states *valid);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -24,14 +24,10 @@ struct probe_disk {
   lua_Integer last_id;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the disk at a stack index. Raises an error when there is none. */
 struct probe_disk *probe_disk_check (lua_State *L, int index);
 
 /* The interface for requests to this disk. */
 struct port_fs *probe_disk_port (struct probe_disk *disk);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -13,6 +13,9 @@
 #include "spec/probe/parts.h"
 #undef X
 
+/* The only exported symbol. The build hides all others, because a library with
+** the same names (Debian's libraft) may be loaded into the process. */
+__attribute__ ((visibility ("default")))
 LUALIB_API int luaopen_raft_probe (lua_State *L);
 
 LUALIB_API int luaopen_raft_probe (lua_State *L) {

@@ -15,11 +15,7 @@ struct probe_sample {
   int (*encode) (struct raft_buffer *out);
 };
 
-RAFT_HIDDEN_BEGIN
-
 extern const struct probe_sample probe_samples[];
 extern const unsigned probe_sample_count;
-
-RAFT_HIDDEN_END
 
 #endif

@@ -64,8 +64,6 @@ struct scenario_step {
   uint8_t entry_kind; /* 0: COMMAND */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* The steps of the crash tests. They write votes, entries, a peer and a
 ** configuration, and truncate the log. The log takes three segments of 4 KiB,
 ** and no batch is larger than six sectors. */
@@ -93,7 +91,5 @@ int scenario_submit (struct test_log *log, const struct scenario_step *step,
 const struct scenario_state *scenario_match (struct test_log *log,
                                              const struct scenario_set *set,
                                              struct raft_detail *why);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -64,8 +64,6 @@ struct test_log {
   uint64_t bytes;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void test_log_begin (struct test_log *log, struct sim_disk *disk,
                      const struct test_log_options *options);
 /* Frees the log. Returns the number of leaked bytes. */
@@ -93,7 +91,5 @@ void test_log_close (struct test_log *log);
 /* Advances the clock to the log's next deadline, at which an idle log writes a
 ** mark (an empty batch). Then runs all pending disk requests. */
 void test_log_write_mark (struct test_log *log);
-
-RAFT_HIDDEN_END
 
 #endif

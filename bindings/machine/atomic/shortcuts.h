@@ -46,8 +46,6 @@ struct machine_shortcuts {
   int64_t lump_at; /* see LUMP_WORK in pattern.c */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void machine_shortcuts_clear (struct machine_shortcuts *self);
 /* Returns the entry for the position 'at' in the row of 'item', or NULL. */
 struct shortcut *machine_shortcut_at (const struct pattern_search *search,
@@ -57,7 +55,5 @@ struct shortcut_sum machine_shortcut_sum (struct shortcut *one);
 /* Like machine_shortcut_at for an item %b, whose row is complete. */
 const struct shortcut *machine_shortcut_of_brackets (
   const struct pattern_search *search, const char *item, const char *at);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -33,8 +33,6 @@ struct walk {
 ** that it was written to. It may leave values on the stack. */
 typedef bool walk_write_fn (lua_State *L, void *context, int target);
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether the judge finds the value on top of the stack, or one below
 ** it. That value is at 'level', which is at least 1. */
 bool machine_walk_value (lua_State *L, struct walk *self, unsigned level);
@@ -47,7 +45,5 @@ bool machine_walk_value (lua_State *L, struct walk *self, unsigned level);
 bool machine_walk_writes (lua_State *L, const struct lua_machine *machine,
                           bool only_changes, walk_write_fn *visit,
                           void *context);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Prepares a new Lua state for the functions below. May raise an error. */
 void machine_call_open (lua_State *L, struct lua_machine *self);
 /* Returns the machine to which a Lua state or coroutine belongs. */
@@ -51,7 +49,5 @@ void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
 /* Calls a function with 'count' arguments in the middle of the machine's call,
 ** without counting its work. Leaves its first result, or its error. */
 void machine_call_uncounted (lua_State *L, struct lua_machine *self, int count);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -22,8 +22,6 @@ struct machine_holes {
   int line;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Begins to look at the calls of the functions at stack index 1 and above. */
 void machine_holes_watch (lua_State *L, struct machine_holes *holes);
 /* Also watches lines, after machine_holes_watch. The table at stack index 1 has
@@ -37,7 +35,5 @@ int machine_holes_take (lua_State *L, struct machine_holes *holes);
 /* Handles the events of a hook for calls and lines. */
 void machine_holes_on_event (lua_State *L, struct machine_holes *holes,
                              lua_Debug *event);
-
-RAFT_HIDDEN_END
 
 #endif

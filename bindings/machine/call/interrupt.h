@@ -23,8 +23,6 @@ struct machine_interrupt {
   char place[MACHINE_PLACE_BYTES]; /* last noted in this call; may be empty */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Makes coroutine.resume of a new Lua state keep 'thread' up to date. */
 void machine_interrupt_open (lua_State *L, struct lua_machine *self);
 /* Records that 'L' runs again, after it has caught an error. */
@@ -37,7 +35,5 @@ void machine_note_place (struct lua_machine *self, lua_State *L);
 /* Called by the allocator when it cannot give 'block' the size 'size'. */
 void machine_interrupt_on_refusal (struct lua_machine *self, const void *block,
                                    size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -40,8 +40,6 @@ static inline const char *machine_method_name (enum machine_method method) {
   return names[method];
 }
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes a method of the machine and then the instance, as its 'self' argument.
 ** Returns false, and pushes nothing, if there is no such method. */
 bool machine_push_method (lua_State *L, enum machine_method method);
@@ -62,7 +60,5 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
 void machine_body_close (lua_State *L, struct machine_job *job);
 /* Replaces the machine's instance with the result of new(). */
 void machine_body_new (lua_State *L, struct machine_job *job);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -11,15 +11,11 @@
 
 #include "bindings/machine/call/journal.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Prunes the records of the innermost unit, and sets 'moved'. */
 void machine_prune_journal (lua_State *L, struct machine_journal *journal);
 /* Pushes the record that follows the first 'size' values of a pruned journal.
 ** It begins with nil if there is nothing to roll back. */
 void machine_prune_push (lua_State *L, const struct machine_journal *journal,
                          int size);
-
-RAFT_HIDDEN_END
 
 #endif

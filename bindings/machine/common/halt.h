@@ -11,8 +11,6 @@
 #define MACHINE_STACK_FULL                                                     \
   "the machine's stack is full: a recursion without end?"
 
-RAFT_HIDDEN_BEGIN
-
 /* Halts the machine: later requests fail with 'status' and the message 'why'.
 ** Does nothing if the machine has already halted. */
 void machine_halt (struct lua_machine *self, int status, const char *why);
@@ -31,7 +29,5 @@ void machine_report_halt (struct lua_machine *self,
 bool machine_ends_with (lua_State *L, int index, const char *words);
 /* Whether the error at 'index' says that memory has run out. */
 bool machine_lacks_memory (lua_State *L, int index);
-
-RAFT_HIDDEN_END
 
 #endif

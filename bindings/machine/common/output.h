@@ -24,8 +24,6 @@ struct machine_tracebacks {
   char text[MACHINE_LINE_BYTES];       /* in a conversion: only its calls */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* The Lua functions host.may_print () and host.print (text, count). Upvalue 1
 ** is the struct lua_machine. may_print returns the count of instructions, and
 ** print puts it back, since only some members make the line. If may_print
@@ -48,7 +46,5 @@ void machine_write_error (lua_State *L, struct lua_machine *self, int index);
 ** Allocates no Lua memory. */
 void machine_write_calls (lua_State *L, struct lua_machine *self,
                           const char *message);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -12,12 +12,8 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* hide_line (error) -> the error, without such a position at its beginning. It
 ** changes nothing unless revision_7.lua has asked for that. */
 int machine_hide_line (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -27,8 +27,6 @@ enum machine_slot {
   MACHINE_SLOT_COUNT = MACHINE_SLOT_ERROR
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Pops a value and stores it in a registry table under 'slot' (enum
 ** machine_slot). A protected call uses this to hand a value to its caller,
 ** because a protected call cannot change the caller's stack. */
@@ -40,7 +38,5 @@ void machine_push_slots (lua_State *L);
 ** index 'slot'. Later calls through machine_protected_call receive the value
 ** that is at this index. */
 void machine_fetch_slot (struct lua_machine *self, int slot);
-
-RAFT_HIDDEN_END
 
 #endif

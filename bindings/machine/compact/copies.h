@@ -22,8 +22,6 @@ struct machine_copies {
   bool is_open; /* the call is watched, even if the list was given up */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Begins a list, if the machine is watched. */
 void machine_copies_begin (struct lua_machine *self);
 /* The map is at stack index 1. The key and its decoded value are on top. */
@@ -33,7 +31,5 @@ void machine_copies_on_write (lua_State *L, struct lua_machine *self,
                               struct wire_view value);
 /* Ends the list and pushes it, or nil if it is empty or lacks a write. */
 void machine_copies_take (lua_State *L, struct lua_machine *self);
-
-RAFT_HIDDEN_END
 
 #endif

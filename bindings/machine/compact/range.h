@@ -13,8 +13,6 @@ struct tree_range {
   bool is_reversed;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Takes logarithmic time, and also recounts the nodes that have changed since
 ** they were last counted. It writes to shared nodes, as tree_copy does. */
 uint32_t tree_range_count (const struct tree *tree,
@@ -24,7 +22,5 @@ uint32_t tree_range_count (const struct tree *tree,
 unsigned tree_range_list (const struct tree *tree,
                           const struct tree_range *range,
                           const struct tree_record **found, unsigned max);
-
-RAFT_HIDDEN_END
 
 #endif

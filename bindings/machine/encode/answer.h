@@ -7,8 +7,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Appends the encoding of the value on top of the stack to job->request->bytes.
 ** Raises an error if the value cannot be encoded. */
 void machine_encode_top (lua_State *L, struct machine_job *job);
@@ -18,7 +16,5 @@ void machine_encode_answer (lua_State *L, struct machine_job *job);
 /* Appends the message of the last Lua error to job->request->bytes, as an
 ** encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
-
-RAFT_HIDDEN_END
 
 #endif

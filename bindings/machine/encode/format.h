@@ -41,8 +41,6 @@ enum machine_image {
   MACHINE_IMAGE_PIECES = 'p'
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* 'names' has both encoded names, or no bytes. Errors: RAFT_ENOMEM. */
 int links_write_mark (struct raft_buffer *out, enum links_kind kind,
                       struct wire_view names);
@@ -58,7 +56,5 @@ int links_read_mark (struct wire_cursor *cursor, struct links_mark *mark);
 int links_unfold (struct wire_view value, struct raft_buffer *out);
 /* Decoded, so many bytes exceed the default memory limit of a machine. */
 #define LINKS_UNFOLDED_MAX ((size_t)256 * 1024 * 1024)
-
-RAFT_HIDDEN_END
 
 #endif

@@ -24,8 +24,6 @@ struct machine_loans {
   uint64_t bytes; /* size of the maps that have not been taken */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Lends a map, and appends its byte to the image. Errors: RAFT_ENOMEM. */
 int machine_loans_add (struct machine_loans *loans,
                        const struct compact_map *map,
@@ -49,7 +47,5 @@ struct compact_map machine_loans_take (struct machine_loans *loans,
 int machine_loans_expand (struct machine_loans *loans,
                           const struct raft_buffer *image,
                           struct wire_view part, struct raft_buffer *out);
-
-RAFT_HIDDEN_END
 
 #endif

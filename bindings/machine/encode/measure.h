@@ -15,8 +15,6 @@
 ** if one of its tables begins after so many bytes. */
 #define MACHINE_SMALL_BYTES ((size_t)1024 * 1024)
 
-RAFT_HIDDEN_BEGIN
-
 /* Sets *size to the size of the encoding of the value at 'index'. Appends that
 ** encoding to 'out' if it has at most MACHINE_SMALL_BYTES.
 ** Errors: those of binding_value_encode, and RAFT_EINVALID for a value that
@@ -27,7 +25,5 @@ int machine_encode_small (lua_State *L, int index, struct raft_buffer *out,
 /* Like machine_encode_small, but appends an encoding of any size. */
 int machine_encode_value (lua_State *L, int index, struct raft_buffer *out,
                           struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -26,12 +26,8 @@ struct table_prefetch {
   const char *at, *end; /* the part of the table's pairs not yet visited */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Call this function after lua_next has returned a key that is a string, with
 ** the table, the key and the value on top of the stack. */
 void machine_prefetch (struct table_prefetch *prefetch, lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

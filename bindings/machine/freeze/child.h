@@ -31,8 +31,6 @@ struct machine_child;
 typedef void machine_child_body (struct machine_child *child, void *argument,
                                  struct child_result *result);
 
-RAFT_HIDDEN_BEGIN
-
 /* Runs 'body' in a new process. Returns NULL if the system is not supported or
 ** the process cannot be started. */
 struct machine_child *machine_child_start (machine_child_body *body,
@@ -48,7 +46,5 @@ int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result);
 /* Kills the child process if it still runs, and frees 'child'. Accepts NULL. */
 void machine_child_free (struct machine_child *child);
-
-RAFT_HIDDEN_END
 
 #endif

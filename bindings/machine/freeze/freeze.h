@@ -17,8 +17,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* These functions perform the requests MACHINE_SNAPSHOT, which starts a
 ** snapshot, and MACHINE_PULL, which returns its next piece (freeze.c). */
 void machine_freeze (struct lua_machine *self, struct machine_request *request);
@@ -39,7 +37,5 @@ void machine_snapshot_drop (struct lua_machine *self);
 ** protected call, and drops the snapshot after an error. */
 void machine_snapshot_status (struct lua_machine *self,
                               struct machine_request *request, int status);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -11,8 +11,6 @@
 
 struct lua_machine;
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes a table with the encoded values of an encoded map, by their string
 ** keys. If an earlier result is at stack index 'like', its strings are reused
 ** for the values that are equal. */
@@ -32,7 +30,5 @@ int machine_fields_skip (lua_State *L);
 /* core.machine_difference (bytes, other) describes where two encoded values
 ** differ, or returns nil. */
 int machine_fields_difference (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -10,8 +10,6 @@
 #include "bindings/value/field.h"
 #include "port/machine.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Encodes the value on top of the stack, and replaces it by the userdata that
 ** owns the bytes. */
 struct raft_buffer *machine_marshal_encode (lua_State *L);
@@ -35,7 +33,5 @@ int machine_marshal_push_usage (lua_State *L,
 /* Stores the status that only a Lua machine has in the table on top of the
 ** stack. 'lua' is NULL for another machine. */
 void machine_marshal_set_status (lua_State *L, const struct lua_machine *lua);
-
-RAFT_HIDDEN_END
 
 #endif

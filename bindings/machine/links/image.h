@@ -8,8 +8,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes the snapshot in self->image in the form that restore() takes, which is
 ** either a decoded value or an iterator over the snapshot's bytes. */
 void machine_push_image (lua_State *L, struct lua_machine *self);
@@ -26,7 +24,5 @@ void machine_body_restore (lua_State *L, struct machine_job *job);
 ** restore would turn that table into a compact map, which behaves differently,
 ** so members that restart would diverge from those that ran migrate(). */
 void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -21,14 +21,10 @@ struct machine_repeats {
   int slot; /* stack index of their userdata; then of the strings, by rank */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes two values, which must stay in place while 'image' is decoded. */
 void machine_repeats_begin (lua_State *L, struct machine_repeats *self,
                             const struct raft_buffer *image);
 /* Removes those values. After a Lua error, the collector cleans up instead. */
 void machine_repeats_end (lua_State *L, struct machine_repeats *self);
-
-RAFT_HIDDEN_END
 
 #endif

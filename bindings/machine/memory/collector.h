@@ -41,8 +41,6 @@ struct machine_collector {
   uint64_t paced_bytes;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Sets the size of the collector's steps in a new Lua state. */
 void machine_collector_configure (lua_State *L, bool is_sandboxed);
 /* Samples the memory use, from which the time of the next collection cycle is
@@ -83,7 +81,5 @@ static inline void machine_collector_on_resize (
     machine_collector_restart (collector, L);
   }
 }
-
-RAFT_HIDDEN_END
 
 #endif

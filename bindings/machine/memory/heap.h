@@ -51,8 +51,6 @@ struct machine_heap {
   void *kept_small;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Like lua_Alloc: allocates ('block' NULL, 'old_size' 0), resizes, or frees
 ** ('size' 0). Returns NULL when out of memory, but never when a block shrinks:
 ** Lua before 5.4 relies on that (Lua 5.3 manual, 4.8). */
@@ -87,7 +85,5 @@ void machine_heap_keep (struct machine_heap *heap);
 /* Ends the effect of machine_heap_keep, and frees up to 'blocks' of the blocks
 ** whose release it delayed. Returns whether more such blocks remain. */
 bool machine_heap_free_kept (struct machine_heap *heap, size_t blocks);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -33,8 +33,6 @@ struct large_blocks {
   size_t bytes, peak_bytes; /* total size of the blocks: now, and at most */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Like realloc, for a 'size' above 0. Stores 'epoch' in the block's header, so
 ** that the heap can tell whether the block is older than the current
 ** snapshot. */
@@ -65,7 +63,5 @@ void *machine_prefer_huge_pages (void *block, size_t size);
 /* Triggers a page's copy-on-write fault by writing to the byte at 'address'
 ** without changing it. */
 void machine_copy_page (void *address);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -55,8 +55,6 @@ static inline int records_push (lua_State *L, int table,
 #endif
 }
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether a field of a table is true. */
 bool records_has (lua_State *L, int table, enum records_upvalue name);
 /* Returns false unless the value is a string of at most PLACE_BYTES. */
@@ -78,7 +76,5 @@ bool records_place_is_taken (const struct records_place *place,
 /* Pushes place .. row, and returns that string. */
 struct wire_view records_push_entry (lua_State *L, struct records_place *place,
                                      struct wire_view row);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -11,11 +11,7 @@
 
 struct lua_machine;
 
-RAFT_HIDDEN_BEGIN
-
 /* Gives the table on top the functions 'count_range' and 'read_page'. */
 void machine_selection_add (lua_State *L, struct lua_machine *self);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes a field of the instance's class, and returns whether it is a function
 ** of the service library. A user's function of the same name must not be
 ** called, since it may change the state. */
@@ -18,7 +16,5 @@ bool machine_push_library_function (lua_State *L, const char *name);
 ** the machine continues, and the fields stay as they are. */
 void machine_report_service (struct lua_machine *self,
                              struct machine_report *report);
-
-RAFT_HIDDEN_END
 
 #endif

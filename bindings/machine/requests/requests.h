@@ -7,15 +7,11 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Performs APPLY and QUERY (entries.c). */
 void machine_perform_entries (struct lua_machine *self,
                               struct machine_request *request);
 /* Performs the requests for snapshots and state hashes (snapshot.c). */
 void machine_perform_snapshot (struct lua_machine *self,
                                struct machine_request *request);
-
-RAFT_HIDDEN_END
 
 #endif

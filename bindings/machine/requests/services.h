@@ -7,8 +7,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes entry.wake for APPLY, and view.wait for QUERY. The arguments 'wake'
 ** and 'wait' below are the stack index of that function. */
 void machine_push_signal (lua_State *L, const struct machine_job *job);
@@ -20,7 +18,5 @@ void machine_call_tick (lua_State *L, struct lua_machine *self,
                         const struct machine_entry *entry, int wake);
 /* Calls next_tick() in a protected call, and sets the request's signals. */
 void machine_ask_next_tick (struct machine_job *job);
-
-RAFT_HIDDEN_END
 
 #endif

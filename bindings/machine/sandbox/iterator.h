@@ -15,16 +15,12 @@
 ** Without it, an iterator ignores its arguments. */
 #define SANDBOX_NEXT "raft.next"
 
-RAFT_HIDDEN_BEGIN
-
 /* The keys are 1, 2, 3, and so on. */
 int sandbox_step_counted (lua_State *L);
 /* The keys are the further upvalues. */
 int sandbox_step_upvalues (lua_State *L);
 /* One further upvalue is the list of the keys. */
 int sandbox_step_list (lua_State *L);
-
-RAFT_HIDDEN_END
 
 /* Pushes the value of the key on top of the stack, or pops that key if it has
 ** been removed from the table. Returns whether it is still there. */

@@ -7,15 +7,11 @@
 
 #include "port/machine.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Performs MACHINE_PREFLIGHT with 'only_compiles': a thread puts the version's
 ** rewritten files into the cache of chunks.c. */
 void machine_ahead_perform (struct machine_request *request,
                             const char *package_path);
 /* Waits for that thread, which is quicker than beginning its file again. */
 void machine_ahead_wait (const struct machine_request *request);
-
-RAFT_HIDDEN_END
 
 #endif

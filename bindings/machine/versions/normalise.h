@@ -12,8 +12,6 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Call this function after each request that the machine 'running' has
 ** performed. If a snapshot request has must_normalise set, the function
 ** restores the snapshot's pieces into a second Lua state, *trial, and sets
@@ -21,7 +19,5 @@ RAFT_HIDDEN_BEGIN
 ** The caller must free *trial together with 'running'. */
 void machine_normalise (struct lua_machine **trial, struct lua_machine *running,
                         struct machine_request *request);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,12 +7,8 @@
 
 #include "bindings/machine/inside.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns the lua_machine that applies commands now, not the one that an
 ** upgrade is preparing. 'machine' must come from binding_machine_new. */
 struct lua_machine *machine_running (const struct machine *machine);
-
-RAFT_HIDDEN_END
 
 #endif

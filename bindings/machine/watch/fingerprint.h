@@ -11,13 +11,9 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* The Lua function fingerprint (value, steps) -> number, steps that are left.
 ** Returns nothing if the steps do not suffice. A key, a value, a whole compact
 ** map and 64 bytes of a string take one step each. No metamethod runs. */
 int machine_fingerprint (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -35,8 +35,6 @@ struct machine_notes {
   enum machine_invariants invariants;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void machine_notes_init (struct machine_notes *notes);
 void machine_notes_free (struct machine_notes *notes);
 /* Adds 'count' to the note with this key. A new note gets the table at stack
@@ -47,7 +45,5 @@ void machine_notes_add (lua_State *L, struct machine_notes *notes, uint64_t key,
 ** Each has the field 'count'. */
 void machine_notes_push (lua_State *L, const struct machine_notes *notes,
                          size_t skipped);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -28,8 +28,6 @@ struct machine_origins {
   struct machine_origin latest[MACHINE_ORIGINS_MAX];
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Notes the origin of the error at stack index 1, unless that error was raised
 ** before. The caller is a message handler. 'error' is the stack index of Lua's
 ** function of that name. */
@@ -39,7 +37,5 @@ void machine_origins_add (lua_State *L, struct machine_origins *origins,
 ** lacks those that are unknown. */
 void machine_origins_push (lua_State *L, const struct machine_origins *origins,
                            int index);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -15,8 +15,6 @@
 
 struct lua_machine;
 
-RAFT_HIDDEN_BEGIN
-
 /* Performs an APPLY or QUERY with at least one entry, for a machine whose
 ** options have notes. */
 void machine_watch_perform (struct lua_machine *self,
@@ -26,7 +24,5 @@ void machine_watch_perform (struct lua_machine *self,
 void machine_watch_replaced (struct lua_machine *self, const char *cause);
 /* Called by the message handler; see machine_origins_add for the arguments. */
 void machine_watch_error (lua_State *L, struct lua_machine *self, int error);
-
-RAFT_HIDDEN_END
 
 #endif

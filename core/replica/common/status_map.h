@@ -29,8 +29,6 @@ struct status_map {
   int status;     /* RAFT_ENOMEM: the map is incomplete */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void map_init (struct status_map *map, struct raft_memory *memory);
 /* Adds the value just written to map->values under 'key', which must be a
 ** constant string. 'status' is the result of writing the value. */
@@ -45,7 +43,5 @@ void map_hash (struct status_map *map, const char *key, uint64_t hash);
 /* Appends the map to 'out' and frees the map's memory. If memory ran out, now
 ** or earlier, returns RAFT_ENOMEM and leaves 'out' unchanged. */
 int map_end (struct status_map *map, struct raft_buffer *out);
-
-RAFT_HIDDEN_END
 
 #endif

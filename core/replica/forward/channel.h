@@ -49,8 +49,6 @@ static inline uint64_t channel_backlog (const struct channel *channel) {
   return channel_end (channel) - channel->acknowledged;
 }
 
-RAFT_HIDDEN_BEGIN
-
 void channel_init (struct replica *replica, struct channel *channel,
                    raft_id peer);
 void channel_free (struct channel *channel);
@@ -68,7 +66,5 @@ bool channel_has_output (const struct channel *channel);
 void channel_flush (struct replica *replica, struct channel *channel);
 /* Tells the peer that the channel has ended. */
 void channel_reset (struct replica *replica, const struct channel *channel);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -33,8 +33,6 @@ typedef void replica_serve_function (struct replica *replica,
                                      const struct wire_rpc *rpc,
                                      struct wire_view bytes, raft_id follower);
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- forward.c -------------------------------------------------------- */
 
 /* Returns NULL if memory runs out. */
@@ -72,7 +70,5 @@ void replica_forward (struct replica *replica, struct service_request *request,
 ** body has the client's params. */
 void replica_forward_give_up (struct replica *replica, uint64_t number,
                               struct wire_record event);
-
-RAFT_HIDDEN_END
 
 #endif

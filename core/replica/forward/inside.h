@@ -46,8 +46,6 @@ struct replica_forwarding {
   struct replica_caller drainer; /* who waits for the answer to "drain" */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Adds an end, and gives it an id. Returns NULL if memory runs out. */
 struct forward_channel *forward_open (struct replica *replica, raft_id peer,
                                       bool is_at_leader);
@@ -86,7 +84,5 @@ void leader_close (struct replica *replica, struct forward_channel *channel);
 /* Frees the large responses of a connection, or all if 'number' is 0. */
 void leader_drop_large (struct replica *replica,
                         struct forward_channel *channel, uint64_t number);
-
-RAFT_HIDDEN_END
 
 #endif

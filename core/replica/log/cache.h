@@ -26,8 +26,6 @@ struct replica_cache {
   uint64_t bytes;    /* size of all entries */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Creates an empty cache. The first entry pushed gets the index 'first'. */
 void replica_cache_init (struct replica_cache *cache,
                          struct raft_memory *memory, raft_index first);
@@ -53,7 +51,5 @@ bool replica_cache_has (const struct replica_cache *cache, raft_index index);
 ** cached. */
 struct raft_slice replica_cache_get (const struct replica_cache *cache,
                                      raft_index index);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -69,8 +69,6 @@ struct replica_log {
   struct replica_load loads[REPLICA_LOADS];
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- write.c ---------------------------------------------------------- */
 
 /* Each log write has a sequence number, its ticket. The engine numbers only the
@@ -94,7 +92,5 @@ void replica_log_on_full (void *owner, bool yes);
 
 /* ---- reads.c ---------------------------------------------------------- */
 void replica_loads_free (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -24,8 +24,6 @@ struct replica_load {
   enum replica_load_state state;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_load_start (struct replica *replica,
                          const struct raft_effect *effect);
 struct replica_load *replica_load_find (struct replica *replica,
@@ -38,7 +36,5 @@ void replica_load_release (struct replica_load *load);
 /* Starts a read that the engine has not requested. */
 void replica_log_read (struct replica *replica, struct wal_load *load);
 bool replica_process_loads (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -21,8 +21,6 @@ struct replica_output {
   raft_time shown_us;  /* replica_work_us at the last report of progress */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Notes which entries the member finds in its log when it starts. */
 void replica_output_start (struct replica *replica, raft_index last,
                            raft_term term);
@@ -34,7 +32,5 @@ void replica_output_write (struct replica *replica,
                            struct machine_request *request);
 /* Called after each batch. Now and then traces how far the replay has come. */
 void replica_output_progress (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -10,8 +10,6 @@
 
 struct replica;
 
-RAFT_HIDDEN_BEGIN
-
 /* Records that a query has spoiled the machine. */
 void replica_machine_spoil (struct replica *replica);
 /* Returns false if the replay cannot begin yet. */
@@ -29,7 +27,5 @@ void replica_replay_free (struct replica *replica);
 /* Called in place of a replay, while a received snapshot replaces the state.
 ** Drops the entries that wait for the machine. Returns whether it did. */
 bool replica_replay_forgo (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

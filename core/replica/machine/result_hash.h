@@ -97,8 +97,6 @@ struct replica_digest {
   uint64_t kept[DIGEST_KEPT];                /* at index % DIGEST_KEPT */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_digest_init (struct replica_digest *digest, uint64_t interval);
 
 /* Adds the result of the command at 'index' to the running hash: its status,
@@ -145,7 +143,5 @@ struct digest_poll *replica_digest_report (struct replica_digest *digest,
                                            const struct raft_id_set *voters,
                                            raft_id member, raft_index index,
                                            uint64_t hash);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -30,8 +30,6 @@ struct replica_standing {
   raft_time stop_at;       /* when to stop because of that, at the latest */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Reads the stored record. Called when the member has opened. A replay counts
 ** from the snapshot 'regular', because a later, interim one may stem from a
 ** replay that never reached its check. */
@@ -76,7 +74,5 @@ raft_id replica_standing_successor (const struct replica *replica,
                                     uint32_t turn);
 void replica_standing_map (const struct replica *replica,
                            struct status_map *map);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -34,8 +34,6 @@ struct start_choice {
   bool may_improve;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether the cluster is new at this member's applied index. */
 bool replica_is_new (const struct replica *replica);
 /* Returns whether it is also known to be new at the end of the log. */
@@ -46,7 +44,5 @@ const struct start_rule *replica_start_rule (const struct replica *replica);
 bool replica_starts_by_majority (const struct replica *replica);
 /* Returns the code that this member would now propose as version 1. */
 struct start_choice replica_start_choice (const struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -28,8 +28,6 @@ struct replica_wakes {
   bool is_all;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether the running code has the method on_tick. */
 bool replica_has_ticks (const struct replica *replica);
 /* Returns the steady time after the last tick at which the machine wants the
@@ -40,7 +38,5 @@ raft_time replica_tick_gap (const struct replica *replica);
 /* Returns false if the machine has woken nothing since the last call. *wakes is
 ** valid until the next batch starts. */
 bool replica_take_wakes (struct replica *replica, struct replica_wakes *wakes);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -58,8 +58,6 @@ struct first_version {
   struct decoded_version version;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- versions.c ------------------------------------------------------- */
 
 const struct machine_versions *replica_versions (const struct replica *replica);
@@ -127,7 +125,5 @@ void replica_code_unload (struct replica *replica);
 /* Like replica_code_load, with the proposed version. */
 void replica_code_load_proposed (struct replica *replica,
                                  void (*done) (struct replica *replica));
-
-RAFT_HIDDEN_END
 
 #endif

@@ -37,8 +37,6 @@ struct replica_rejections {
   uint64_t total;      /* all refusals, traced or not */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Records a refusal with the error 'code'. 'is_theirs' is true if 'member'
 ** refused us, and false if we refused it. Returns true if the caller should
 ** trace the refusal. */
@@ -54,7 +52,5 @@ void replica_rejection_forget (struct replica_rejections *rejections,
 /* Returns the error code with which a peer refuses this member, or 0. */
 int replica_rejection_code (const struct replica_rejections *rejections,
                             raft_id member);
-
-RAFT_HIDDEN_END
 
 #endif

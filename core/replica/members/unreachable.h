@@ -32,8 +32,6 @@ struct replica_unreachable {
   struct replica_obstacle list[RAFT_MEMBERS_MAX];
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Records a failed attempt to connect to 'member' at 'address'. Returns whether
 ** the reason should be traced. */
 bool replica_unreachable_record (struct replica_unreachable *unreachable,
@@ -47,7 +45,5 @@ void replica_unreachable_clear (struct replica_unreachable *unreachable,
 ** reachable or attempts have only just begun to fail. */
 enum raft_reason replica_unreachable_reason (
   const struct replica_unreachable *unreachable, raft_id member);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,14 +7,10 @@
 
 #include "replica/replies/replies.h"
 
-RAFT_HIDDEN_BEGIN
-
 bool replica_is_slow (const struct replica *replica);
 /* Sends the hint if this member is slow. The hint is a keep-alive, so that only
 ** clients that expect notifications get it, and older ones ignore it. */
 void replica_maybe_hint (struct replica *replica,
                          struct replica_connection *connection);
-
-RAFT_HIDDEN_END
 
 #endif

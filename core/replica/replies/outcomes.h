@@ -31,8 +31,6 @@ struct replica_outcomes {
   struct raft_durations took;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* 'text' is the message of an error, or NULL. */
 void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
                            const char *text, raft_time arrived, raft_time now);
@@ -46,7 +44,5 @@ void replica_outcomes_map_recent (const struct replica_outcomes *outcomes,
 void replica_outcomes_map (const struct replica_outcomes *outcomes,
                            struct status_map *map, const char *counts,
                            const char *buckets, const char *total);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -43,8 +43,6 @@ struct replica_commands {
   size_t count;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_commands_init (struct replica_commands *commands,
                             struct raft_memory *memory);
 void replica_commands_free (struct replica_commands *commands);
@@ -71,7 +69,5 @@ int replica_command_join (struct replica_commands *commands,
 bool replica_command_take (struct replica_commands *commands,
                            struct replica_command *command,
                            struct replica_caller *caller);
-
-RAFT_HIDDEN_END
 
 #endif

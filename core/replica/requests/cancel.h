@@ -23,8 +23,6 @@ struct cancelled_keys {
   raft_time until; /* then all are forgotten */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_read_cancelled (struct replica *replica,
                              const struct replica_connection *connection,
                              struct wire_view params,
@@ -54,7 +52,5 @@ void replica_give_up_connection (struct replica *replica, uint64_t number,
 /* Returns whether no client waits for this query, which the machine has. */
 bool replica_is_given_up (const struct replica *replica,
                           const struct machine_request *query);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -19,8 +19,6 @@ struct replica_lag {
   raft_time asked_at;       /* since when the engine owes a read index; or 0 */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Called with the commit index of each AppendEntries of the current leader. */
 void replica_lag_on_append (struct replica *replica, raft_index commit);
 /* Refuses the reads that would wait at a member that cannot keep up. */
@@ -36,7 +34,5 @@ bool replica_is_read_stalled (const struct replica *replica);
 bool replica_is_query_stalled (const struct replica *replica);
 /* Returns why this member refuses follower reads, or NULL if it does not. */
 const char *replica_why_lagging (const struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -39,8 +39,6 @@ struct replica_queue {
   struct raft_buffer payloads;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_queue_init (struct replica_queue *queue,
                          struct raft_memory *memory);
 void replica_queue_free (struct replica_queue *queue);
@@ -54,7 +52,5 @@ int replica_queue_propose (struct replica_queue *queue,
 void replica_queue_describe (const struct replica_queue *queue,
                              const struct replica_proposal *proposal,
                              struct wire_entry *entry);
-
-RAFT_HIDDEN_END
 
 #endif

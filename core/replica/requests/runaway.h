@@ -19,8 +19,6 @@ struct replica_runaway {
   raft_time cut_at;        /* the latest of those cuts */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Called for a query that a spoiled machine has returned. Fails the query if it
 ** is the cause, and otherwise makes it wait for the rebuilt machine. */
 void replica_runaway_on_returned (struct replica *replica, uint32_t slot,
@@ -31,7 +29,5 @@ bool replica_runaway_refuses (struct replica *replica, uint32_t slot);
 raft_time replica_runaway_grace_us (const struct replica *replica);
 void replica_process_runaway (struct replica *replica);
 raft_time replica_rest_deadline (const struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -32,8 +32,6 @@ struct replica_backup {
   char name[WAL_SNAPSHOT_NAME];
 };
 
-RAFT_HIDDEN_BEGIN
-
 bool replica_process_backups (struct replica *replica);
 /* Returns 'deadline' or the next deadline of a backup, whichever is earlier. */
 raft_time replica_backups_deadline (const struct replica *replica,
@@ -46,7 +44,5 @@ void replica_backups_fail (struct replica *replica, int status,
 ** request to the disk is still pending. */
 bool replica_backups_close (struct replica *replica);
 void replica_backups_free (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -59,8 +59,6 @@ struct replica_compare {
   raft_time request_at; /* no further request before this time */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- mark.c ----------------------------------------------------------- */
 bool replica_process_marks (struct replica *replica);
 raft_time replica_marks_deadline (const struct replica *replica);
@@ -94,7 +92,5 @@ bool replica_process_compare (struct replica *replica);
 raft_time replica_compare_deadline (const struct replica *replica);
 void replica_compare_map (const struct replica *replica,
                           struct status_map *map);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -16,8 +16,6 @@ struct replica_history {
   bool must_go;          /* space has become short, and nothing is freed yet */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether to keep this snapshot as the third. A cleanup offers those
 ** that it would delete, oldest first. */
 bool replica_history_adopt (struct replica *replica, raft_index index);
@@ -27,7 +25,5 @@ bool replica_history_is_good (const struct replica *replica, raft_index index);
 bool replica_history_give_up (struct replica *replica);
 /* Frees the space, if that is due. Called while no snapshot is being taken. */
 void replica_process_history (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

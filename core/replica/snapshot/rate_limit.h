@@ -25,8 +25,6 @@ struct replica_rate_limit {
   raft_time fastest_us; /* the shortest sync so far, plus 1; 0: none yet */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns when the limit allows more data. That time may be in the past. */
 raft_time replica_rate_next (const struct replica_rate_limit *rate);
 /* Charges 'bytes' against the limit, which delays further data. */
@@ -36,7 +34,5 @@ void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,
 ** saturated disk and 'may_pause' is set, further data is delayed. */
 void replica_rate_on_sync (struct replica_rate_limit *rate, raft_time now,
                            raft_time took_us, bool may_pause);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -10,8 +10,6 @@
 
 struct replica;
 
-RAFT_HIDDEN_BEGIN
-
 /* Called when the log is open. Returns whether the choice begins again, among
 ** the snapshots from before a replay that has differed. */
 bool replica_repair_rewind (struct replica *replica);
@@ -20,7 +18,5 @@ bool replica_repair_rewind (struct replica *replica);
 void replica_repair_fall_back (struct replica *replica);
 /* Deletes the ignored snapshots, and then calls opening.done. */
 void replica_repair_finish (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -70,13 +70,9 @@ struct replica_take {
 
 struct replica_receive;
 
-RAFT_HIDDEN_BEGIN
-
 /* TAKE_IDLE to TAKE_NAMING: continues with a witness's copy, whose file has
 ** just been completed or has failed, as if this member had taken it. */
 void replica_take_adopt (struct replica *replica,
                          const struct replica_receive *receive);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -154,8 +154,6 @@ struct replica_upgrade {
   uint64_t received[16];
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- reports.c -------------------------------------------------------- */
 /* Sends an upgrade message to a member, with the current term filled in. */
 void replica_upgrade_send (struct replica *replica, raft_id to,
@@ -261,7 +259,5 @@ uint64_t replica_upgrade_semantics (const struct replica *replica);
 void replica_upgrade_answer (struct replica *replica,
                              const struct upgrade_caller *caller,
                              bool is_changed);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -20,8 +20,6 @@ struct upgrade_preflight {
   raft_time poll_at;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void replica_preflight_start (struct replica *replica,
                               const struct upgrade_request *upgrade,
                               bool only_compiles);
@@ -34,7 +32,5 @@ void replica_preflight_on_code (struct replica *replica, raft_id from,
 int replica_preflight_poll (struct replica *replica, const char **message);
 raft_time replica_preflight_deadline (const struct replica *replica);
 void replica_preflight_cancel (struct replica *replica);
-
-RAFT_HIDDEN_END
 
 #endif

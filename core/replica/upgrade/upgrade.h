@@ -33,8 +33,6 @@ struct replica_status;
 struct replica_upgrade;
 struct status_map;
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- upgrade.c -------------------------------------------------------- */
 /* Returns NULL if memory runs out. */
 struct replica_upgrade *replica_upgrade_new (const struct replica *replica);
@@ -76,7 +74,5 @@ void replica_upgrade_get_status (const struct replica *replica,
                                  struct replica_status *status);
 void replica_upgrade_map (const struct replica *replica,
                           struct status_map *map);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -79,8 +79,6 @@
 
 #define SIM_CHECKS_HARM 2 /* option 'checks': skip 'own_term' and 'changes' */
 
-RAFT_HIDDEN_BEGIN
-
 struct sim_checks *sim_checks_new (struct simulation *sim);
 void sim_checks_free (struct sim_checks *checks);
 
@@ -126,7 +124,5 @@ bool sim_check_has_met (const struct simulation *sim, raft_id id,
 ** new 'incarnation', and 'id' still has the one from before the wipe. */
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
-
-RAFT_HIDDEN_END
 
 #endif

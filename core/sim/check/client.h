@@ -7,11 +7,7 @@
 
 #include "sim/client/client.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* To be called before the client handles the message 'bytes'. */
 void sim_check_reply (const struct sim_client *client, struct wire_view bytes);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "sim/check/check.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Grows an array to at least 'needed' elements; new elements are zero. Returns
 ** the array. */
 void *sim_check_grow (void *array, size_t *capacity, size_t needed,
@@ -67,7 +65,5 @@ void sim_check_disk (struct simulation *sim, struct sim_member *member,
 ** voted for no other candidate in that term. */
 void sim_check_vote (struct simulation *sim, raft_id member, raft_term term,
                      raft_id candidate);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -21,15 +21,11 @@ struct sim_map {
   size_t count;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void sim_map_free (struct sim_map *map);
 /* Returns a pointer to the value of 'key'. A missing key is added with value 0.
 ** The pointer is valid until the next call of sim_map_at. */
 uint64_t *sim_map_at (struct sim_map *map, uint64_t key);
 /* Returns a pointer to the value of 'key', or NULL if the key is missing. */
 uint64_t *sim_map_find (const struct sim_map *map, uint64_t key);
-
-RAFT_HIDDEN_END
 
 #endif

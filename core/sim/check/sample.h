@@ -39,8 +39,6 @@ struct state_sample {
   size_t answer_count;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Remembers a client query for use in later samples, unless it is already in
 ** the list or the list is full. */
 void sim_questions_add (struct sample_questions *questions,
@@ -59,7 +57,5 @@ bool sim_sample_differs (const struct state_sample *own,
                          const struct state_sample *other,
                          const struct sample_questions *questions,
                          struct raft_detail *text);
-
-RAFT_HIDDEN_END
 
 #endif

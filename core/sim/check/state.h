@@ -10,8 +10,6 @@
 
 struct check_states;
 
-RAFT_HIDDEN_BEGIN
-
 /* Accepts NULL. */
 void sim_check_states_free (struct check_states *states);
 
@@ -25,7 +23,5 @@ void sim_check_restored_state (struct simulation *sim,
 /* At the end of a run, checks that the running members have equal states if
 ** they have applied the same commands. */
 void sim_check_final_states (struct simulation *sim);
-
-RAFT_HIDDEN_END
 
 #endif

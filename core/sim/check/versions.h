@@ -39,8 +39,6 @@ struct check_versions;
 struct replica_status;
 struct sim_operation;
 
-RAFT_HIDDEN_BEGIN
-
 /* Frees the state of these checks. Accepts NULL. */
 void sim_check_versions_free (struct check_versions *versions);
 
@@ -68,7 +66,5 @@ void sim_check_version_answer (struct simulation *sim,
 ** a leader accepted the upgrade. 'status' is the answer; RAFT_EUNKNOWN (outcome
 ** unknown) is never a violation. */
 void sim_check_upgrade_answer (struct simulation *sim, uint32_t id, int status);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -107,8 +107,6 @@ struct sim_client {
   struct sim_operation *finished_last;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* The names of the operation kinds, such as "write". The list ends with
 ** NULL. */
 extern const char *const sim_operation_words[];
@@ -157,7 +155,5 @@ void sim_workload_on_event (struct sim_client *client);
 unsigned sim_workload_probe (struct sim_client *client);
 /* The number of calls that have not completed, of all clients. */
 unsigned sim_clients_outstanding (const struct simulation *sim);
-
-RAFT_HIDDEN_END
 
 #endif

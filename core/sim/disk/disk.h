@@ -68,8 +68,6 @@ struct sim_disk_counts {
 
 struct sim_disk;
 
-RAFT_HIDDEN_BEGIN
-
 void sim_keep_mask_init (struct sim_keep_mask *mask, uint64_t bits);
 
 /* Makes a disk with an empty directory and unlimited capacity. Returns NULL
@@ -181,7 +179,5 @@ uint64_t sim_disk_hash (const struct sim_disk *disk);
 
 void sim_disk_get_counts (const struct sim_disk *disk,
                           struct sim_disk_counts *counts);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -36,8 +36,6 @@ struct sim_file {
   struct sim_file *previous_equal;
 };
 
-RAFT_HIDDEN_BEGIN
-
 struct sim_file *sim_file_new (void); /* with one reference */
 struct sim_file *sim_file_retain (struct sim_file *file);
 void sim_file_release (struct sim_file *file);
@@ -72,7 +70,5 @@ uint32_t sim_file_unsynced (const struct sim_file *file);
 void sim_file_settle (struct sim_file *file);
 
 uint64_t sim_file_hash (const struct sim_file *file, uint64_t hash);
-
-RAFT_HIDDEN_END
 
 #endif

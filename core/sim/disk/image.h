@@ -22,8 +22,6 @@ struct sim_image {
   uint64_t size;                  /* size of the file, in bytes */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* sim_sector_retain and sim_sector_release accept NULL. */
 static inline struct sim_sector *sim_sector_retain (struct sim_sector *sector) {
   if (sector != NULL) {
@@ -50,7 +48,5 @@ void sim_image_read (const struct sim_image *image, uint64_t offset,
                      uint8_t *data, size_t size);
 /* Adds the size and the contents to 'hash', and returns the result. */
 uint64_t sim_image_hash (const struct sim_image *image, uint64_t hash);
-
-RAFT_HIDDEN_END
 
 #endif

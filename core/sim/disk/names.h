@@ -43,8 +43,6 @@ struct sim_names {
   size_t capacity;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void sim_names_free (struct sim_names *names);
 
 struct sim_file *sim_entries_find (const struct sim_entries *entries,
@@ -75,7 +73,5 @@ void sim_names_copy_durable (struct sim_names *to,
                              const struct sim_names *from);
 
 uint64_t sim_names_hash (const struct sim_names *names, uint64_t hash);
-
-RAFT_HIDDEN_END
 
 #endif

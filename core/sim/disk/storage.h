@@ -64,8 +64,6 @@ struct sim_storage {
   bool is_draining; /* requests complete at once, without events */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns RAFT_OK or RAFT_ENOMEM. */
 int sim_storage_init (struct sim_storage *storage,
                       struct sim_member *member);
@@ -88,7 +86,5 @@ void sim_storage_set_back (struct sim_storage *storage, uint32_t number);
 ** pending requests. */
 void sim_storage_crash (struct sim_storage *storage);
 void sim_storage_kill (struct sim_storage *storage);
-
-RAFT_HIDDEN_END
 
 #endif

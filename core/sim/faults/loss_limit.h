@@ -18,8 +18,6 @@
 struct simulation;
 struct sim_member;
 
-RAFT_HIDDEN_BEGIN
-
 /* Returns whether a fault is allowed to damage this member's files, given that
 ** a majority must keep its data. */
 bool sim_loss_may_damage (const struct simulation *sim, raft_id member);
@@ -34,7 +32,5 @@ void sim_loss_count (struct simulation *sim);
 ** files requires. 'status' is RAFT_OK, or the error with which it stopped. */
 void sim_loss_check_start (struct simulation *sim,
                            const struct sim_member *member, int status);
-
-RAFT_HIDDEN_END
 
 #endif

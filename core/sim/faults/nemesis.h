@@ -49,8 +49,6 @@ struct sim_nemesis {
   bool has_changed; /* a configuration change was requested */
 };
 
-RAFT_HIDDEN_BEGIN
-
 struct sim_nemesis *sim_nemesis_new (struct simulation *sim);
 void sim_nemesis_free (struct sim_nemesis *nemesis);
 
@@ -68,7 +66,5 @@ void sim_nemesis_transfer (struct sim_nemesis *nemesis);
 ** disk faults and clock drift. Damaged files stay damaged, and wall clocks that
 ** have jumped stay wrong. */
 void sim_nemesis_end (struct sim_nemesis *nemesis);
-
-RAFT_HIDDEN_END
 
 #endif

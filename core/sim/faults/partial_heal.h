@@ -49,8 +49,6 @@ struct sim_partial_heal {
   uint32_t excused; /* calls that had to fail because of the remaining fault */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Selects the members that are not healed, and applies their fault. All other
 ** faults must have ended. */
 void sim_partial_heal_begin (struct simulation *sim);
@@ -65,7 +63,5 @@ bool sim_is_unhealed (const struct simulation *sim, raft_id member);
 bool sim_unhealed_may_lead (const struct simulation *sim);
 
 const char *sim_heal_name (enum sim_heal heal);
-
-RAFT_HIDDEN_END
 
 #endif

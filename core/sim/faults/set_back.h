@@ -12,8 +12,6 @@
 
 #include "sim/member/member.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* To be called after the engine of 'member' has handled the message in
 ** 'event'. */
 void sim_set_back_on_message (struct simulation *sim,
@@ -27,7 +25,5 @@ void sim_set_back_on_end (struct sim_member *member);
 ** nothing and returns false. */
 bool sim_set_back (struct simulation *sim, struct sim_member *member,
                    uint64_t number);
-
-RAFT_HIDDEN_END
 
 #endif

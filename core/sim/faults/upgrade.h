@@ -17,8 +17,6 @@ enum sim_shortage {
   SIM_SHORT_ANY
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Whether the members run the upgradable test machine (member/editions.h). */
 bool sim_has_editions (const struct simulation *sim);
 /* Returns which variant of the test machine's code the member finds in its
@@ -43,7 +41,5 @@ bool sim_upgrade_goes_on (const struct sim_member *member,
 ** state before it builds the new one. */
 bool sim_upgrade_lacks_memory (struct sim_member *member,
                                const struct machine_request *request);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -12,8 +12,6 @@
 
 #include "sim/member/member.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Asks for a new configuration. 'voters' and 'learners' are sets of members:
 ** bit i is member i. */
 void sim_admin_set_members (struct sim_member *member, uint32_t voters,
@@ -35,7 +33,5 @@ void sim_admin_upgrade (struct sim_member *member,
                         const struct sim_action *action);
 void sim_admin_on_answer (struct sim_member *member,
                           const struct wire_rpc *answer);
-
-RAFT_HIDDEN_END
 
 #endif

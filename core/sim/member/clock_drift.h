@@ -21,8 +21,6 @@ struct sim_drift {
   raft_time from;    /* the reading of this clock at 'since' */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void sim_drift_init (struct sim_drift *drift, raft_time now);
 /* Makes the clock run 'parts' per million slower or faster than simulated time
 ** from now on. A 'parts' of 0 ends the drift. */
@@ -41,7 +39,5 @@ static inline raft_time sim_drift_now (const struct sim_drift *drift,
 
 /* The first simulated time at which the clock shows 'time' or later. */
 raft_time sim_drift_until (const struct sim_drift *drift, raft_time time);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -34,8 +34,6 @@ enum sim_edition {
   SIM_EDITION_NONE
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Creates a machine that behaves as if its local file contained the
 ** edition 'file'. With 'offers_newer', a new cluster stores THIRD instead of
 ** SECOND if all members are heard. Returns NULL if out of memory. */
@@ -50,7 +48,5 @@ int sim_edition_encode (struct raft_buffer *out, struct wire_view name);
 /* Returns the edition that 'code' names, or SIM_EDITION_NONE if it names none.
 ** SIM_EDITION_RENAMED is returned as SIM_EDITION_FIRST. */
 enum sim_edition sim_edition_of (struct wire_view code);
-
-RAFT_HIDDEN_END
 
 #endif

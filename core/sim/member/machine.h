@@ -49,8 +49,6 @@ struct sim_command {
   struct wire_view value; /* only for a set */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void sim_machine_init (struct sim_machine *machine,
                        struct sim_member *member);
 /* Makes a new state machine for a new process. Returns RAFT_OK or RAFT_ENOMEM.
@@ -72,7 +70,5 @@ struct machine *sim_register_new (bool has_code);
 ** point into 'data'. Returns RAFT_OK or RAFT_EINVALID. */
 int sim_command_parse (const uint8_t *data, size_t size,
                        struct sim_command *command);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -14,8 +14,6 @@
 
 #include "sim/net/net.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Records whether the replica needs a link to member 'to'. */
 void sim_link_set_wanted (struct sim_net *net, struct sim_member *from,
                           raft_id to, bool is_wanted);
@@ -38,7 +36,5 @@ void sim_link_on_down (struct sim_net *net, struct sim_member *member,
                        struct sim_event *event);
 void sim_link_on_redial (struct sim_net *net, struct sim_member *member,
                          struct sim_event *event);
-
-RAFT_HIDDEN_END
 
 #endif

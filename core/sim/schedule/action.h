@@ -13,8 +13,6 @@
 #include "sim/schedule/schedule.h"
 #include "sim/simulation.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Performs an action and records it with the current time; action->time and
 ** action->after are ignored. The action may call into members, whose assertions
 ** may fail, so call this only from an event handler or inside sim_guarded. For
@@ -38,7 +36,5 @@ const struct sim_action *sim_replay_due (const struct simulation *sim);
 /* Performs the next action of the replayed schedule. Do not call this inside
 ** sim_guarded, which the function calls itself. */
 void sim_replay_step (struct simulation *sim);
-
-RAFT_HIDDEN_END
 
 #endif

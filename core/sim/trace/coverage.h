@@ -134,8 +134,6 @@ struct sim_coverage {
   uint64_t query_event; /* number of the event that delivered the last query */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void sim_cover (struct simulation *sim, enum sim_coverage_point point);
 const char *sim_coverage_name (unsigned point);
 
@@ -153,7 +151,5 @@ void sim_cover_request (struct simulation *sim,
                         const struct machine_request *request);
 void sim_cover_reply (struct simulation *sim, const uint8_t *data,
                       size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -8,8 +8,6 @@
 #include "base/error.h"
 #include "wire/rpc.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Compares two values in canonical MessagePack encoding. Returns false if they
 ** are equal. Otherwise writes a text such as
 **   dead[3].why is "late", not "no"
@@ -18,7 +16,5 @@ RAFT_HIDDEN_BEGIN
 ** name, the text 'root' is put in front of it, as in state[3]. */
 bool sim_value_difference (struct wire_view own, struct wire_view other,
                            const char *root, struct raft_detail *text);
-
-RAFT_HIDDEN_END
 
 #endif

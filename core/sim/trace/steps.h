@@ -19,8 +19,6 @@
 #include "sim/client/client.h"
 #include "sim/simulation.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Keeps the descriptions of the latest 'capacity' steps from now on. */
 void sim_steps_keep (struct simulation *sim, size_t capacity);
 void sim_steps_free (struct sim_steps *steps); /* NULL is ignored */
@@ -54,7 +52,5 @@ static inline void sim_step_begins (struct simulation *sim) {
     sim_steps_begin (sim);
   }
 }
-
-RAFT_HIDDEN_END
 
 #endif

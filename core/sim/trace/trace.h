@@ -31,8 +31,6 @@ struct sim_kept_operation {
   size_t result_size;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Mixes a number into the trace hash. */
 static inline void sim_hash (struct simulation *sim, uint64_t value) {
   sim->trace_hash = raft_mix (sim->trace_hash ^ value);
@@ -78,7 +76,5 @@ void sim_trace_invoked (struct simulation *sim,
 void sim_trace_done (struct simulation *sim,
                      const struct sim_operation *operation);
 void sim_trace_free_operations (struct simulation *sim);
-
-RAFT_HIDDEN_END
 
 #endif

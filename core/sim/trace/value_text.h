@@ -13,12 +13,8 @@
 
 #define SIM_VALUE_TEXT_BYTES 64 /* size of a text with its terminating zero */
 
-RAFT_HIDDEN_BEGIN
-
 /* Writes the value into 'text' and returns 'text'. */
 const char *sim_value_text (char text[SIM_VALUE_TEXT_BYTES],
                             const uint8_t *data, size_t size);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -68,8 +68,6 @@ struct http_context {
   char cluster[17];               /* the id, as the status shows it */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* ---- bridge.c ----------------------------------------------------------- */
 /* Creates the bridge, which passes connections to the HTTP thread, and passes
 ** that thread's RPC requests to the member. Sets server->http_handler. Returns
@@ -88,7 +86,5 @@ struct http_queue *http_daemon_queue (struct http_daemon *daemon);
 /* Waits until the HTTP thread has handled all queued messages and has ended,
 ** then frees 'daemon'. */
 void http_daemon_stop (struct http_daemon *daemon);
-
-RAFT_HIDDEN_END
 
 #endif

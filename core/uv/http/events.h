@@ -11,8 +11,6 @@
 
 struct http_events;
 
-RAFT_HIDDEN_BEGIN
-
 struct http_events *http_events_new (void); /* NULL: out of memory */
 void http_events_free (struct http_events *events);
 void http_events_add (struct http_events *events, raft_time wall,
@@ -21,7 +19,5 @@ void http_events_add (struct http_events *events, raft_time wall,
 ** is encoded as [wall time, level, term, text].
 ** Errors: RAFT_ENOMEM. */
 int http_events_encode (struct http_events *events, struct raft_buffer *out);
-
-RAFT_HIDDEN_END
 
 #endif

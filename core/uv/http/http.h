@@ -51,8 +51,6 @@ struct real_http_options {
   struct real_pages *pages; /* the caller frees it after real_server_free */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Creates the HTTP state in server->http. Blocks while the host name in
 ** options.http.listen is resolved, so call it before the member starts. The
 ** other functions do nothing unless this function was called. Errors:
@@ -75,7 +73,5 @@ void real_http_flush (struct real_server *server);
 void real_http_close (struct real_server *server);
 /* Frees the HTTP state. Call this after the event loop has ended. */
 void real_http_free (struct real_server *server);
-
-RAFT_HIDDEN_END
 
 #endif

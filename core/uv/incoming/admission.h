@@ -64,8 +64,6 @@ struct real_admission {
   struct real_failures failures[REAL_FAILING_HOSTS];
 };
 
-RAFT_HIDDEN_BEGIN
-
 struct real_host real_host_of (const struct sockaddr_storage *address);
 
 void real_admission_note_member (struct real_admission *admission,
@@ -116,7 +114,5 @@ uint64_t real_admission_failures (const struct real_admission *admission,
 bool real_admission_take_turn (struct real_admission *admission,
                                const struct real_applicant *applicant);
 void real_admission_end_iteration (struct real_admission *admission);
-
-RAFT_HIDDEN_END
 
 #endif

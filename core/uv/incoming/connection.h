@@ -52,8 +52,6 @@ struct real_handler {
   void (*closed) (void *state);
 };
 
-RAFT_HIDDEN_BEGIN
-
 const struct raft_client *real_connection_client (
   const struct real_connection *connection);
 bool real_connection_has_tls (const struct real_connection *connection);
@@ -92,7 +90,5 @@ size_t real_connection_unsent (const struct real_connection *connection);
 void real_connection_pause (struct real_connection *connection, bool yes);
 /* Closes the connection after all queued data is sent. */
 void real_connection_hang_up (struct real_connection *connection);
-
-RAFT_HIDDEN_END
 
 #endif

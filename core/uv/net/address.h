@@ -43,8 +43,6 @@ struct real_lookup {
   void (*done) (struct real_lookup *lookup, int status);
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Parses an address such as "127.0.0.1:7101", "[::1]:7101" or "name:7101".
 ** Errors: RAFT_EINVALID with an explanation in *detail. */
 int real_address_parse (const char *text, struct real_address *address,
@@ -83,7 +81,5 @@ int real_lookup_start (struct real_lookup *lookup, uv_loop_t *loop,
                        const struct real_address *address);
 /* Cancels the resolution. 'done' will not be called. */
 void real_lookup_cancel (struct real_lookup *lookup);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -94,8 +94,6 @@ struct real_dialer {
   bool has_news;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Errors: RAFT_ENOMEM. */
 int real_dialer_init (struct real_dialer *dialer);
 
@@ -128,7 +126,5 @@ void real_dialer_forget (struct real_dialer *dialer);
 ** closed, and calls real_dialer_free to free the rest. */
 void real_dialer_close (struct real_dialer *dialer);
 void real_dialer_free (struct real_dialer *dialer);
-
-RAFT_HIDDEN_END
 
 #endif

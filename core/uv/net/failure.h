@@ -8,15 +8,11 @@
 #include "base/trace.h"
 #include "port/net.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Classifies the libuv error 'status' so that the engine can tell whether the
 ** remote process may have ended. */
 enum net_down real_failure_kind (int status);
 /* Returns the reason that traces and the member's status report show for the
 ** libuv error 'status'. */
 enum raft_reason real_failure_reason (int status);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -56,8 +56,6 @@ struct real_link {
   struct link_dial *dial;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Disconnects the link and removes it from server->links. The struct is freed
 ** later, once libuv has closed its timer. */
 void real_link_close (struct real_link *link);
@@ -73,7 +71,5 @@ void real_link_disconnect (struct real_link *link);
 /* Ends the connection if the other member's certificate has expired or was
 ** revoked. */
 void real_link_check (struct real_link *link);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -22,13 +22,9 @@ struct real_listener {
   struct real_lookup lookup;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Loads the certificates and listens at server->address. Calls
 ** real_server_on_listening or real_server_fail when done. */
 void real_listener_start (struct real_server *server);
 void real_listener_close (struct real_server *server);
-
-RAFT_HIDDEN_END
 
 #endif

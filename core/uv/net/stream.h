@@ -115,8 +115,6 @@ struct real_stream {
   void (*closed) (struct real_stream *stream); /* the stream may be freed now */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Initialises a TCP stream. The caller has set 'chunk', 'writes', 'is_broken',
 ** 'owner' and the callbacks, and all other fields to 0. Returns 0 or a libuv
 ** error. */
@@ -199,7 +197,5 @@ void real_stream_end (struct real_stream *stream, int status);
 ** and 'closed' is called once the socket is closed. */
 void real_stream_finish (struct real_stream *stream);
 void real_stream_close (struct real_stream *stream);
-
-RAFT_HIDDEN_END
 
 #endif

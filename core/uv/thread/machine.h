@@ -45,8 +45,6 @@ struct real_apply {
   void (*complete) (void *owner, struct machine_request *request);
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Starts the thread. The caller has set 'machine', 'owner' and 'complete'.
 ** After an error the machine still belongs to the caller.
 ** Errors: RAFT_ENOMEM. */
@@ -70,7 +68,5 @@ bool real_apply_end (struct real_apply *apply, raft_time bound_us);
 ** state machine is stuck, and for how long. */
 void real_apply_describe (struct real_apply *apply,
                           struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -55,8 +55,6 @@ struct real_mailbox {
   struct raft_buffer answer; /* uses raft_memory_plain */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Errors: RAFT_ENOMEM (no memory or no file descriptors). */
 int real_mailbox_init (struct real_mailbox *mailbox);
 void real_mailbox_free (struct real_mailbox *mailbox);
@@ -94,7 +92,5 @@ uint32_t real_mailbox_call (struct real_mailbox *mailbox, uint32_t call);
 ** Errors: RAFT_ECLOSED, RAFT_ETIMEOUT, RAFT_ENOMEM. */
 int real_mailbox_wait (struct real_mailbox *mailbox, raft_time bound_us,
                        struct raft_buffer *answer);
-
-RAFT_HIDDEN_END
 
 #endif

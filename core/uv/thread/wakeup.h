@@ -24,8 +24,6 @@ struct real_wakeup {
   void *owner;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* The caller has set 'received' and 'owner'.
 ** Errors: RAFT_ENOMEM, also if no file descriptors are left. */
 int real_wakeup_start (struct real_wakeup *wakeup, uv_loop_t *loop);
@@ -33,7 +31,5 @@ void real_wakeup_send (const struct real_wakeup *wakeup); /* from any thread */
 /* Closes the wakeup. No thread may call real_wakeup_send afterwards. The struct
 ** must stay valid until the loop has closed its handles. */
 void real_wakeup_end (struct real_wakeup *wakeup);
-
-RAFT_HIDDEN_END
 
 #endif

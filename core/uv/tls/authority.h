@@ -52,8 +52,6 @@ struct tls_trial {
   uint64_t sent_bytes;        /* by the side that connects */
 };
 
-RAFT_HIDDEN_BEGIN
-
 int tls_make_key (struct raft_buffer *out, struct raft_detail *why);
 
 /* Creates the self-signed certificate of a new authority for the cluster named
@@ -79,7 +77,5 @@ int tls_authority_try (const struct tls_authority *authority,
 int tls_authority_revoke (const struct tls_authority *authority,
                           const char *certificates, struct raft_buffer *out,
                           unsigned *count, struct raft_detail *why);
-
-RAFT_HIDDEN_END
 
 #endif

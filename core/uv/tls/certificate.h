@@ -16,8 +16,6 @@
 /* Maximum size of a certificate's subject name in error messages. */
 #define TLS_SUBJECT_MAX 80
 
-RAFT_HIDDEN_BEGIN
-
 /* Initialises OpenSSL. May be called many times, on any thread. */
 void tls_library_init (void);
 
@@ -63,7 +61,5 @@ int tls_chain_check_time (STACK_OF (X509) *chain, struct raft_detail *why);
 /* Prefixes the error message in *why with the subject of 'certificate'. Returns
 ** RAFT_EDENIED. */
 int tls_certificate_blame (const X509 *certificate, struct raft_detail *why);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -21,8 +21,6 @@ struct tls_credentials {
   uint64_t sent_bytes;    /* what the connecting side sends in a handshake */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Makes a context for connections. 'verify' checks the peer's chain, as for
 ** SSL_CTX_set_cert_verify_callback. The caller frees *context, even after an
 ** error. */
@@ -42,7 +40,5 @@ int tls_credentials_try (struct tls_credentials *set, bool is_member,
 const X509 *tls_credentials_weakest (const struct tls_credentials *set);
 
 void tls_credentials_free (struct tls_credentials *set);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -34,8 +34,6 @@ struct tls_files {
   size_t given;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Finds the certificate files of 'member', or of a client if 'member' is 0.
 ** 'path' is a folder, or a certificate in it. If a client gives a folder, the
 ** function picks the folder's client-NAME.crt, and fails if there are several
@@ -57,7 +55,5 @@ int tls_files_open (const struct tls_files *files, enum tls_file file,
 ** RAFT_EDENIED. */
 int tls_files_blame (const struct tls_files *files, enum tls_file file,
                      struct raft_detail *why);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -26,8 +26,6 @@ struct tls_facts {
   uint64_t renew_by, authority_renew_by; /* see tls_certificate_renew_by */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Reads and checks the certificate files at 'path' (see tls_files_find), for
 ** 'member' of the cluster named 'cluster'. A client passes 0 for 'member' and
 ** NULL for 'cluster'. With 'accepts_any_id', a marked certificate (identity.h)
@@ -71,7 +69,5 @@ int tls_folder_check (struct tls_folder *folder, struct stack_st_X509 *chain,
 ** certificate. */
 void tls_folder_blame (const struct tls_folder *folder,
                        struct raft_detail *why);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -13,8 +13,6 @@
 
 #include "uv/tls/certificate.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Checks that one of 'authorities' or 'chain' (which may be NULL) has signed
 ** the list, or that an intermediate which we do not know may have. */
 int tls_list_check_issuer (X509_CRL *list, STACK_OF (X509) *authorities,
@@ -38,7 +36,5 @@ int tls_lists_check_chain (STACK_OF (X509_CRL) *lists,
 /* Returns the list's CRL Number, or NULL if it has none. The caller frees it
 ** with ASN1_INTEGER_free. */
 ASN1_INTEGER *tls_list_number (const X509_CRL *list);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -29,8 +29,6 @@ enum tls_state {
   TLS_STATE_FAILED     /* any other error */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* These functions start a session as the TLS server, or as a client that
 ** expects to reach 'member' (0: any member). Both reload changed certificate
 ** files. They return NULL if memory runs out. The client sends 'host' as the
@@ -75,7 +73,5 @@ int tls_session_check (const struct tls_session *session,
 
 /* For folder.c: the callback of SSL_CTX_set_cert_verify_callback. */
 int tls_session_verify (struct x509_store_ctx_st *store, void *argument);
-
-RAFT_HIDDEN_END
 
 #endif

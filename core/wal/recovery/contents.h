@@ -99,8 +99,6 @@ struct wal_new_entry {
   struct raft_slice bytes;
 };
 
-RAFT_HIDDEN_BEGIN
-
 void wal_contents_init (struct wal_contents *contents,
                         struct raft_memory *memory);
 void wal_contents_free (struct wal_contents *contents);
@@ -185,7 +183,5 @@ void wal_contents_free_runs (struct wal_contents *contents);
 /* Returns RAFT_EROLLED_BACK if the log has a record RETIRED, or RAFT_OK. */
 int wal_contents_check_retired (const struct wal_contents *contents,
                                 struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -17,8 +17,6 @@ struct wal_listing {
   bool is_moved;        /* the first segment has the name WAL_NAME_MOVED */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Fills *listing from 'names', the result of FS_LIST. A gap in the numbers is
 ** an error unless there is a snapshot. Returns RAFT_OK, RAFT_ECORRUPT or
 ** RAFT_ENOT_INITIALISED. */
@@ -26,7 +24,5 @@ int wal_listing_read (struct wal_listing *listing,
                       const struct raft_buffer *names,
                       const struct wal_options *options,
                       struct raft_detail *detail);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -45,8 +45,6 @@ struct wal_part {
   uint64_t file_size;
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Replays segment 'number' as far as its bytes are available. Call it again
 ** with more bytes until the whole file was passed. If the segment contains no
 ** batch, replay->end is WAL_SECTOR afterwards. Returns RAFT_ECORRUPT if the
@@ -65,7 +63,5 @@ int wal_replay_end (struct wal_replay *replay);
 ** says why an interrupted write cannot be the cause, and becomes part of the
 ** error message. Returns RAFT_ECORRUPT. */
 int wal_replay_report_damage (struct wal_replay *replay, const char *proof);
-
-RAFT_HIDDEN_END
 
 #endif

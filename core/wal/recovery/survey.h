@@ -41,8 +41,6 @@ struct wal_segment_summary {
   uint64_t broken_at; /* offset of the batch with that entry */
 };
 
-RAFT_HIDDEN_BEGIN
-
 void wal_survey_init (struct wal_survey *survey, struct raft_memory *memory);
 void wal_survey_free (struct wal_survey *survey);
 
@@ -75,7 +73,5 @@ bool wal_survey_has_entry (const struct wal_survey *survey, raft_index index,
 ** no valid one. */
 bool wal_survey_batch (const struct wal_bytes *bytes, uint64_t at,
                        struct wal_batch_head *head);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -21,11 +21,7 @@ enum raft_bug {
 #undef X
 };
 
-RAFT_HIDDEN_BEGIN
-
 extern _Thread_local enum raft_bug raft_bug_now;
-
-RAFT_HIDDEN_END
 
 #define raft_bug(symbol) (raft_bug_now == RAFT_BUG_##symbol)
 

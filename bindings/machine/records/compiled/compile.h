@@ -10,11 +10,7 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* The primitive 'compile' of lua/raft/records/primitives.lua. */
 int records_compile (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -8,14 +8,10 @@
 
 #include "bindings/machine/records/plan.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Pushes the upvalue UP_NOTES for a new method. */
 void records_counters_push_notes (lua_State *L);
 /* Only a method may call this. Leaves the work to the upvalue UP_COUNTER at a
 ** limit, which may then refuse the write. Leaves values on the stack. */
 void records_counters_add (lua_State *L, const struct records_plan *plan);
-
-RAFT_HIDDEN_END
 
 #endif

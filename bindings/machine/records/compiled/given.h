@@ -26,8 +26,6 @@ struct records_given {
   uint8_t space[FIELDS_BYTES];
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Empties 'fields'. The caller has set the members before that one. */
 void records_given_begin (struct records_given *given,
                           struct records_fields *fields);
@@ -45,7 +43,5 @@ bool records_given_complete_nullable (struct records_given *given, int table,
 ** nullable fields. Declines a record that needs any other change. */
 bool records_given_convert (struct records_given *given,
                             const struct records_fields *stored);
-
-RAFT_HIDDEN_END
 
 #endif

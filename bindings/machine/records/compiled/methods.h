@@ -9,13 +9,9 @@
 #include "base/types.h"
 #include "bindings/compat.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* The primitives 'method' and 'convert'. Their upvalues are those of enum
 ** records_upvalue. */
 int records_method (lua_State *L);
 int records_convert (lua_State *L);
-
-RAFT_HIDDEN_END
 
 #endif

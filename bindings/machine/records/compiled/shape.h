@@ -49,8 +49,6 @@ static inline bool records_shape_is_needed (const struct records_shape *field) {
   return !field->is_optional || field->has_default;
 }
 
-RAFT_HIDDEN_BEGIN
-
 /* Pops the machine, a userdata with the shapes, and the table of their Lua
 ** values. Pushes the compiled type. */
 void records_shape_close (lua_State *L);
@@ -70,7 +68,5 @@ bool records_shape_check (struct records_checker *checker,
 /* Returns whether __index could give the table a key that check.lua reads. */
 bool records_shape_inherits (const struct records_checker *checker,
                              const struct records_shape *shape, int table);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -7,8 +7,6 @@
 
 #include "wire/rpc.h"
 
-RAFT_HIDDEN_BEGIN
-
 /* Whether all bytes are ASCII characters other than controls and the space. */
 bool http_is_printable (const char *text, size_t size);
 /* Returns whether a comma-separated list contains 'word', ignoring case. */
@@ -29,7 +27,5 @@ struct wire_view http_key_of (const char *value);
 bool http_read_number (const char *text, uint64_t *number);
 /* Reads a duration such as "200ms" or "1.5s", from 1 us to 1 h. */
 bool http_read_duration (const char *text, raft_time *us);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -17,8 +17,6 @@ struct http_json_call {
   struct wire_view value; /* the encoded command or query */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Parses 'text', which must be exactly one JSON value, and appends the encoded
 ** value to 'out'.
 ** Errors: RAFT_EMALFORMED, RAFT_ENOMEM, with an explanation in *why. */
@@ -38,7 +36,5 @@ bool http_json_write (struct raft_buffer *out, struct wire_view value);
 ** UTF-8 is treated as Latin-1. */
 bool http_json_write_text (struct raft_buffer *out, struct wire_view text);
 bool http_put (struct raft_buffer *out, const char *text);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -9,8 +9,6 @@
 
 struct http_connection;
 
-RAFT_HIDDEN_BEGIN
-
 unsigned http_status_of_error (int error);
 /* Appends the fields of an error as JSON, without braces. */
 bool http_put_error (struct raft_buffer *out, const struct wire_rpc *rpc);
@@ -38,7 +36,5 @@ void http_add_header (struct http_connection *connection, const char *name,
 ** afterwards. */
 void http_interrupt (struct http_connection *connection, unsigned status,
                      int error, const char *text);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -44,8 +44,6 @@ struct http_unsent_total {
   uint64_t untrimmed; /* bytes counted or released since os_trim_memory */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Records that the connection holds a response of 'size' bytes, or 0 for none,
 ** and has no deferred query. */
 void http_unsent_count (struct http_connection *connection, size_t size);
@@ -62,7 +60,5 @@ bool http_unsent_evict (struct http_daemon *daemon);
 void http_unsent_check (struct http_connection *connection);
 /* Called when the connection fails or is cut, whatever it has sent. */
 void http_unsent_on_abort (struct http_connection *connection);
-
-RAFT_HIDDEN_END
 
 #endif
