@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** admit.h - uses the session table to decide whether a client's entry is
-** applied. Members and the replay tool (bindings/replay) share this code,
+** applied. Members and the replay tool (bindings/storage) share this code,
 ** because they must reach the same decisions.
 **
 ** A client may outlive the log that opened its session: the cluster is

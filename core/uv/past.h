@@ -13,7 +13,7 @@
 #define RAFT_UV_PAST_H
 
 #include "replica/past.h"
-#include "uv/disk.h"
+#include "uv/disk/disk.h"
 
 struct real_server;
 

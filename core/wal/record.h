@@ -162,8 +162,8 @@
 #define WAL_NAME_NEW "log-new"
 #define WAL_NAME_MOVED "log-moved"
 #define WAL_NAME_UNFINISHED "recovery-unfinished"
-/* The file that uv/remote_lock.c locks if the directory is on a network file
-** system. A directory that contains only this file counts as empty. */
+/* The file that uv/disk/remote_lock.c locks if the directory is on a network
+** file system. A directory that contains only this file counts as empty. */
 #define WAL_NAME_LOCK "lock"
 #define WAL_NAME_PREFIX "log-"
 #define WAL_NAME_DIGITS 10

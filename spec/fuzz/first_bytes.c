@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "base/panic.h"
-#include "uv/directory.h"
+#include "uv/disk/directory.h"
 #include "uv/incoming/first_byte.h"
 #include "uv/net/stream.h"
 #include "uv/server.h"

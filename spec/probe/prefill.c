@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** prefill.c - lets specs test prefilling (core/uv/prefill.h), which writes
+** prefill.c - lets specs test prefilling (core/uv/disk/prefill.h), which writes
 ** zeros ahead of the appends to a preallocated file. Here, prefilling is
 ** enabled on every type of file system. */
 
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "bindings/compat.h"
-#include "uv/prefill.h"
+#include "uv/disk/prefill.h"
 
 void raft_probe_prefill (lua_State *L);
 

@@ -29,7 +29,7 @@
 
 #include "base/panic.h"
 #include "bindings/value/field.h"
-#include "bindings/recover.h"
+#include "bindings/storage/recover.h"
 #include "sim/disk/disk.h"
 #include "spec/probe/cluster.h"
 

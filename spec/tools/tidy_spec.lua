@@ -327,7 +327,7 @@ describe("tidy: includes", function ()
   it("keeps tests for an operating system in core/os", function ()
     accepts(include.system, "core/os/macos.c", "#ifdef __APPLE__\n")
     accepts(include.system, "core/uv/runner.c", "#if OS_HAS_EPOLL\n")
-    refuses(include.system, "core/uv/disk.c", "#ifdef __APPLE__\n",
+    refuses(include.system, "core/uv/disk/disk.c", "#ifdef __APPLE__\n",
       "1: __APPLE__: use os/os.h")
     refuses(include.system, "bindings/module.c", "\nif (OS_LINUX) {\n",
       "2: OS_LINUX: use os/os.h")

@@ -2,10 +2,10 @@
 --
 -- recorded.lua - a history that was read from a file.
 --
--- The operations are stored compactly in C (bindings/history.c). Lua tables
--- need ten times as much memory, so they are built only when a program accesses
--- one of the fields in LAZY. Once they are built, the history is an ordinary
--- History (raft/history.lua).
+-- The operations are stored compactly in C (bindings/check/history.c). Lua
+-- tables need ten times as much memory, so they are built only when a program
+-- accesses one of the fields in LAZY. Once they are built, the history is an
+-- ordinary History (raft/history.lua).
 
 local history = require "raft.history"
 

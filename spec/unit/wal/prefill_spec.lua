@@ -4,10 +4,10 @@ local whole_file = require "spec.support.whole_file"
 
 local KIB = 1024
 
--- Writes to a new file with prefilling (core/uv/prefill.h), which writes zeros
--- after the latest write. 'reserved' is the file's reserved size in bytes, and
--- '...' holds an offset and a string for each write. Returns a list of two
--- items: the file's contents without trailing zeros, and its size.
+-- Writes to a new file with prefilling (core/uv/disk/prefill.h), which writes
+-- zeros after the latest write. 'reserved' is the file's reserved size in
+-- bytes, and '...' holds an offset and a string for each write. Returns a list
+-- of two items: the file's contents without trailing zeros, and its size.
 local function written(reserved, ...)
   local path = os.tmpname()
   probe.prefill(path, reserved, ...)

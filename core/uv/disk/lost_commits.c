@@ -2,7 +2,7 @@
 **
 ** lost_commits.c - writes and reads the file "lost-commits". */
 
-#include "uv/lost_commits.h"
+#include "uv/disk/lost_commits.h"
 
 #include <fcntl.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 ** client_call.c - moves a client's calls between its lists of pending,
 ** completed and spare calls. */
 
-#include "uv/client_call.h"
+#include "uv/client/client_call.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 ** asynchronous disk requests. This file queues them, and then performs them one
 ** after another on the caller's thread. */
 
-#include "uv/directory.h"
+#include "uv/disk/directory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,7 @@
 #include "replica/directory.h"
 #include "replica/replica.h"
 #include "uv/clock.h"
-#include "uv/disk.h"
+#include "uv/disk/disk.h"
 #include "wal/record.h"
 
 struct waiting_disk {

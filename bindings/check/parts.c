@@ -9,14 +9,14 @@
 ** change the parts run under a guard that catches failed assertions
 ** (base/panic.h). Lua must not be called inside the guard. */
 
-#include "bindings/parts.h"
+#include "bindings/check/parts.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/panic.h"
-#include "bindings/check.h"
-#include "bindings/history.h"
+#include "bindings/check/check.h"
+#include "bindings/check/history.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 #include "check/parts.h"

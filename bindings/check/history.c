@@ -13,7 +13,7 @@
 ** feed () reads the file's text under a guard that catches failed assertions
 ** (base/panic.h). Lua must not be called inside the guard. */
 
-#include "bindings/history.h"
+#include "bindings/check/history.h"
 
 #include <stdio.h>
 #include <string.h>

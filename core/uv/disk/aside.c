@@ -6,7 +6,7 @@
 ** last two segments are copied. The directory gets its name when it is
 ** complete and durable. */
 
-#include "uv/aside.h"
+#include "uv/disk/aside.h"
 
 #include <dirent.h>
 #include <errno.h>

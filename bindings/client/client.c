@@ -33,14 +33,14 @@
 ** start the call. The errors for invalid arguments are terse, because
 ** lua/raft/client.lua has already validated the arguments. */
 
-#include "bindings/client.h"
+#include "bindings/client/client.h"
 
 #include <string.h>
 
 #include "bindings/machine/common/slots.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
-#include "uv/client.h"
+#include "uv/client/client.h"
 #include "uv/clock.h"
 #include "uv/fork.h"
 #include "wire/value.h"

@@ -26,7 +26,7 @@
 ** which the history stops being linearizable. Specs set 'fail_at' to n to make
 ** the nth allocation fail. */
 
-#include "bindings/check.h"
+#include "bindings/check/check.h"
 
 #include <stdio.h>
 #include <string.h>

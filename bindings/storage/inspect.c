@@ -26,14 +26,14 @@
 ** like damage. The Lua module raft.inspect therefore reads the log again before
 ** reporting damage. */
 
-#include "bindings/inspect.h"
+#include "bindings/storage/inspect.h"
 
 #include <string.h>
 
 #include "base/panic.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
-#include "uv/disk.h"
+#include "uv/disk/disk.h"
 #include "wal/recovery/survey.h"
 #include "wal/snapshot/format.h"
 #include "wal/walk.h"

@@ -3,7 +3,7 @@
 ** recover.c - reading and recovering directories of members that are not
 ** running. */
 
-#include "bindings/recover.h"
+#include "bindings/storage/recover.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -14,8 +14,8 @@
 #include "bindings/node/node.h"
 #include "bindings/sim/sim.h"
 #include "bindings/value/value.h"
-#include "uv/directory.h"
-#include "uv/disk.h"
+#include "uv/disk/directory.h"
+#include "uv/disk/disk.h"
 
 static void set_hex (lua_State *L, const char *name, uint64_t value) {
   field_push_hex (L, value);

@@ -18,7 +18,7 @@
 ** first request connects, and later ones use that socket. It never connects
 ** again: after a request without an answer, it is lost for good. */
 
-#include "bindings/request.h"
+#include "bindings/client/request.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,7 +33,7 @@
 #include "bindings/value/value.h"
 #include "uv/admin_socket.h"
 #include "uv/clock.h"
-#include "uv/disk.h"
+#include "uv/disk/disk.h"
 #include "uv/net/address.h"
 #include "uv/tls/session.h"
 #include "wal/record.h"

@@ -6,7 +6,7 @@
 #define _GNU_SOURCE /* for F_OFD_SETLK */
 #endif
 
-#include "uv/remote_lock.h"
+#include "uv/disk/remote_lock.h"
 
 #include <errno.h>
 #include <fcntl.h>

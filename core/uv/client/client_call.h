@@ -5,7 +5,7 @@
 #ifndef RAFT_UV_CLIENT_CALL_H
 #define RAFT_UV_CLIENT_CALL_H
 
-#include "uv/client.h"
+#include "uv/client/client.h"
 
 /* Returns a new pending call, or NULL if memory runs out. */
 struct real_call *real_call_new (struct real_client *caller,

@@ -6,7 +6,7 @@
 #ifndef RAFT_UV_ASIDE_H
 #define RAFT_UV_ASIDE_H
 
-#include "uv/disk.h"
+#include "uv/disk/disk.h"
 
 /* Makes the subdirectory "replay-LAST", with the log and the snapshots before
 ** the entry 'first', and describes the outcome in *outcome. Does nothing if the

@@ -2,7 +2,7 @@
 **
 ** magic.c - recognises a file by its first bytes. */
 
-#include "uv/magic.h"
+#include "uv/disk/magic.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 **
 ** json.c - the function raft.core.read_json; see json.h. */
 
-#include "bindings/json.h"
+#include "bindings/value/json.h"
 
 #include "bindings/value/value.h"
 #include "history/parse.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** client.h - the client (core/uv/client.h) for Lua.
+** client.h - the client (core/uv/client/client.h) for Lua.
 **
 ** Lua programs use it through lua/raft/client.lua. Only that Lua module runs
 ** the callbacks of a user's calls. The C code never does, not even when a
