@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** admit.h - uses the session table to decide whether a client's entry is
-** applied. Members and the replay tool (bindings/replay) share this code,
+** applied. Members and the replay tool (bindings/storage) share this code,
 ** because they must reach the same decisions.
 **
 ** A client may outlive the log that opened its session: the cluster is
@@ -17,8 +17,6 @@
 #define RAFT_SESSION_ADMIT_H
 
 #include "session/session.h"
-
-RAFT_HIDDEN_BEGIN
 
 /* Returns the session number that a leader derives from 64 random bits. It has
 ** 14 digits: more than the indexes of earlier sessions, and no more than Lua
@@ -55,7 +53,5 @@ int replica_admit_again (struct session_table *table, uint64_t *agreed,
 ** machine version has lowered the limit, call this function until it returns
 ** 0. */
 uint64_t replica_session_expire_excess (struct session_table *table);
-
-RAFT_HIDDEN_END
 
 #endif

@@ -162,8 +162,8 @@
 #define WAL_NAME_NEW "log-new"
 #define WAL_NAME_MOVED "log-moved"
 #define WAL_NAME_UNFINISHED "recovery-unfinished"
-/* The file that uv/remote_lock.c locks if the directory is on a network file
-** system. A directory that contains only this file counts as empty. */
+/* The file that uv/disk/remote_lock.c locks if the directory is on a network
+** file system. A directory that contains only this file counts as empty. */
 #define WAL_NAME_LOCK "lock"
 #define WAL_NAME_PREFIX "log-"
 #define WAL_NAME_DIGITS 10
@@ -223,8 +223,6 @@ struct wal_bytes {
   uint64_t salt;   /* salt of the segment */
 };
 
-RAFT_HIDDEN_BEGIN
-
 /* Writes the name of a segment, such as "log-0000000042", to 'name', which
 ** must have WAL_NAME_BYTES bytes. */
 void wal_segment_name (uint64_t number, char *name);
@@ -280,7 +278,5 @@ uint64_t wal_find_proof (const struct wal_bytes *bytes, uint64_t at,
 static inline uint64_t wal_sectors (uint64_t size) {
   return (size + WAL_SECTOR - 1) / WAL_SECTOR * WAL_SECTOR;
 }
-
-RAFT_HIDDEN_END
 
 #endif

@@ -49,7 +49,9 @@ describe("hosts with the option peers", function ()
     site:wipe(3)
     site:wait("the second member", function () return site.nodes[2]:fd() end)
     assert(site:client_of(1):propose { "set", "x", 1 })
-    assert.is_true(site:status(1).machine_semantics >= 8)
+    assert.is_true(site:wait("the version", function () -- it may be a follower
+      return site:status(1).machine_semantics
+    end) >= 8)
   end)
 
   it("take no seat twice after the loss of only the log #all", function ()
@@ -95,6 +97,25 @@ describe("hosts with the option peers", function ()
     site:await "1 2 3"
   end)
 
+  it("do not call all peers empty while two of them serve #all", function ()
+    site:found()
+    site:stop(1)
+    site:stop(2)
+    site:wipe(3)
+    assert(site:run(3))
+    site:waits(3, site:at(1))
+    assert(site:run(1))
+    assert(site:run(2))
+    repeat -- only node:step asks the peers
+      raft.core.poll({}, {}, 10000)
+    until site:status(3).greetings_dropped > 0 and site:status(1).leader ~= 0
+      and site:status(2).leader ~= 0
+    site:wait("the join", function ()
+      assert.is_nil((site:status(3).waiting_for or ""):find "all peers")
+      return site.nodes[3]:fd()
+    end)
+  end)
+
   it("send clients elsewhere, and are not ready, until they vote #all",
   function ()
     site.options = { tls = false }
@@ -112,6 +133,9 @@ describe("hosts with the option peers", function ()
     assert.equal("not_leader", select(3, site:ask(nil, "query",
       { { "get", "x" }, "stale" })))
     assert.is_true(site:status(site:leader()).members[4].joining)
+    assert.equal(0, site:status(4).recent_queries.failed)
+    assert.matches("learner +joining", (select(2, Cluster.sh(Cluster.COMMAND
+      .. " members --dir " .. site:dir_of(1)))))
     site:await "1 2 3 4"
     assert.equal(1, site:ask(nil, "query", { { "get", "x" }, "stale" }))
   end)
@@ -145,6 +169,18 @@ describe("hosts with the option peers", function ()
     assert.equal(1, x_at(3))
   end)
 
+  it("join again although an upgrade has left its backup #all", function ()
+    site:found()
+    local backup = site:dir_of(3) .. "/before-version-2.backup"
+    Site.write(backup, "the old state")
+    assert(site.nodes[3]:leave())
+    assert.equal("removed", (site:fate(3)))
+    site:stop(3)
+    assert(site:run(3))
+    site:await "1 2 4"
+    assert.equal("the old state", Site.read(backup))
+  end)
+
   it("leave an operator's file in a removed member's directory #all",
   function ()
     site:found()
@@ -157,6 +193,21 @@ describe("hosts with the option peers", function ()
     assert.is_nil(node)
     assert.matches("give an empty directory", message)
     assert.equal("mine", Site.read(own))
+  end)
+
+  it("tell a host with an older copy to empty it #all", function ()
+    local dir = site:dir_of(3)
+    site:found()
+    site:stop(3)
+    Cluster.sh(("cp -a %s %s.old"):format(dir, dir))
+    assert(site:run(3))
+    site:stop(2)
+    assert(site:client_of(1):propose { "set", "x", 2 })
+    site:stop(3)
+    Cluster.sh(("rm -r %s && mv %s.old %s"):format(dir, dir, dir))
+    local node, message = site:run(3)
+    assert.matches("empty it to join under a new id",
+      node and select(2, site:fate(3)) or message)
   end)
 
   it("found a cluster in the loop of a host program", function ()
