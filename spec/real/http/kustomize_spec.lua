@@ -15,7 +15,7 @@ arguments='%s' files='%s' ready='%s' live='%s' uris='%s'
 . $root/spec/real/http/pods.sh
 to="--to luaraft-1:7101 --tls tls/client-operator.crt --timeout 30s"
 voters() {
-  until [ "$(luaraft members $to | awk '/ voter/ { print $1 }' | xargs)" = "$*" ]
+  until luaraft members $to | awk '/ voter/ { print $1 }' | xargs | grep -x "$*"
   do sleep 0.2; done
   for n in $(seq $replicas); do probe luaraft-$n "$ready"; done
   echo "== $*: $(luaraft query $to '["get","x"]')"

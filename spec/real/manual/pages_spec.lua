@@ -57,8 +57,8 @@ describe("the commands of #once", function ()
     assert.matches('{"cluster":"%x+","dir":"[^"]+/data/1.new","id":1,',
       recovered)
     -- The query sees the write after the backup, and the hosts have new ids.
-    assert.matches("\n0\n.*\n1 [^\n]* voter.*\n4 [^\n]* voter.*\n5 [^\n]* voter",
-      recovered)
+    assert.matches("\n0\n.*\n1 [^\n]* voter.*\n4 [^\n]* voter"
+      .. ".*\n5 [^\n]* voter", recovered)
   end)
 
   it("docs/reference/snapshots.md succeed", function ()
