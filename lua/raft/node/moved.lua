@@ -95,6 +95,13 @@ function moved.store_first(dir, id, at)
     json.encode { { id = id, address = at, old = at } } .. "\n")
 end
 
+--- Returns whether moved.store_first may have stored these moves.
+---@param moves raft.node.Move[]
+---@return boolean
+function moved.is_first(moves)
+  return #moves == 1 and moves[1].address == moves[1].old
+end
+
 ---@param value any
 ---@return boolean
 local function is_list_of_moves(value)

@@ -19,15 +19,17 @@ local tasks = {}
 ---@return string? message
 function tasks.list(o)
   local list = {}
-  if not o.addresses then
-    local moves, problem = moved.read(o.dir)
-    if problem then
-      return nil, problem
-    elseif moves then
-      o.addresses, list[1] = {}, moved.task(o.dir, moves)
-      for i, move in ipairs(moves) do
-        o.addresses[i] = { id = move.id, address = move.address }
-      end
+  local moves, problem = moved.read(o.dir)
+  if o.addresses then
+    if moves and moved.is_first(moves) then -- or it would hide a later address
+      list[1] = moved.task(o.dir, moves)
+    end
+  elseif problem then
+    return nil, problem
+  elseif moves then
+    o.addresses, list[1] = {}, moved.task(o.dir, moves)
+    for i, move in ipairs(moves) do
+      o.addresses[i] = { id = move.id, address = move.address }
     end
   end
   if o.machine and (o.upgrade or o.is_reported) then

@@ -37,6 +37,18 @@ with_site("raft.join with the option listen", function ()
     site:stop(2)
     assert.equal(site:at(2), assert(site:start(2, { tls = false })):address())
   end)
+
+  it("forgets that address although the member has 'addresses'", function ()
+    site:grow(1)
+    assert(raft.join { id = 2, dir = site:dir_of(2), to = { site:at(1) },
+      listen = site:at(2) })
+    assert(site:start(2, { tls = false, listen = site:at(2),
+      addresses = { site:at(1) } }))
+    assert(raft.admin(site:dir_of(1)):set { voters = { 1, { 2, site:at(2) } } })
+    site:wait("the stored address to go", function ()
+      return not raft.core.file_look(site:dir_of(2) .. "/moved.json")
+    end)
+  end)
 end)
 
 with_site("create", function ()
