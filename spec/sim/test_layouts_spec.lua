@@ -249,6 +249,11 @@ describe("luaraft test #once", function()
         .. " apply = function() end }", "untested" } }
   end)
 
+  it("only names a class whose constructor needs the host", function()
+    check { { "src/cache.lua",
+      PLAIN:gsub("{}, M", '{ to = os.getenv "TO" }, M') .. "", "untested" } }
+  end)
+
   it("knows the scenarios of Maelstrom and of the lab", function()
     local echo = 'return require "raft.maelstrom" { workload = "echo",'
       .. ' bin = "echo.lua" }'

@@ -112,6 +112,10 @@ function outline.of(path)
   local ok, value = limits.call(LIMIT, "@" .. path, function()
     return run(self.text)
   end)
+  if ok and type(value) == "table" and rawget(value, "new") then
+    -- A constructor may be the first to use the host.
+    limits.call(LIMIT, "@" .. path, function() value.new() end)
+  end
   self.has_ended, self.is_scenario = ok, rawequal(value, scenario)
   self.is_service = rawequal(value, service) or has_made and not (ok and value)
   self.is_library = ok and (type(value) == "function" or type(value) == "table"
