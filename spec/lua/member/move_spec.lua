@@ -25,7 +25,7 @@ describe("raft.move", function()
     function handle.phase() return "open" end
     function handle.status()
       return { role = leader == 1 and "leader" or "follower", leader = leader,
-        configuration = 7, commit = commit,
+        id = 1, used = 2, configuration = 7, commit = commit,
         members = { { id = 1, address = address, voter = true },
           { id = 2, address = "learner:1" } } }
     end
