@@ -122,3 +122,18 @@ describe("a run of 1.7.0 #once", function()
     end)
   end
 end)
+
+describe("a run of 1.8.0 #all #once", function()
+  it("replays: far-1-small", function()
+    assert.matches("the reads took 1640034 us (at 4.686 s)",
+      replay("1.8.0", "far-1-small"), 1, true)
+  end)
+
+  it("replays where luaraft test has kept it: club-1-small", function()
+    local command = open("1.8.0", "club-1-small")
+    command:shell "mkdir scenarios && mv run.lua scenarios"
+    local code, out = command:sim "scenarios/run.lua --no-shrink"
+    assert.equal(1, code, out)
+    assert.matches('"b980"}: it returned false (at 1.474 s)', out, 1, true)
+  end)
+end)
