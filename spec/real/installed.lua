@@ -7,6 +7,7 @@ local driver = require "raft.chaos.driver"
 
 return function (given)
   local ok, message = pcall(driver.load, given)
-  assert(ok or message:find "expected the program .* on PATH", message)
+  assert(ok or message:find "expected the program .* on PATH"
+    or message:find "%(Debian: ", message)
   return ok
 end

@@ -29,7 +29,7 @@ end
 
 --- Starts the member in its directory. Returns the results of raft.node.
 ---@param node raft.Node
----@return raft.Node?
+---@return any node
 ---@return any ...
 function opening.open(node)
   local o, limits = node.options, node.options.limits

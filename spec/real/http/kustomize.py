@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Checks that the parts of docs/deploy/kustomize refer to each other, and prints
+"""Checks that the parts of docs/deploy/kustomize refer to each other. Prints
 what a kubelet would run and request, and the script of Compose's setup."""
 
 import json

@@ -40,8 +40,8 @@ function identity.among_peers(o)
   local is_bound = listen and not address.is_wildcard(o.listen)
   for _, at in ipairs(o.peers) do
     local peer = assert(address.parse(at))
-    local is_elsewhere = is_bound and is_ip(peer.host) and is_ip(listen.host)
-      or listen and listen.port ~= peer.port
+    local is_elsewhere = listen and (listen.port ~= peer.port
+      or is_bound and is_ip(peer.host) and is_ip(listen.host))
     if not is_elsewhere and is_this_host(peer.host) then
       found[#found + 1] = at
     end
