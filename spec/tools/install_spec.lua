@@ -96,6 +96,7 @@ describe("the rock's scripts #once #all", function ()
         #include <stdio.h>
         #include <uv.h>
         #include <xxhash.h>
+        __attribute__ ((visibility ("default")))
         int f (void) { printf ("%d!", uv_socketpair ()); return 0; }]]))
     end)
 

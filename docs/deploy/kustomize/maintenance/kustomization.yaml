@@ -12,6 +12,8 @@ patches:
     patch: |
       - {op: add, path: /spec/template/spec/containers/0/command, value: [sleep, infinity]}
       - {op: remove, path: /spec/template/spec/containers/0/args}
+      # restore copies its input to a temporary file, and only the volume is writable.
+      - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: TMPDIR, value: /data}}
       - {op: remove, path: /spec/template/spec/containers/0/startupProbe}
       - {op: remove, path: /spec/template/spec/containers/0/livenessProbe}
       - {op: replace, path: /spec/template/spec/terminationGracePeriodSeconds, value: 1}
