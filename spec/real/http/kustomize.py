@@ -26,6 +26,11 @@ assert (pod["spec"]["volumes"][0]["secret"]["secretName"] == secret["name"]
         == certificate["spec"]["secretName"])
 
 [container] = pod["spec"]["containers"]
+[maintenance] = load("kustomize/maintenance/kustomization.yaml")
+changes = yaml.safe_load(maintenance["patches"][0]["patch"])
+volume = container["volumeMounts"][0]["mountPath"]
+writable = {"name": "TMPDIR", "value": volume}
+assert writable in [change.get("value") for change in changes]
 arguments = " ".join(container["args"])
 for variable in reversed(container["env"]):
     arguments = arguments.replace(
