@@ -57,6 +57,16 @@ describe("luaraft", function()
     assert.equal(1, (run("serve", "kv.lua", "--dir", "d")))
   end)
 
+  it("serve passes on the flags of --peers", function()
+    fake.answers.node = { nil, "no space left", "disk_full" }
+    run("serve", "raft.kv", "--dir", "d", "--peers", "a:1,b:1,c:1",
+      "--no-founding", "--drop-after", "1min")
+    local given = fake.asked[1][2]
+    assert.same({ { "a:1", "b:1", "c:1" }, false, "1min" },
+      { given.peers, given.founding, given.drop_after })
+    assert.equal(2, (run("serve", "raft.kv", "--dir", "d", "--no-founding")))
+  end)
+
   it("serve passes on the log level", function()
     assert.equal(0, (run("serve", "raft.kv", "--dir", "d", "--level", "debug")))
     assert.equal("debug", fake.asked[1][2].level)

@@ -127,7 +127,8 @@ luaraft recover: made %s from %s.
   Its log ends with entry %s of term %s. Acknowledged writes that are not in it
   are LOST. Writes in it that were never acknowledged are committed now.
   Next: start it with luaraft serve, then add members with luaraft join; their
-  ids must be above %s. Empty hosts with --peers join by themselves.
+  ids must be above %s.
+  Empty hosts with --peers join by themselves.
   Do not start %s or another old directory again: they belong to the
   old cluster, and the new one refuses them (wrong_cluster).
 ]]
