@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The verdicts of lint, its search and sim on correct and broken services.
--- Some specs get the tag #full. scripts/test looks for that word in this file.
 
 local corpus = require "spec.support.corpus"
 local files = require "spec.lua.unit.files"

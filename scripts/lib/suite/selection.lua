@@ -129,14 +129,24 @@ function selection.is_real(path)
   return path:find "^spec/real/" ~= nil
 end
 
---- Returns whether a tag occurs in a spec file.
+local function mentions(text, tag)
+  return text:find("#" .. tag, 1, true) ~= nil -- far quicker than a pattern
+    and text:find("#" .. tag .. "%f[%W]") ~= nil
+end
+
+--- Returns whether a tag occurs in a spec file, or in a module that it
+--- requires. Such a module may define the specs.
 ---@param path string
 ---@param tag string without "#"
 ---@return boolean
 function selection.has_tag(path, tag)
   local text = assert(input.read(path))
-  return text:find("#" .. tag, 1, true) ~= nil -- far quicker than a pattern
-    and text:find("#" .. tag .. "%f[%W]") ~= nil
+  for name in text:gmatch 'require[ (]"(spec%.[%w_.]+)"' do
+    if mentions(input.read(name:gsub("%.", "/") .. ".lua") or "", tag) then
+      return true
+    end
+  end
+  return mentions(text, tag)
 end
 
 --- Returns whether a spec file leaves faults out unless SPEC_STRIDE is 1.
