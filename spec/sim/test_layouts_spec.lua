@@ -254,6 +254,31 @@ describe("luaraft test #once", function()
       PLAIN:gsub("{}, M", '{ to = os.getenv "TO" }, M') .. "", "untested" } }
   end)
 
+  it("only names a class that requires a missing rock", function()
+    local rock = 'require "resty.absent"\n'
+    check {
+      { "src/cache.lua", rock .. PLAIN, "untested" },
+      { "src/own.lua", rock .. PLAIN:gsub("query", "commands"), "error" } }
+  end)
+
+  it("runs the fixtures of a project without specs", function()
+    check {
+      { "scenarios/fixtures/a.lua", scenario(), "scenarios" },
+      { "scenarios/fixtures/b.lua", 'local raft = require "raft"\n'
+        .. "assert(raft.version:upper():len() > 0)\n" .. scenario(),
+        "scenarios" },
+      { "spec/fixture/a.lua", scenario(), "scenarios" },
+      { "tests/fixtures/a.lua", scenario(), "untested" } }
+  end)
+
+  it("enters a directory of tests that is a submodule", function()
+    check {
+      { "scenarios/.git", "gitdir: elsewhere" },
+      { "scenarios/a.lua", scenario(), "scenarios" },
+      { "vendor/scenarios/.git", "gitdir: elsewhere" },
+      { "vendor/scenarios/a.lua", scenario() } }
+  end)
+
   it("knows the scenarios of Maelstrom and of the lab", function()
     local echo = 'return require "raft.maelstrom" { workload = "echo",'
       .. ' bin = "echo.lua" }'

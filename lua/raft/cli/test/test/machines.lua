@@ -59,10 +59,14 @@ local function is_machine(file)
     or not file.is_library and defines(text, "apply") and defines(text, "new")
 end
 
--- Many classes that are no machines have the functions new and apply.
+-- Many classes that are no machines have the functions new and apply. One that
+-- requires a missing module may belong to another program, such as nginx.
 local function may_be_class(file)
-  return not (is_service(file) or defines(file.text, "query")
-    or defines(file.text, "snapshot") or defines(file.text, "commands"))
+  if is_service(file) or defines(file.text, "commands") then
+    return false
+  end
+  return file.lacks_module
+    or not (defines(file.text, "query") or defines(file.text, "snapshot"))
 end
 
 local function open(file, options)

@@ -47,7 +47,7 @@ local function list_lua(folder, depth, paths, above)
       table.insert(paths, path)
     elseif what == "directory" and name:find "^[^.]" and depth > 0
        and not (FOREIGN[name] or above[target])
-       and not core.file_look(path .. "/.git") then
+       and (FOR_TESTS[path] or not core.file_look(path .. "/.git")) then
       list_lua(path .. "/", depth - 1, paths, above)
     end
   end
@@ -93,17 +93,20 @@ local function add_names(named, path)
   end
 end
 
--- Says why a scenario outside scenarios/ must not run, and by which command.
-local function obstacle_of(file, top, named)
+-- Says why a scenario must not run, and which command would run it.
+local function obstacle_of(file, top, named, has_specs)
+  local is_usual = top == "scenarios" or top == "spec"
   if file.is_real and top ~= "spec" then
     return "it needs real processes", "luaraft chaos %s"
-  elseif top and not FOR_TESTS[top] or file.path:find(FIXTURE) then
+  elseif top and not FOR_TESTS[top] then
     return "a scenario in another directory"
+  elseif file.path:find(FIXTURE) and (has_specs or not is_usual) then
+    return "a fixture"
   elseif top ~= "spec" and named[file.path] then
     return "a spec names it"
   end
   ---@type any
-  local loaded = (file.is_scenario or top == "spec" and not file.needs_host)
+  local loaded = (file.is_scenario or is_usual and not file.needs_host)
     and scenario_file.load(file.path)
   if not scenario.is(loaded) then -- in the top directory, sim reports the error
     return (top or file.needs_host or not file.is_scenario)
@@ -132,7 +135,7 @@ local function add_scenario(found, path, named)
     if not may_be_scenario(file) then
       return file
     end
-    local why, command = obstacle_of(file, top, named)
+    local why, command = obstacle_of(file, top, named, found.specs[1] ~= nil)
     if why then
       return table.insert(found.untested, machines.untested(path, why, command))
     end
