@@ -184,12 +184,13 @@ describe("luaraft test #once", function()
   for _, folder in ipairs { "", "src/" } do
     it("refuses a broken machine of any style in ./" .. folder, function()
       local shared = 'local S = require "base" ()\n'
+      local plain = folder == "" and PLAIN or PLAIN:gsub("query", "commands")
       check {
         { folder .. "base.lua", BASE },
         { folder .. "a.lua", shared .. "S.comand.x = 1 return S", "error" },
         { folder .. "b.lua", shared, "error" },
-        { folder .. "c.lua", "typo()\n" .. PLAIN, "error" },
-        { folder .. "d.lua", PLAIN:gsub("__index", "index") .. "", "error" },
+        { folder .. "c.lua", "typo()\n" .. plain, "error" },
+        { folder .. "d.lua", plain:gsub("__index", "index") .. "", "error" },
         { folder .. "e.lua", with "missing", "error" },
         { folder .. "f.lua", SERVICE .. " end", "error" },
         { folder .. "g.lua", SERVICE:gsub("= 0", "= typo()") .. "", "error" } }
@@ -254,10 +255,16 @@ describe("luaraft test #once", function()
       PLAIN:gsub("{}, M", '{ to = os.getenv "TO" }, M') .. "", "untested" } }
   end)
 
-  it("only names a class that requires a missing rock", function()
+  it("only names a class of another program", function()
     local rock = 'require "resty.absent"\n'
     check {
       { "src/cache.lua", rock .. PLAIN, "untested" },
+      { "src/nginx.lua", "local log = ngx.log\n" .. PLAIN, "untested" },
+      { "src/jit.lua", "local big = 1ULL\n" .. PLAIN, "untested" },
+      { "src/method.lua", PLAIN:gsub("M.new = function%(%)",
+        "function M:new() self.__index = self") .. "", "untested" },
+      { "src/undo.lua", rock .. PLAIN:gsub("{}, M", "{ commands = {} }, M"),
+        "untested" },
       { "src/own.lua", rock .. PLAIN:gsub("query", "commands"), "error" } }
   end)
 
@@ -271,10 +278,14 @@ describe("luaraft test #once", function()
       { "tests/fixtures/a.lua", scenario(), "untested" } }
   end)
 
-  it("enters a directory of tests that is a submodule", function()
+  it("enters a submodule in a directory of tests", function()
     check {
       { "scenarios/.git", "gitdir: elsewhere" },
       { "scenarios/a.lua", scenario(), "scenarios" },
+      { "scenarios/shared/.git", "gitdir: elsewhere" },
+      { "scenarios/shared/a.lua", scenario(), "scenarios" },
+      { "tests/shared/.git", "gitdir: elsewhere" },
+      { "tests/shared/a_spec.lua", SPEC, "specs" },
       { "vendor/scenarios/.git", "gitdir: elsewhere" },
       { "vendor/scenarios/a.lua", scenario() } }
   end)
@@ -287,6 +298,14 @@ describe("luaraft test #once", function()
       { "saved.lua", echo, "untested" },
       { "spec/stage.lua", 'return require("raft.lab").scenario(1,'
         .. ' { program = "a.lua", run = function() end })', "scenarios" } }
+  end)
+
+  it("reports a link to a scenario that is gone", function()
+    write { { "scenarios/a.lua", scenario() } }
+    project:shell "ln -s gone.lua scenarios/b.lua"
+    local code, text = test()
+    assert.equal(2, code, text)
+    assert.matches("scenarios/b.lua: No such file", text)
   end)
 
   it("follows no link upwards, and reads no pipe", function()

@@ -59,14 +59,11 @@ local function is_machine(file)
     or not file.is_library and defines(text, "apply") and defines(text, "new")
 end
 
--- Many classes that are no machines have the functions new and apply. One that
--- requires a missing module may belong to another program, such as nginx.
+-- Many classes that are no machines have the functions new, apply and query.
+-- They may need a method call, another Lua, or another program such as nginx.
 local function may_be_class(file)
-  if is_service(file) or defines(file.text, "commands") then
-    return false
-  end
-  return file.lacks_module
-    or not (defines(file.text, "query") or defines(file.text, "snapshot"))
+  local without_lists = file.text:gsub("commands%s*=%s*{", "")
+  return not (is_service(file) or defines(without_lists, "commands"))
 end
 
 local function open(file, options)

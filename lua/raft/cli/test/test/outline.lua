@@ -28,7 +28,6 @@ local outline = {}
 ---@field is_library boolean? what it returns is unlike a plain machine
 ---@field needs_host boolean? it uses what no machine in the sandbox has
 ---@field needs_root boolean? a member would not find a module of the project
----@field lacks_module boolean? it requires one that is not installed
 
 local LIMIT = { instructions = 1000000, bytes = 2 ^ 28, patience = 1 }
 local ROOTS = "?.lua;?/init.lua;src/?.lua;src/?/init.lua;lua/?.lua;"
@@ -58,8 +57,6 @@ local function find_module(self, name)
   elseif package.loaded[name]
      or files.search(name, package.path .. ";" .. package.cpath) then
     self.needs_host = true
-  else
-    self.lacks_module = true
   end
   return in_project
 end

@@ -43,11 +43,13 @@ local function list_lua(folder, depth, paths, above)
   for _, name in ipairs(names) do
     local path = folder .. name
     local what, target = core.file_look(path)
-    if what == "file" and name:find "^[^.].*%.lua$" then
+    local top = path:match "^[^/]*"
+    local is_lost = not what and top == "scenarios" -- sim reports a dead link
+    if (what == "file" or is_lost) and name:find "^[^.].*%.lua$" then
       table.insert(paths, path)
     elseif what == "directory" and name:find "^[^.]" and depth > 0
        and not (FOREIGN[name] or above[target])
-       and (FOR_TESTS[path] or not core.file_look(path .. "/.git")) then
+       and (FOR_TESTS[top] or not core.file_look(path .. "/.git")) then
       list_lua(path .. "/", depth - 1, paths, above)
     end
   end
