@@ -3,6 +3,7 @@
 -- Tests the rules of the option 'peers' that matter only after a mishap.
 
 local Cluster = require "spec.real.cluster"
+local Job = require "raft.node.membership.job"
 local Site = require "spec.real.peers.site"
 local files = require "raft.node.peers.files"
 local raft = require "raft"
@@ -36,6 +37,25 @@ describe("a host with the option peers", function ()
     site:waits(4, "cannot join: member 3 at " .. site:at(3)
       .. " is still running")
     assert.equal("1 2 3", site:members())
+  end)
+
+  it("removes no member that only the leader hears #all", function ()
+    site.options.check_quorum = "1h"
+    site:found()
+    local n, ask = site:leader() % 3 + 1, Job.ask
+    finally(function () Job.ask = ask end)
+    function Job:ask(at, ...) -- the new host is cut off from that member
+      if at == site:at(n) then
+        return nil, "no route to " .. at, "unreachable"
+      end
+      return ask(self, at, ...)
+    end
+    assert(site:run(4, { advertise = site:at(n) }))
+    site:wait("an outcome", function ()
+      return site:has_log(4) or (site:status(4).waiting_for or "")
+        :find("cannot join: the leader still hears from member " .. n)
+    end)
+    assert.is_false(site:has_log(4))
   end)
 
   it("joins no leader of another cluster among its peers #all", function ()
@@ -111,6 +131,25 @@ describe("a host with the option peers", function ()
     site.nodes[3].handle:close() -- as the end of the process does
     assert(site:run(3))
     site:await "1 2 4"
+  end)
+
+  it("goes on if it learns of its removal before it listens #all", function ()
+    local file, script = site.dir .. "/addresses", site.dir .. "/start.lua"
+    site:found()
+    site:stop(3)
+    assert(site:admin():set { voters = { 1, 2 } })
+    Site.write(file, site.host)
+    Site.write(script, ([[
+      local node = assert(require("raft").node { machine = "raft.kv", dir = %q,
+        peers = %q, advertise = %q, listen = "raft.test:7103", name = "spec",
+        insecure = true, limits = { segment_bytes = 65536 } })
+      print(select(2, node:status()).role)
+      node:close()]]):format(site:dir_of(3), table.concat(site.addresses, ","),
+      site:at(3)))
+    Cluster.preload(site, "one_name",
+      "SPEC_SLOW_NAME=1 SPEC_ADDRESSES=" .. file)
+    assert.same({ 0, "waiting\n" }, { Cluster.sh(site.environment
+      .. Cluster.COMMAND:match "%S+" .. " " .. script) })
   end)
 
   it("joins again in the same luaraft serve after a removal #all", function ()

@@ -80,6 +80,31 @@ describe("a host that waits", function ()
     site:waits(1, site:at(3) .. " has the peers " .. table.concat(other, ","))
   end)
 
+  it("looks a name up again if a stranger has answered #all", function ()
+    local file, moved = site.dir .. "/addresses", Cluster.host() .. ":7102"
+    assert(site:run(2))
+    assert(site:run(4, { listen = moved }))
+    site:waits(2, site:at(1))
+    site:waits(4, site:at(1))
+    Site.write(file, site.host)
+    Cluster.preload(site, "one_name", "SPEC_ADDRESSES=" .. file)
+    local code, out = Cluster.sh(([[dir=%s
+      %s %s serve raft.kv --dir $dir --peers %s,raft.test:7102,%s --listen %s &
+      pid=$!
+      hears() {
+        for _ in $(seq 100); do
+          %s status --dir $dir 2>&1 | grep "answers as $1" && return
+          sleep .2
+        done
+        return 1
+      }
+      hears %s && echo %s > %s && hears %s
+      code=$?; kill $pid; wait; test $code = 0]]):format(site:dir_of(1),
+      site.environment, Cluster.COMMAND, site:at(1), site:at(3), site:at(1),
+      Cluster.COMMAND, site:at(2), moved:match "[^:]*", file, moved))
+    assert.equal(0, code, out)
+  end)
+
   it("says so if it does not know its own address", function ()
     assert(site:run(1, { advertise = "other.test:7101" }))
     site:waits(1, "if that is this host, give it advertise")
