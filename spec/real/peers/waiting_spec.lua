@@ -56,6 +56,19 @@ describe("a host that waits", function ()
       true)
   end)
 
+  for way, tag in pairs { dir = "", to = " #all" } do
+    it("says so to a backup with --" .. way .. tag, function ()
+      local where = way == "dir" and site:dir_of(1) or site:at(1)
+      assert(site:run(1))
+      site:waits(1, site:at(2))
+      local code, out = luaraft("backup %s/saved --%s %s", site.dir, way, where)
+      assert.equal(1, code, out)
+      assert.matches(where .. " has no log yet, and waits for its peers: ", out,
+        1, true)
+      assert.matches(site:at(2), out, 1, true)
+    end)
+  end
+
   it("is alive, is not ready, and serves nothing else", function ()
     assert(site:run(1))
     site:waits(1, site:at(2))
