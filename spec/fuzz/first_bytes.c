@@ -47,8 +47,10 @@ static const char *text_of (struct raft_buffer *buffer, int status) {
 static void make_folder (void) {
   static struct raft_buffer made[3];
   const char *names[] = { "tls.key", "ca.crt", "tls.crt" };
-  struct tls_order order = { .client = { RAFT_ACCESS_MEMBER, "1", 1 },
-                             .seconds = 1000000 };
+  struct tls_order order = {
+    .client = { .access = RAFT_ACCESS_MEMBER, .name = "1", .member = 1 },
+    .seconds = 1000000,
+  };
   struct tls_authority ca = { 0 };
   struct tls_receipt receipt;
   struct raft_detail why;

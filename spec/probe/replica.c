@@ -89,7 +89,8 @@ static int cluster_make (lua_State *L) {
     = field_number (&options, "hash_interval", 0, RAFT_INDEX_MAX);
   handle->cluster->has_tls = field_boolean (&options, "tls");
   handle->cluster->witness = field_number (&options, "witness", 0, count);
-  handle->cluster->abandoned = field_number (&options, "abandoned", 0, 2);
+  handle->cluster->abandoned
+    = (enum replica_abandoned)field_number (&options, "abandoned", 0, 2);
   if (field_boolean (&options, "traces")) {
     handle->cluster->tracer.levels = RAFT_TRACE_ALL
       & ~(unsigned)RAFT_TRACE_WIRE;
