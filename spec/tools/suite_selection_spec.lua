@@ -86,9 +86,19 @@ describe("the specs of scripts/test #once", function ()
   it("include those that another file tags for the level full", function ()
     local found = stages_by_file "full"
     for _, name in ipairs { "sim/corpus", "real/chaos/corpus",
-      "real/clients/cases", "real/situations/tcp" } do
+      "real/clients/cases" } do
       assert.matches("full ", found["spec/" .. name .. "_spec.lua"])
     end
+  end)
+
+  it("end with the timed situations of the clients, alone", function ()
+    local list = stages_of "full"
+    local last = list[#list]
+    assert.same({ 1, #list - 1 }, { #last.jobs, #last.after })
+    assert.matches(" %-%-tags=full .*ingress_spec.*tcp_spec",
+      last.jobs[1].command.text)
+    assert.equal("real asan-rest situations ",
+      stages_by_file "full"["spec/real/situations/tcp_spec.lua"])
   end)
 
   it("have time limits, and never include the search", function ()
