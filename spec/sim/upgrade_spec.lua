@@ -16,6 +16,23 @@ describe("sim: a schedule with upgrades", function ()
       assert.equal(result.trace_hash, sim.replay(result.schedule).trace_hash)
     end
   end)
+
+  it("drops a snapshot for an upgrade, also without memory", function ()
+    local result = require("raft").scenario {
+      members = 3, machine = "register", seed = 1,
+      sim_options = { bits_by_time = 1, clients = 0, duration_us = 431325,
+        editions = 1, forwards = 1, heartbeat_us = 25000, settings = 7,
+        settle_us = 0, limits = { batch_bytes = 1024, snapshot_bytes = 128 } },
+      schedule = {
+        { at = "361ms", "slow", 2, 16507 },
+        { at = "375393us", "invoke", 1, "write",
+          { "set", "k1", 68, ("x"):rep(790) } },
+        { at = "390393us", "upgrade", 1, "second", "beside", 84832 },
+        { at = "414989us", "fail", 2, "machine", 1 } },
+    }:run()
+    assert.is_true(result.ok)
+    assert.equal(1, result.machine_failures)
+  end)
 end)
 
 describe("sim: an upgrade", function ()

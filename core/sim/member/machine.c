@@ -170,6 +170,10 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
       && runs_out_of_memory (machine, subject)) {
     sim->counters.machine_failures++;
     member->is_excused = true;
+    if (request->operation == MACHINE_DROP) {
+      /* Releasing a state needs no memory, and the member relies on it. */
+      machine->machine->perform (machine->machine, request);
+    }
     request->status = RAFT_ENOMEM;
     (void)snprintf (request->message, sizeof request->message,
                     "out of memory");
