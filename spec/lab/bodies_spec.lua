@@ -76,7 +76,7 @@ end
 for name, program in pairs { ["in Lua"] = in_lua, ["with JSON lines"] =
     python(BODIES), ["in Python"] = python(WITH_MODULE, 0) } do
   describe("a program " .. name, function()
-    it("answers bodies, and fails them definitely or not", function()
+    it("answers bodies, and fails them definitely or not #all", function()
       local txn, answer, errors = { { "r", 1, raft.null } }, nil, {}
       local scenario = raft.scenario { program = program, members = 1,
         run = function(cluster)

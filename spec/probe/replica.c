@@ -72,30 +72,29 @@ static int cluster_make (lua_State *L) {
   raft_id count = (raft_id)field_number (&options, "members", 1,
                                          CLUSTER_MEMBERS_MAX);
   struct cluster_handle *handle = lua_newuserdata (L, sizeof *handle);
+  struct cluster *cluster;
   handle->cluster = NULL;
   luaL_getmetatable (L, CLUSTER_NAME);
   lua_setmetatable (L, -2);
-  handle->cluster = cluster_new (count);
-  if (handle->cluster == NULL) {
+  cluster = handle->cluster = cluster_new (count);
+  if (cluster == NULL) {
     return luaL_error (L, "out of memory");
   }
-  handle->cluster->voters
+  cluster->voters
     = (raft_id)field_number (&options, "voters", count, CLUSTER_MEMBERS_MAX);
-  if (handle->cluster->voters > count) {
+  if (cluster->voters > count) {
     return luaL_error (L, "more voters than members");
   }
-  handle->cluster->random = field_number (&options, "seed", 1, RAFT_INDEX_MAX);
-  handle->cluster->hash_interval
+  cluster->random = field_number (&options, "seed", 1, RAFT_INDEX_MAX);
+  cluster->hash_interval
     = field_number (&options, "hash_interval", 0, RAFT_INDEX_MAX);
-  handle->cluster->has_tls = field_boolean (&options, "tls");
-  handle->cluster->witness = field_number (&options, "witness", 0, count);
-  handle->cluster->abandoned
-    = (enum replica_abandoned)field_number (&options, "abandoned", 0, 2);
+  cluster->has_tls = field_boolean (&options, "tls");
+  cluster->witness = field_number (&options, "witness", 0, count);
+  cluster->abandoned = (unsigned)field_number (&options, "abandoned", 0, 2);
   if (field_boolean (&options, "traces")) {
-    handle->cluster->tracer.levels = RAFT_TRACE_ALL
-      & ~(unsigned)RAFT_TRACE_WIRE;
+    cluster->tracer.levels = RAFT_TRACE_ALL & ~(unsigned)RAFT_TRACE_WIRE;
   }
-  set_limits (L, handle->cluster);
+  set_limits (L, cluster);
   return 1;
 }
 

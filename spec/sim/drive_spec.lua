@@ -282,7 +282,7 @@ describe("a generator", function()
       { counts.succeeded, counts.answered })
   end)
 
-  it("does so in lint", function()
+  it("does so in lint #all", function()
     local source = TICKETS:gsub("function S.command:enter%b()",
       "%0 while true do end")
     local report = assert(lint.run { machine = file(source), commands = 50 })

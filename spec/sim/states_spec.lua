@@ -105,7 +105,7 @@ describe("states in lint", function()
     assert.equal(1, finding.index)
   end)
 
-  it("differ between members", function()
+  it("differ between members #all", function()
     local finding = lint.run { machine = FOLDER .. "chancy.lua",
       sandbox = false }.finding
     assert.matches("state%[1%] is .+, not .+; see apply%(%) at chancy.lua:7$",

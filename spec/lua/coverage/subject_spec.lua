@@ -76,7 +76,7 @@ describe("a service under test", function()
       nil, coroutine.create(Commands.new), path, { seed = 1 }))
   end)
 
-  it("is refused with the name of the limit if it is too large", function()
+  it("is refused with the name of the limit if it is too large #all", function()
     local path = service("function S.command:go() end --" .. ("x"):rep(1e6))
     assert.matches("entry_bytes", select(2, pcall(raft.unit, path)))
     assert.matches("entry_bytes",

@@ -137,7 +137,7 @@ describe("a guessed argument", function()
     ]]).ended)
   end)
 
-  it("changes in lint only for the guided search", function()
+  it("changes in lint only for the guided search #all", function()
     local path = files.service(WITHDRAW .. COVERED .. GO)
     local function passes(option, version)
       return lint.run { machine = path, commands = 5, [option] = 50,
