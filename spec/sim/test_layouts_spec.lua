@@ -286,6 +286,7 @@ describe("luaraft test #once", function()
       { "scenarios/shared/a.lua", scenario(), "scenarios" },
       { "tests/shared/.git", "gitdir: elsewhere" },
       { "tests/shared/a_spec.lua", SPEC, "specs" },
+      { "tests/shared/examples/a.lua", scenario(), "untested" },
       { "vendor/scenarios/.git", "gitdir: elsewhere" },
       { "vendor/scenarios/a.lua", scenario() } }
   end)

@@ -95,6 +95,18 @@ local function add_names(named, path)
   end
 end
 
+---@param path string
+---@return boolean
+local function is_in_nested_repository(path)
+  for folder_end = 1, #path do
+    local folder = path:sub(1, folder_end)
+    if folder:find "/$" and core.file_look(folder .. ".git") then
+      return true
+    end
+  end
+  return false
+end
+
 -- Says why a scenario must not run, and which command would run it.
 local function obstacle_of(file, top, named, has_specs)
   local is_usual = top == "scenarios" or top == "spec"
@@ -102,6 +114,8 @@ local function obstacle_of(file, top, named, has_specs)
     return "it needs real processes", "luaraft chaos %s"
   elseif top and not FOR_TESTS[top] then
     return "a scenario in another directory"
+  elseif not is_usual and is_in_nested_repository(file.path) then
+    return "a scenario of another repository"
   elseif file.path:find(FIXTURE) and (has_specs or not is_usual) then
     return "a fixture"
   elseif top ~= "spec" and named[file.path] then
