@@ -9,7 +9,7 @@
 local defaults = {}
 
 --- The values of the option 'defaults', oldest first.
-defaults.VERSIONS = { "1.6", "1.7", "1.8" }
+defaults.VERSIONS = { "1.6", "1.7", "1.8", "1.9" }
 
 ---@class DefaultsRow
 ---@field since string the first version that has the row

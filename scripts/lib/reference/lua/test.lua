@@ -91,7 +91,8 @@ for the leader after cluster:settle, but seldom for a follower.]]),
   of_cluster("events", "note"),
   of_cluster("cluster", "not_applicable"),
   rows "Administration",
-  of_cluster("faults", "transfer set_members snapshot"),
+  of_cluster "admin",
+  of_cluster "snapshot",
   of_cluster("cluster", "upgrade"),
   methods("Process", "Methods of a process", [[
 A *process* is a concurrent coroutine. A scenario ends when all its processes

@@ -54,10 +54,20 @@ local function case_of(code, has_result, output)
   return case
 end
 
+-- Later defaults change what a script's steps do, so it must ask for them.
+local SCENARIO_DEFAULTS = "1.8"
+
+local function defaults_of(file)
+  if file.options then
+    return file.options.defaults or SCENARIO_DEFAULTS
+  end
+  return defaults.VERSIONS[#defaults.VERSIONS]
+end
+
 local function luaraft(words, file)
   local options = file.machine_options
-  local rules = file.as_written and {} or { "--strict", "--defaults",
-    (file.options or {}).defaults or defaults.VERSIONS[#defaults.VERSIONS] }
+  local rules = file.as_written and {}
+    or { "--strict", "--defaults", defaults_of(file) }
   return pool.execute(shell.line("exec %s %s %s %s -- %s",
     jobs.command(), words, rules,
     options == nil and {} or { "--machine-options", json.encode(options) },
