@@ -26,7 +26,7 @@ jobs:
       - name: Prepare the container
         run: |
           apt-get update
-          apt-get install -y bzip2 ca-certificates git procps
+          apt-get install -y bzip2 ca-certificates curl git procps
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
@@ -39,8 +39,21 @@ jobs:
           init-shell: none
       - run: .ci/run
         if: github.event_name != 'schedule'
-      - run: .ci/run --full
+      - name: Download TLC
         if: github.event_name == 'schedule'
+        env:
+          URL: https://github.com/tlaplus/tlaplus/releases/download/v1.7.4/tla2tools.jar
+          SHA256: 936a262061c914694dfd669a543be24573c45d5aa0ff20a8b96b23d01e050e88
+        run: |
+          curl -fsSL --retry 3 -o /opt/tla2tools.jar "$URL"
+          echo "$SHA256  /opt/tla2tools.jar" | sha256sum -c
+      - name: Run all parts
+        if: github.event_name == 'schedule'
+        env:
+          TLC_JAR: /opt/tla2tools.jar
+        run: .ci/run --full
+      - run: scripts/test --verdict
+        if: github.event_name == 'schedule' && !cancelled()
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

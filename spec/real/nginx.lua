@@ -35,7 +35,7 @@ end
 
 --- Starts nginx with two workers. 'http' is the content of its http block.
 function Nginx.start(dir, http)
-  sh("scripts/lib/openresty %s && mkdir %s", ROOT, dir)
+  sh("mkdir %s", dir)
   workshop.write(CONFIGURATION:gsub("ROOT", ROOT) .. http .. "}\n",
     dir .. "/conf")
   local self = setmetatable({ dir = dir }, Nginx)

@@ -7,7 +7,7 @@
 --   lua spec/support/runner.lua [--exclude-tags=A,B] [--tags=A,B] FILE...
 --
 -- Each file gets its own globals and freshly loaded modules, as with busted.
--- The last line of the output is that of scripts/lib/suite/handler.lua.
+-- Pending specs and the counts are printed as by scripts/lib/suite/handler.lua.
 
 local luassert = require "luassert"
 
@@ -15,6 +15,7 @@ local counts = { passed = 0, failed = 0, pending = 0 }
 local PENDING = {} -- raised by pending() within a spec
 local FOREIGN = " cqueues lfs luasql luv socket ssl "
 local tags, paths = {}, {}
+local file -- the path of the current one
 local block, cleanup -- the current describe(); the function from finally()
 
 for _, word in ipairs(arg) do
@@ -46,13 +47,18 @@ local function lacks_module(problem)
   return name and FOREIGN:find(" " .. name .. " ")
 end
 
+local function count_pending(name)
+  counts.pending = counts.pending + 1
+  print(("pending: %s: %s"):format(file, name))
+end
+
 -- Calls fn, and counts and prints its failure. Returns whether fn returned.
 local function try(name, fn)
   local ok, problem = xpcall(fn, function(raised)
     return raised == PENDING and raised or debug.traceback(tostring(raised), 2)
   end)
   if problem == PENDING or not ok and lacks_module(problem) then
-    counts.pending = counts.pending + 1
+    count_pending(name)
   elseif not ok then
     counts.failed = counts.failed + 1
     print(("FAILED %s\n%s\n"):format(name, problem))
@@ -139,11 +145,12 @@ local GLOBALS = {
   finally = function(fn)
     cleanup = fn
   end,
-  pending = function()
+  pending = function(name)
     if not block then
       error(PENDING)
+    elseif is_chosen(block.name .. " " .. name) then
+      count_pending(name)
     end
-    counts.pending = counts.pending + 1
   end,
 }
 for _, kind in ipairs(HOOKS) do
@@ -166,6 +173,7 @@ local function remember(t)
 end
 
 for _, path in ipairs(paths) do
+  file = path
   local restore_globals, restore_modules = remember(_G),
     remember(package.loaded)
   run_block(nil, path, function()

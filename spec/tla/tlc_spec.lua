@@ -4,6 +4,7 @@
 
 local doctored = require "spec.tla.doctored"
 local events_of = require "spec.tla.events"
+local needs = require "spec.support.needs"
 local runs = require "spec.tla.runs"
 local steps = require "spec.tla.steps"
 local whole_file = require "spec.support.whole_file"
@@ -54,34 +55,34 @@ local function expect_of_traces(wanted, traces)
   expect(wanted, "Trace", "Runs.tla", steps.module(list))
 end
 
-if JAR ~= "" then
-  describe("TLC #once", function()
-    it("finds no error in one election among three members", function()
-      expect_of_model(PASSED, { MaxTerm = 2 })
-    end)
+describe("TLC #once", function()
+  local it = needs.it(JAR ~= "", "TLC_JAR", it, pending)
 
-    it("finds no error in Model.cfg #full", function()
-      expect(PASSED, "Model", "Model.cfg", output_of("cat spec/tla/Model.cfg"))
-    end)
-
-    it("finds two leaders if a restart may lose a vote", function()
-      expect_of_model("Invariant ElectionSafety is violated",
-        { MaxTerm = 2, Without = '{"vote_survives_restart"}' })
-    end)
-
-    it("accepts traces of the engine", function()
-      local traces = {}
-      for seed = 1, 10 do
-        traces[seed] = runs.record { seed = seed }
-      end
-      expect_of_traces(PASSED, traces)
-    end)
-
-    for _, rule in ipairs(doctored.rules) do
-      it("names " .. rule .. " for a falsified trace", function()
-        expect_of_traces("broken rule: " .. rule,
-          { doctored.falsify(runs.record { seed = 1 }, rule) })
-      end)
-    end
+  it("finds no error in one election among three members", function()
+    expect_of_model(PASSED, { MaxTerm = 2 })
   end)
-end
+
+  it("finds no error in Model.cfg #full", function()
+    expect(PASSED, "Model", "Model.cfg", output_of("cat spec/tla/Model.cfg"))
+  end)
+
+  it("finds two leaders if a restart may lose a vote", function()
+    expect_of_model("Invariant ElectionSafety is violated",
+      { MaxTerm = 2, Without = '{"vote_survives_restart"}' })
+  end)
+
+  it("accepts traces of the engine", function()
+    local traces = {}
+    for seed = 1, 10 do
+      traces[seed] = runs.record { seed = seed }
+    end
+    expect_of_traces(PASSED, traces)
+  end)
+
+  for _, rule in ipairs(doctored.rules) do
+    it("names " .. rule .. " for a falsified trace", function()
+      expect_of_traces("broken rule: " .. rule,
+        { doctored.falsify(runs.record { seed = 1 }, rule) })
+    end)
+  end
+end)

@@ -11,7 +11,7 @@ local run = require "scripts.lib.suite.run"
 local shell = require "raft.support.shell"
 
 local function counts(passed, failed)
-  return ("echo 'specs: %d passed, %d failed, 1 pending'"):format(passed,
+  return ("echo 'specs: %d passed, %d failed, 0 pending'"):format(passed,
     failed)
 end
 
@@ -38,7 +38,7 @@ describe("a run of scripts/test #once", function ()
         limit = 600, file = given.file }
     end
     return { name = name, jobs = jobs, needs = given.needs,
-      after = given.after, budget = given.budget }
+      after = given.after, part = given.part }
   end
 
   local function file(name)
@@ -68,7 +68,7 @@ describe("a run of scripts/test #once", function ()
       stage("macos", { "echo skipped: no zig; exit 77" }),
       stage("specs-c", { "echo skipped: no library" }) }
     assert.equal("120 passed, 0 failed", last)
-    assert.matches("specs%-a [^\n]* ok +specs: 80 passed, 0 failed, 3 p", text)
+    assert.matches("specs%-a [^\n]* ok +specs: 80 passed, 0 failed, 0 p", text)
     assert.matches("specs%-c [^\n]* SKIPPED no library", text)
     assert.matches("\nskipped specs%-c: no library\nseconds", text)
   end)
@@ -195,9 +195,9 @@ describe("a run of scripts/test #once", function ()
 
   it("prints the budgets that are overrun, and still passes", function ()
     local small = { name = "small", minutes = -1 }
-    local last, text = test({ stage("specs-a", { GOOD, budget = small }),
-      stage("specs-b", { GOOD, budget = { name = "large", minutes = 9 } }),
-      stage("specs-c", { GOOD, budget = small }) }, { goal = -1 })
+    local last, text = test({ stage("specs-a", { GOOD, part = small }),
+      stage("specs-b", { GOOD, part = { name = "large", minutes = 9 } }),
+      stage("specs-c", { GOOD, part = small }) }, { goal = -1 })
     assert.equal("120 passed, 0 failed", last)
     assert.matches("pending\nOVER budget: small took 0.0 of %-1 CPU minutes\n"
       .. "within budget: large [^\n]*\nOVER budget: the run took", text)
@@ -205,7 +205,7 @@ describe("a run of scripts/test #once", function ()
 
   it("does not remark on its time without a goal", function ()
     local _, text = test { stage("specs-a",
-      { GOOD, budget = { name = "small", minutes = -1 } }) }
+      { GOOD, part = { name = "small", minutes = -1 } }) }
     assert.not_matches("budget", text)
   end)
 

@@ -7,8 +7,8 @@
 --   NAME.log        the commands and the output of a stage's jobs that ended
 --   NAME.N.log      the output of its job number N, while that runs
 --   NAME.durations  the seconds that each spec file took, the longest first
---   NAME.passed     the stage has passed; holds the number of its specs, and
---                   the commits on which its jobs ran
+--   NAME.outcome    the stage has ended; a line of numbers, a line of commits,
+--                   and a line "FILE<tab>TEXT" for each omission
 --   NAME.N.passed   its job number N has passed; holds the command, the commit
 --                   and the output
 --   NAME.N.flaky    that job passed only when repeated; holds its first output
@@ -19,10 +19,25 @@ local shell = require "raft.support.shell"
 local Folder = {}
 Folder.__index = Folder
 
+---@class suite.Outcome how a stage has ended
+---@field passed integer
+---@field failed integer
+---@field cpu integer seconds
+---@field began integer as from os.time
+---@field ended integer
+---@field commits table<string, boolean> on which its jobs ran
+---@field omissions suite.Omission[]
+
 local function write(path, mode, text)
   local file = assert(io.open(path, mode))
   assert(file:write(text))
   assert(file:close())
+end
+
+--- Returns the results of earlier runs, and changes nothing.
+---@param path string
+function Folder.at(path)
+  return setmetatable({ path = path }, Folder)
 end
 
 ---@param path string
@@ -34,7 +49,7 @@ function Folder.open(path, is_new, commit)
   end
   assert(shell.run("mkdir -p -- %s", path))
   write(path .. "/commit", "w", commit .. "\n")
-  return setmetatable({ path = path, commit = commit }, Folder)
+  return Folder.at(path)
 end
 
 --- Returns the path of a stage's file, such as its "log".
@@ -56,26 +71,49 @@ function Folder:seed(seed)
   return input.read(path):match "[^\n]*"
 end
 
---- Returns how many specs a stage had, or nil unless it has passed.
+--- Returns how a stage has ended, or nil if it has not.
+---@param name string
+---@return suite.Outcome?
+function Folder:outcome(name)
+  local text = input.read(self:file(name, "outcome")) or ""
+  local passed, failed, cpu, began, ended, commits, rest =
+    text:match "^(%d+) (%d+) (%d+) (%d+) (%d+)\n([^\n]*)\n(.*)"
+  if not passed then
+    return nil
+  end
+  local outcome = { passed = tonumber(passed), failed = tonumber(failed),
+    cpu = tonumber(cpu), began = tonumber(began), ended = tonumber(ended),
+    commits = {}, omissions = {} }
+  for commit in commits:gmatch "%S+" do
+    outcome.commits[commit] = true
+  end
+  for file, why in rest:gmatch "([^\t\n]*)\t([^\n]*)" do
+    table.insert(outcome.omissions,
+      { file = file ~= "" and file or nil, text = why })
+  end
+  return outcome
+end
+
+--- Returns how many specs a stage had, or nil unless all of it has passed.
 ---@param name string
 ---@return integer?
----@return table<string, boolean> commits on which its jobs ran
 function Folder:passed(name)
-  local text, commits = input.read(self:file(name, "passed")) or "", {}
-  for commit in text:gmatch " (%S+)" do
-    commits[commit] = true
+  local outcome = self:outcome(name)
+  if outcome and outcome.failed == 0 and #outcome.omissions == 0 then
+    return outcome.passed
   end
-  return tonumber(text:match "^%d*"), commits
+  return nil
 end
 
 --- Records that a job has passed.
 ---@param name string of the stage
 ---@param number integer of the job
 ---@param command string
+---@param commit string on which it ran
 ---@param log string its output
-function Folder:keep_job(name, number, command, log)
+function Folder:keep_job(name, number, command, commit, log)
   write(self:file(name, number .. ".passed"), "w",
-    command .. "\n" .. self.commit .. "\n" .. log)
+    command .. "\n" .. commit .. "\n" .. log)
 end
 
 --- Records that a job has passed only when it was repeated.
@@ -121,7 +159,7 @@ end
 --- Deletes what an earlier run of a stage has left, apart from its jobs.
 ---@param name string
 function Folder:forget(name)
-  for _, suffix in ipairs { "passed", "log", "durations" } do
+  for _, suffix in ipairs { "outcome", "log", "durations" } do
     os.remove(self:file(name, suffix))
   end
 end
@@ -137,7 +175,8 @@ end
 ---@param name string
 ---@param sum suite.Result
 ---@param commits table<string, boolean> on which its jobs ran
-function Folder:finish(name, sum, commits)
+---@param began integer as from os.time
+function Folder:finish(name, sum, commits, began)
   local lines, log = {}, input.read(self:file(name, "log")) or ""
   for line in log:gmatch "\nfile: ([%d.]+ s, [^\n]*)" do
     lines[#lines + 1] = line .. "\n"
@@ -148,13 +187,16 @@ function Folder:finish(name, sum, commits)
   if #lines > 0 then
     write(self:file(name, "durations"), "w", table.concat(lines))
   end
-  if sum.failed == 0 and not sum.skipped then
-    local words = { sum.passed }
-    for commit in pairs(commits) do
-      words[#words + 1] = commit
-    end
-    write(self:file(name, "passed"), "w", table.concat(words, " ") .. "\n")
+  local words = {}
+  for commit in pairs(commits) do
+    words[#words + 1] = commit
   end
+  lines = { ("%d %d %.0f %d %d"):format(sum.passed, sum.failed, sum.cpu, began,
+    os.time()), table.concat(words, " ") }
+  for _, omission in ipairs(sum.omissions) do
+    lines[#lines + 1] = (omission.file or "") .. "\t" .. omission.text
+  end
+  write(self:file(name, "outcome"), "w", table.concat(lines, "\n") .. "\n")
 end
 
 return Folder

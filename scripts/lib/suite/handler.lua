@@ -3,9 +3,11 @@
 -- handler.lua - the output handler of busted that scripts/test uses.
 --
 -- It prints the plain output, the slowest specs, each file's duration and the
--- processor time that busted itself used for it, and one line of counts:
+-- processor time that busted itself used for it, each pending spec, and one
+-- line of counts:
 --
 --   file: 2.31 s, 0.40 s CPU, spec/real/node/fd_spec.lua
+--   pending: spec/real/node/fd_spec.lua: NAME (REASON)
 --   specs: 120 passed, 0 failed, 2 pending
 --
 -- A run without that line has crashed. The exit code of busted is not enough:
@@ -24,18 +26,23 @@ end
 return function (options)
   local handler = plain(options)
   local slow, files = {}, {}
-  local file_began
+  local file_began, pendings_before
 
   local function file_start(element)
     print("\nrunning: " .. element.name) -- names the file if it never ends
     io.stdout:flush()
-    file_began = os.clock()
+    file_began, pendings_before = os.clock(), #handler.pendings
     return nil, true
   end
 
   local function file_end(element)
     files[#files + 1] = ("file: %.2f s, %.2f s CPU, %s"):format(
       element.duration or 0, os.clock() - file_began, element.name)
+    for i = pendings_before + 1, #handler.pendings do
+      local one = handler.pendings[i]
+      files[#files + 1] = ("pending: %s: %s%s"):format(element.name, one.name,
+        one.message and (" (%s)"):format(one.message) or ""):gsub("\n", " ")
+    end
     return nil, true
   end
 

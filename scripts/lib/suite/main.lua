@@ -5,13 +5,18 @@
 
 package.path = "./?.lua;lua/?.lua"
 
+local Folder = require "scripts.lib.suite.folder"
+local input = require "raft.support.input"
 local plan = require "scripts.lib.suite.plan"
 local run = require "scripts.lib.suite.run"
 local shell = require "raft.support.shell"
 local stages = require "scripts.lib.suite.stages"
+local verdict = require "scripts.lib.suite.verdict"
 
 local USAGE = "usage: scripts/test [--quick|--all|--full] [--resume] [--list]"
-  .. " [--no-setup] [STAGE...]"
+  .. " [--no-setup] [STAGE|PART...]\n"
+  .. "       scripts/test --verdict [--since COMMIT]"
+local EXCUSES = "spec/excused.txt"
 
 local LEVELS = { ["--quick"] = "quick", ["--all"] = "all", ["--full"] = "full" }
 local FLAGS = { ["--resume"] = "resume", ["--list"] = "list",
@@ -73,11 +78,51 @@ local function first_line(...)
   return line
 end
 
+local function git(...)
+  return shell.run("git %s 2> /dev/null", { ... })
+end
+
+local function read_excuses()
+  return verdict.excuses(input.read(EXCUSES) or "")
+end
+
+-- A file that git does not track yet is a change too: it may be a module.
+local is_dirty = first_line("git", "--no-optional-locks", "status",
+  "--porcelain", "--untracked-files=normal") ~= nil
+local commit = first_line("git", "rev-parse", "--short", "HEAD") or "unknown"
+
+local function give_verdict(since)
+  if since and not git("merge-base", "--is-ancestor", since, "HEAD") then
+    refuse("scripts/test: expected HEAD or a commit before it, got " .. since)
+  end
+  -- Specs run the manual and the scripts too, so only the excuses may differ.
+  -- git refuses the names "unknown" and "COMMIT-dirty".
+  local function accepts(other)
+    if git("diff", "--quiet", other, "HEAD", "--", ":!" .. EXCUSES) then
+      return true
+    end
+    return since ~= nil and git("merge-base", "--is-ancestor", since, other)
+      and git("merge-base", "--is-ancestor", other, "HEAD")
+  end
+  print("commit=" .. commit .. (since and " since=" .. since or ""))
+  return verdict.judge(stages.of("full", false), Folder.at "build/test/full",
+    { excuses = read_excuses(), accepts = accepts, is_dirty = is_dirty }, print)
+end
+
+if arg[1] == "--verdict" then
+  if #arg ~= 1 and (#arg ~= 3 or arg[2] ~= "--since") then
+    refuse(USAGE)
+  end
+  os.exit(give_verdict(arg[3]) and 0 or 1)
+end
 local options = parse(arg)
 local level, chosen = choose(options)
 if options.list then
   list(chosen, options.names)
   os.exit(0)
+end
+if level == "full" and is_dirty then
+  print "git status lists changes, so --verdict will not accept these results"
 end
 local is_passed = run.stages(chosen, {
   folder = "build/test/" .. level,
@@ -85,8 +130,12 @@ local is_passed = run.stages(chosen, {
   is_whole = #options.names == 0,
   resume = options.resume,
   seed = os.getenv "SPEC_SEED",
-  commit = first_line("git", "describe", "--always", "--dirty", "--exclude=*")
-    or "unknown",
+  commit = is_dirty and commit .. "-dirty" or commit,
+  has_changed = function ()
+    return level == "full" and not is_dirty
+      and not git("diff", "--quiet", commit, "--", ":!" .. EXCUSES)
+  end,
+  excuses = level == "full" and read_excuses() or nil,
   repeats = level == "full",
   goal = stages.GOALS[level],
   cores = assert(tonumber(first_line "nproc")),

@@ -3,10 +3,15 @@
 -- result.lua - counts what passed and failed in a stage.
 --
 -- Specs are counted from the line "specs: N passed, N failed, N pending" in a
--- job's output. A job that cannot run here prints "skipped: REASON" instead,
--- and exits with 0 or 77.
+-- job's output, and each pending one has a line "pending: FILE: NAME". A job
+-- that cannot run here prints "skipped: REASON" instead, and exits with 0 or
+-- 77.
 
 local result = {}
+
+---@class suite.Omission a pending spec, or the skipped stage itself
+---@field file string? of the spec
+---@field text string the name of the spec, or why the stage was skipped
 
 ---@class suite.Result
 ---@field passed integer
@@ -14,6 +19,7 @@ local result = {}
 ---@field pending integer
 ---@field cpu number seconds of processor time
 ---@field skipped string? why the stage did not run
+---@field omissions suite.Omission[]
 ---@field failures { ended: suite.Ended?, why: string }[]
 
 local COUNTS = "\nspecs: (%d+) passed, (%d+) failed, (%d+) pending"
@@ -39,7 +45,8 @@ end
 --- Returns a result without any job.
 ---@return suite.Result
 function result.new()
-  return { passed = 0, failed = 0, pending = 0, cpu = 0, failures = {} }
+  return { passed = 0, failed = 0, pending = 0, cpu = 0, failures = {},
+    omissions = {} }
 end
 
 --- Adds failures to a result.
@@ -50,6 +57,20 @@ end
 function result.fail(sum, count, why, ended)
   sum.failed = sum.failed + count
   table.insert(sum.failures, { why = why, ended = ended })
+end
+
+--- Lists the pending specs in the output of a job.
+---@param log string
+---@return suite.Omission[]
+function result.pending_in(log)
+  local list, counts = {}, last_counts(log)
+  for file, text in ("\n" .. log):gmatch "\npending: (%S+): ([^\n]*)" do
+    list[#list + 1] = { file = file, text = text }
+  end
+  if counts and counts.pending > #list then
+    list[#list + 1] = { file = "?", text = "the job does not name them" }
+  end
+  return list
 end
 
 local function why_late(ended)
@@ -77,6 +98,9 @@ function result.of(name, jobs)
       sum.passed = sum.passed + counts.passed
       sum.pending = sum.pending + counts.pending
     end
+    for _, omission in ipairs(result.pending_in(ended.log)) do
+      table.insert(sum.omissions, omission)
+    end
     if ended.is_late then
       result.fail(sum, 1, why_late(ended), ended)
     elseif counts and counts.failed > 0 then
@@ -86,8 +110,9 @@ function result.of(name, jobs)
       result.fail(sum, 1, "no count of specs: it crashed", ended)
     elseif ended.status ~= 0 and not (skipped and ended.status == 77) then
       result.fail(sum, 1, "exit code " .. ended.status, ended)
-    elseif not counts then
+    elseif skipped and not counts then
       sum.skipped = skipped
+      table.insert(sum.omissions, { text = skipped })
     end
   end
   if has_specs and sum.passed + sum.failed == 0 and not sum.skipped then

@@ -7,6 +7,7 @@ local Workers = require "scripts.lib.suite.workers"
 local plan = require "scripts.lib.suite.plan"
 local result = require "scripts.lib.suite.result"
 local shell = require "raft.support.shell"
+local verdict = require "scripts.lib.suite.verdict"
 
 local run = {}
 
@@ -17,6 +18,8 @@ local run = {}
 ---@field resume boolean? whether what has passed is left out
 ---@field seed string? default: that of the run that this one continues, or 1
 ---@field commit string of the sources
+---@field has_changed? fun(): boolean whether they have changed during the run
+---@field excuses table<string, string>? if given, any other omission fails
 ---@field repeats boolean? whether a failed file with real members runs again
 ---@field goal number? the minutes that the level should take, if it has a goal
 ---@field cores integer
@@ -50,18 +53,18 @@ local function maybe_print_failure(self, state, ended)
 end
 
 local function print_stage(self, state)
-  local sum, verdict, detail = state.result, "ok", ""
+  local sum, word, detail = state.result, "ok", ""
   if sum.passed + sum.pending > 0 then
     detail = ("specs: %d passed, %d failed, %d pending"):format(sum.passed,
       sum.failed, sum.pending)
   end
   if sum.failed > 0 then
-    verdict = "FAILED"
+    word = "FAILED"
   elseif sum.skipped then
-    verdict, detail = "SKIPPED", sum.skipped
+    word, detail = "SKIPPED", sum.skipped
   end
   self.options.print((("%-17s %4d s %5.0f s CPU  %-7s %s"):format(
-    state.stage.name, os.time() - (state.began or os.time()), sum.cpu, verdict,
+    state.stage.name, os.time() - (state.began or os.time()), sum.cpu, word,
     detail):gsub(" +$", "")))
   for _, failure in ipairs(sum.failures) do
     if not failure.ended then
@@ -70,17 +73,32 @@ local function print_stage(self, state)
   end
 end
 
--- Prints what a stage's "ok" or its absence among the failures would hide.
+-- Prints what a stage has left out. Returns how much of that is a failure.
+local function print_omissions(self, stage)
+  local excuses, failed = stage.part and self.options.excuses, 0
+  for _, omission in ipairs(self.folder:outcome(stage.name).omissions) do
+    local line = ("skipped %s: %s"):format(stage.name, omission.text)
+    if omission.file then
+      line = ("pending in %s: %s: %s"):format(stage.name, omission.file,
+        omission.text)
+    end
+    if excuses and verdict.excuse(excuses, stage.name, omission) then
+      line = "excused, " .. line
+    elseif excuses then
+      line, failed = "NOT EXCUSED, " .. line, failed + 1
+    end
+    self.options.print(line)
+  end
+  return failed
+end
+
+-- Prints what else a stage's "ok" would hide.
 local function print_caveats(self, stage)
-  local print, state = self.options.print, self.by_name[stage.name]
-  local _, commits = self.folder:passed(stage.name)
-  for commit in pairs(state and state.commits or commits) do
+  local print = self.options.print
+  for commit in pairs(self.folder:outcome(stage.name).commits) do
     if commit ~= self.options.commit then
       print(("from commit %s: results of %s"):format(commit, stage.name))
     end
-  end
-  if state and state.result.skipped then
-    print(("skipped %s: %s"):format(stage.name, state.result.skipped))
   end
   for i, job in ipairs(stage.jobs) do
     local log = self.folder:flaky(stage.name, i)
@@ -95,7 +113,7 @@ end
 local function print_budgets(self, seconds)
   local print, budgets, used = self.options.print, {}, {}
   for _, state in ipairs(self.states) do
-    local budget = state.stage.budget
+    local budget = state.stage.part
     if budget then
       if not used[budget] then
         table.insert(budgets, budget)
@@ -118,9 +136,9 @@ end
 local function print_total(self, passed, seconds)
   local options, failed, names = self.options, 0, {}
   for _, state in ipairs(self.states) do
-    passed = passed + state.result.passed
-    failed = failed + state.result.failed
-    if state.result.failed > 0 then
+    local count = state.result.failed + print_omissions(self, state.stage)
+    passed, failed = passed + state.result.passed, failed + count
+    if count > 0 then
       names[#names + 1] = state.stage.name
     end
   end
@@ -138,7 +156,8 @@ end
 local function finish(self, state, sum)
   state.result = sum
   self.left = self.left - 1
-  self.folder:finish(state.stage.name, sum, state.commits)
+  self.folder:finish(state.stage.name, sum, state.commits,
+    state.began or os.time())
   print_stage(self, state)
 end
 
@@ -206,9 +225,12 @@ local function log_job(self, state, ended)
 end
 
 local function count_job(self, ended)
-  local state = ended.owner.state
+  local state, commit = ended.owner.state, self.options.commit
+  if self.options.has_changed and self.options.has_changed() then
+    commit = commit .. "-dirty"
+  end
   table.insert(state.ended, ended)
-  state.commits[self.options.commit] = true
+  state.commits[commit] = true
   maybe_print_failure(self, state, ended)
   if result.has_passed_specs(ended) then
     local name, number = state.stage.name, ended.owner.number
@@ -216,7 +238,7 @@ local function count_job(self, ended)
       self.folder:keep_flaky(name, number, ended.owner.first_log)
     end
     self.folder:keep_job(name, number, self.workers:command_of(ended.job),
-      ended.log)
+      commit, ended.log)
   end
 end
 
@@ -284,7 +306,7 @@ local function remaining(stages, folder, print)
 end
 
 -- Returns the state of a stage that is about to run. A resumed run counts the
--- jobs whose specs have passed, and does not start them again.
+-- jobs whose specs have all passed, and does not start them again.
 local function open_stage(self, stage)
   local state = { stage = stage, started = {}, ended = {}, commits = {},
     shown = 0 }
@@ -292,7 +314,7 @@ local function open_stage(self, stage)
   for i, job in ipairs(stage.jobs) do
     local log, commit = self.folder:kept_job(stage.name, i,
       self.workers:command_of(job))
-    if log and self.options.resume then
+    if log and self.options.resume and #result.pending_in(log) == 0 then
       local ended = { job = job, status = 0, log = log, cpu = 0 }
       state.started[i], state.commits[commit] = true, true
       table.insert(state.ended, ended)

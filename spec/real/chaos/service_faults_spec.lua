@@ -6,14 +6,11 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
+local needs = require "spec.support.needs"
 local raft = require "raft"
 local service_cluster = require "raft.chaos.service.cluster"
 
 local nemesis = raft.nemesis
-
-local function has(binary)
-  return Cluster.sh("command -v " .. binary .. " > /dev/null") == 0
-end
 
 -- A service that never answers. Its members run the shell command 'start'.
 local function silent(start)
@@ -241,7 +238,7 @@ describe("luaraft chaos and the faults of other services #once", function()
     assert.is_true(result.ok, result.violation and result.violation.text)
   end)
 
-  local it_on_etcd = has "etcd" and it or function() end
+  local it_on_etcd = needs.program("etcd", it, pending)
 
   it_on_etcd("finds the leader that etcd has elected #all", function()
     local result = run { driver = "etcd", run = function(cluster)

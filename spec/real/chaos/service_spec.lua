@@ -6,14 +6,11 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local core = require "raft.core"
+local needs = require "spec.support.needs"
 local processes = require "spec.real.process"
 local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
-
-local function has(binary)
-  return Cluster.sh("command -v " .. binary .. " > /dev/null") == 0
-end
 
 describe("luaraft chaos on other services #once", function ()
   local runs, root
@@ -27,8 +24,8 @@ describe("luaraft chaos on other services #once", function ()
     runs:close()
   end)
 
-  local it_on_redis = has "redis-server" and it or function () end
-  local it_on_etcd = has "etcd" and it or function () end
+  local it_on_redis = needs.program("redis-server", it, pending)
+  local it_on_etcd = needs.program("etcd", it, pending)
 
   it_on_redis("proves that a failover of Redis loses acknowledged writes #all",
   function ()

@@ -4,13 +4,10 @@
 -- against three members of which one is down.
 
 local Cluster = require "spec.real.cluster"
+local needs = require "spec.support.needs"
 local raft = require "raft"
 
-local MSGPACK = "build/npm" -- where npm installs what client.mjs needs
-
-local function has(program)
-  return (Cluster.sh("command -v " .. program)) == 0
-end
+local NPM = "build/javascript" -- its node_modules has what client.mjs needs
 
 local function line_count(path)
   local count = 0
@@ -23,12 +20,9 @@ end
 local EXAMPLES = {
   { name = "Python", file = "client.py", command = "python3 %s %s",
     needs = "/usr/bin/python3", first = "PATH=/usr/bin:$PATH" },
-  { name = "Node.js #all", file = "client.mjs", needs = "npm",
-    command = "cp %s " .. MSGPACK .. " && node " .. MSGPACK
-      .. "/client.mjs %s",
-    before = "[ -d " .. MSGPACK .. "/node_modules/@msgpack ] || npm install"
-      .. " --silent --no-audit --no-fund --prefix " .. MSGPACK
-      .. " @msgpack/msgpack@3" },
+  { name = "Node.js #all", file = "client.mjs", needs = "node",
+    download = NPM .. "/node_modules/@msgpack",
+    command = "cp %s " .. NPM .. " && node " .. NPM .. "/client.mjs %s" },
   { name = "Neovim #all", file = "client_nvim.lua", needs = "nvim",
     by_name = true,
     command = "nvim --headless -u NONE -c 'luafile %s' -c qa 2>&1" },
@@ -86,21 +80,13 @@ describe("a third-party client #once", function ()
   end)
 
   for _, example in ipairs(EXAMPLES) do
-    it("in " .. example.name .. " proposes a command and reads its effect",
+    local case = needs.program(example.needs, it, pending)
+    if example.download then
+      case = needs.download(example.download, case, pending)
+    end
+    case("in " .. example.name .. " proposes a command and reads its effect",
       function ()
-        if not has(example.needs) then
-          pending(example.needs .. " is not installed")
-          return
-        end
         local path = "docs/examples/" .. example.file
-        if example.before then
-          local code, out = Cluster.sh(("mkdir -p %s; %s"):format(MSGPACK,
-            example.before))
-          if code ~= 0 then
-            pending("npm has no @msgpack/msgpack here: " .. out:sub(1, 200))
-            return
-          end
-        end
         local client = cluster:client()
         local before = select(2, assert(client:query { "get", "visits" })) or 0
         local command = (example.by_name and "MEMBERS=" .. running

@@ -6,6 +6,7 @@
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.support.helper"
+local needs = require "spec.support.needs"
 local raft = require "raft"
 
 local OUTSTANDING = 16
@@ -149,10 +150,10 @@ describe("SIGKILL at random moments under load", function ()
 
   -- The next spec switches on a known bug. It needs the build that scripts/bugs
   -- makes, which exists only for Lua 5.4.
-  local module = _VERSION == "Lua 5.4" and io.open(BUGS .. "/raft/core.so")
-  local it_with_bugs = module and it or function () end
-  if module then
-    module:close()
+  local it_with_bugs = function () end
+  if _VERSION == "Lua 5.4" then
+    it_with_bugs = needs.it(Cluster.sh("test -e " .. BUGS .. "/raft/core.so")
+      == 0, "scripts/bugs build", it, pending)
   end
 
   it_with_bugs("loses writes or members when the log is not synced #all",

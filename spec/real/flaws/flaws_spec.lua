@@ -4,6 +4,7 @@
 -- service without a flaw passes under it, as root and as an ordinary user.
 
 local Runs = require "spec.real.chaos_runs"
+local needs = require "spec.support.needs"
 local service = require "spec.real.flaws.service"
 local user = require "spec.real.supervisor.user"
 
@@ -62,7 +63,7 @@ local ROWS = {
 local IMPATIENT = ' require("raft.chaos.service.readiness").recovery.limit_us'
   .. " = 3000000"
 
-local function add_specs(row, run, quick)
+local function add_specs(it, row, run, quick)
   local runs
 
   before_each(function()
@@ -121,12 +122,11 @@ for _, row in ipairs(ROWS) do
     row.members or 3, row.driver or "a plain driver")
 
   describe(name .. " as an ordinary user #once", function()
-    add_specs(row, user.run, row.quick or {})
+    add_specs(it, row, user.run, row.quick or {})
   end)
 
-  if user.prefix() ~= "" then
-    describe(name .. " as root #once", function()
-      add_specs(row, Runs.run, {})
-    end)
-  end
+  describe(name .. " as root #once", function()
+    add_specs(needs.it(user.prefix() ~= "", "root", it, pending), row,
+      Runs.run, {})
+  end)
 end

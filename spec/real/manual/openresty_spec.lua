@@ -4,6 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Nginx = require "spec.real.nginx"
+local needs = require "spec.support.needs"
 local process = require "spec.real.process"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
@@ -12,6 +13,7 @@ local workshop = require "spec.support.workshop"
 local read = whole_file.read
 
 describe("raft.plain in nginx #once #all", function()
+  local it = needs.download("build/openresty", it, pending)
   local cluster, servers
 
   after_each(function()

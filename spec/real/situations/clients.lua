@@ -40,7 +40,6 @@ local function lua(plan)
 end
 
 local function nginx(plan, cluster)
-  rig.sh("scripts/lib/openresty %s", OPENRESTY)
   local trust = ""
   if plan.tls then -- without a resolver, nginx needs the IP address
     trust = ("lua_ssl_trusted_certificate %s/ca.crt;"):format(plan.tls)

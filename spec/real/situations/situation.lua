@@ -5,7 +5,9 @@
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.situations.site"
+local busted = require "busted"
 local faults = require "spec.real.situations.faults"
+local needs = require "spec.support.needs"
 local routes = require "spec.real.situations.routes"
 
 local situation = {}
@@ -220,6 +222,7 @@ end
 ---@param name string of the route
 ---@param sample string? the situation that also runs untimed, with #all
 function situation.define(it, name, sample)
+  it = needs.download("build/openresty", it, busted.pending)
   local route = routes.by_name[name]
   local roles = { "leader" }
   if not route.leads_to_leader then

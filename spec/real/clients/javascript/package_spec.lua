@@ -5,6 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
+local needs = require "spec.support.needs"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 local web = require "spec.real.http.web"
@@ -53,9 +54,11 @@ describe("the package luaraft-client #once #all", function ()
     assert.equal(web.read "LICENSE", web.read(installed .. "LICENSE"))
   end)
 
-  it("has types for a strict program, without the internals", function ()
+  local it_with_tsc = needs.download("build/javascript/node_modules/.bin/tsc",
+    it, pending)
+
+  it_with_tsc("has strict types, without the internals", function ()
     assert.equal("", run [[
-      "$root"/scripts/javascript --install > /dev/null 2>&1 &&
       cp "$root"/spec/real/clients/javascript/user.mts . &&
       "$root"/build/javascript/node_modules/.bin/tsc --noEmit --strict \
         --skipDefaultLibCheck --target es2022 --lib es2022,webworker \

@@ -4,6 +4,7 @@
 -- against a member. The example of docs/clients/typed.md is one of them.
 
 local Cluster = require "spec.real.cluster"
+local needs = require "spec.support.needs"
 local rig = require "spec.real.clients.rig"
 local web = require "spec.real.http.web"
 
@@ -59,9 +60,11 @@ describe("a typed client #once #all", function ()
     assert.equal("done\n", run(python .. " user.py"))
   end)
 
-  it("lets tsc find each wrong use, and calls a member", function ()
+  local it_with_tsc = needs.download("build/javascript/node_modules/.bin/tsc",
+    it, pending)
+
+  it_with_tsc("lets tsc find each wrong use, and calls a member", function ()
     assert.equal("", run [[
-      "$root"/scripts/javascript --install > /dev/null 2>&1 &&
       "$root"/build/javascript/node_modules/.bin/tsc --strict --noUnusedLocals \
         --skipLibCheck --target es2022 --lib es2022,webworker \
         --module node16 user.mts page.mts]])
