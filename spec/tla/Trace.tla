@@ -3,7 +3,8 @@
 
    Follows recorded runs through Raft.tla. steps.lua writes the module Runs. A
    step that breaks a rule fails with the rule's name; any other step that
-   Raft.tla does not allow is a deadlock. *)
+   Raft.tla does not allow is a deadlock. The step that failed is Runs[run][at],
+   with the values of the last state that TLC prints. *)
 EXTENDS Raft, Runs
 VARIABLES run, at
 
@@ -23,8 +24,4 @@ Take(s) == CASE s[1] = "Follow" -> Follow(s[2], s[3])
 Start == Init /\ run \in DOMAIN Runs /\ at = 1
 Next == IF at > Len(Runs[run]) THEN UNCHANGED <<vars, run, at>>
         ELSE Take(Runs[run][at]) /\ at' = at + 1 /\ UNCHANGED run
-
-\* What TLC prints of each state before a failure.
-Shown == [run |-> run, at |-> at,
-          next |-> IF at > Len(Runs[run]) THEN <<>> ELSE Runs[run][at]]
 =============================================================================
