@@ -122,6 +122,8 @@ void raft_on_change_committed (struct raft *raft, raft_index before) {
   if (is_first || index > raft->commit || index <= before) {
     return;
   }
+  raft_trace_event (raft, CHANGED, index,
+                    raft->membership.latest.outgoing.count);
   change_finish (raft);
   if (!raft_configuration_votes (&raft->membership.latest,
                                  raft->options.id)) {

@@ -232,6 +232,40 @@ describe("a driven run", function()
     assert.matches("no way back", result.violation.text)
   end)
 
+  it("finds and shrinks a bug that needs an installed snapshot #all", function()
+    local machine = file [[
+      local M = { items = {} } -- survives a restore, but no restart
+      M.__index = M
+      function M.new() return setmetatable({}, M) end
+      function M.commands(random) return "k" .. random(1000) end
+      function M:apply(key)
+        self.items[next(self.items) or key] = nil
+        self.items[key] = true
+      end
+      function M:snapshot() return self.items end
+      function M:restore(items)
+        for key in pairs(items) do self.items[key] = true end
+      end
+      return M]]
+    local function run_seed(version)
+      return drive.scenario { machine = machine, defaults = version,
+        leaps = true }:run()
+    end
+    assert.is_true(run_seed "1.8".ok)
+    assert.equal("restored_state", run_seed "1.9".violation.name)
+    local shell = sim_command.open()
+    finally(function()
+      shell:close()
+      os.remove(machine)
+    end)
+    shell:write("set.lua", read(machine))
+    local _, out = shell:shell "luaraft sim set.lua --defaults 1.9 --seed 1"
+    assert.matches("shrunk to %d of .*\n    install\n", out)
+    local code, again = shell:shell "luaraft sim set-1-small.lua"
+    assert.equal(1, code)
+    assert.matches("restored_state", again)
+  end)
+
   it("reports an error of the generator", function()
     local result = run(service [[function S.commands() error "dry" end]],
       calls(1))

@@ -102,7 +102,7 @@ describe("scenario: operators", function()
 
   it("get an error for invalid arguments", function()
     for most, call in ipairs {
-      function(cluster) cluster:snapshot(1, 2) end,
+      function(cluster) cluster:pause(1, 2) end,
       function(cluster) cluster:cut(1, 2, 3) end,
       function(cluster) cluster:slow_link(1, 2, "1s", 4) end,
     } do

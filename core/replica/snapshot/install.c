@@ -223,6 +223,8 @@ static bool process_reporting (struct replica *replica) {
     return false;
   }
   receive->installed++;
+  replica_trace (replica, RAFT_TRACE_RESTORED, receive->what.index,
+                 receive->from, 0);
   replica_stall_applied (replica, replica_applied (replica));
   replica_receive_answer (replica, WIRE_SNAPSHOT_INSTALLED);
   replica_receive_done (replica);

@@ -175,9 +175,19 @@ static void refuse (struct replica *replica, const char *why, int status) {
   replica_receive_answer (replica, WIRE_SNAPSHOT_REFUSED);
 }
 
+/* A snapshot of one block is halfway once its file exists. */
+static void maybe_trace_halfway (struct replica *replica) {
+  const struct replica_receive *receive = &replica->snapshots->receive;
+  if (receive->next == blocks_of (&receive->what) / 2) {
+    replica_trace (replica, RAFT_TRACE_HALFWAY, receive->what.index,
+                   receive->from, receive->what.size);
+  }
+}
+
 static void block_is_written (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   receive->next++;
+  maybe_trace_halfway (replica);
   receive->held_count--;
   raft_slice_release (&receive->held[0]);
   memmove (receive->held, receive->held + 1,
@@ -387,6 +397,9 @@ static bool process_open (struct replica *replica) {
   }
   if (!receive->is_begun) {
     receive->is_begun = true;
+    if (receive->next == 0) {
+      maybe_trace_halfway (replica);
+    }
     replica_receive_answer (replica, WIRE_SNAPSHOT_CONTINUE);
   }
   return false;

@@ -13,11 +13,15 @@
 
 /* ---- records ----------------------------------------------------------- */
 
+static bool is_progress (enum raft_trace_kind kind) {
+  return kind == RAFT_TRACE_REPLAYING || kind == RAFT_TRACE_CHANGED
+         || kind == RAFT_TRACE_HALFWAY || kind == RAFT_TRACE_RESTORED;
+}
+
 void sim_trace (struct simulation *sim, const struct raft_trace *trace) {
   struct raft_trace *kept;
   /* Prints and progress change nothing in the run, nor in its hash. */
-  if (!raft_trace_is_output (trace->kind)
-      && trace->kind != RAFT_TRACE_REPLAYING) {
+  if (!raft_trace_is_output (trace->kind) && !is_progress (trace->kind)) {
     sim->trace_hash = raft_trace_hash (sim->trace_hash, trace);
   }
   /* A unit test reads only the output, which other records would push out. */

@@ -27,6 +27,8 @@ local random = require "raft.support.random"
 ---@field now fun(self): integer
 ---@field advance fun(self, time: integer): boolean runs until then, or until a
 --- call ends; false: the run has failed
+---@field watch fun(self, time: integer): boolean like advance, but returns as
+--- soon as it can after a record of the level info or above
 ---@field leap fun(self, us: integer) skips simulated time
 ---@field settle fun(self): boolean ends all faults, and waits for recovery
 ---@field result fun(self): SimResult
@@ -109,6 +111,7 @@ local random = require "raft.support.random"
 ---@class BackendRecords
 ---@field trace_span fun(self): integer, integer the first and last kept record
 ---@field trace fun(self, at: integer): string?, integer, integer, integer
+---@field record fun(self, at: integer): table? a kept one, see trace.lua
 ---@field fault_records fun(self): table[]? a list with the records of all
 --- faults; nil: the first ones are lost
 ---@field process_logs fun(self): ProcessLog[] the files that processes print to
@@ -175,6 +178,7 @@ local DEFAULTS = {
   count_blind_waits = constant(nil),
   begin_action = constant(nil),
   undo_set_back = constant(false),
+  record = constant(nil),
   logs = constant(nil),
   process_logs = constant {},
   notes = constant {},
@@ -186,6 +190,10 @@ local DEFAULTS = {
   journal = { follow = nothing, inherit = nothing, enter = nothing,
               ignore = nothing, note = nothing, follows = constant(false) },
 }
+
+function DEFAULTS.watch(self, time)
+  return self:advance(time)
+end
 
 function DEFAULTS.state()
   return nil, "only machines in Lua show their state", "unsupported"

@@ -127,6 +127,16 @@ function RealCluster:listen(wait_us)
   return self.calls:run_once(wait_us)
 end
 
+function RealCluster:watch(time)
+  local goes_on = self:advance(math.min(time, self:now() + POLL_US))
+  self.records:read()
+  return goes_on
+end
+
+function RealCluster:record(at)
+  return self.records:get(at)
+end
+
 -- ---- state ----------------------------------------------------------------
 
 --- Returns the member that leads in the highest term, according to the members'

@@ -213,6 +213,13 @@ local function decoded(record, number)
   return made
 end
 
+--- Returns a record with its kind and fields, or nil if it is not in memory.
+---@param place integer number of the record
+---@return table?
+function Records:get(place)
+  return self.list[place] and decoded(self.list[place], place)
+end
+
 local function by_time(list)
   local made = {}
   for place, record in ipairs(list) do

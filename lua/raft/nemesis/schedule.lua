@@ -131,6 +131,9 @@ local function perform(cluster, call, ids, fault)
     arguments[i] = renamed(arguments[i], ids)
     check_members(cluster, call[1], arguments[i], count > 1)
   end
+  if call[1] == "snapshot" then -- later faults must not wait for it
+    arguments[2] = arguments[2] or { wait = false }
+  end
   if not LASTING[call[1]] then
     cluster[call[1]](cluster, unpack(arguments))
     if IS_OF_LINK[call[1]] then

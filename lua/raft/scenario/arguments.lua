@@ -21,7 +21,7 @@ arguments.CLIENTS = 0 -- as an endpoint of a link, 0 means all clients
 -- members have no maximum. Methods that take a text have none either, because
 -- an argument such as text:gsub(…) expands to two values.
 arguments.MOST = { await = 3, await_leader = 1, client = 2, history = 0,
-  http = 5, ids = 1,
+  await_moment = 3, http = 5, ids = 1,
   is_running = 0, leader = 0, members = 0, now = 0, random = 1, settle = 0,
   sleep = 1, spares = 0, state = 1, status = 1, wait_until = 2 }
 

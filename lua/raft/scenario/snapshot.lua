@@ -1,8 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- snapshot.lua - the method of a scenario's cluster that asks for a snapshot.
+-- snapshot.lua - the method of a scenario's cluster that asks for a snapshot,
+-- and the limit with which that shortens the log.
 
 local arguments = require "raft.scenario.arguments"
+local defaults = require "raft.support.defaults"
+local options = require "raft.support.options"
+local tables = require "raft.support.tables"
 local user_line = require "raft.support.user_code.user_line"
 
 ---@class Cluster
@@ -11,6 +15,9 @@ local Cluster = {}
 local check_id = arguments.check_id
 
 local CATCH_UP = "10s" -- how long a snapshot waits for a member that lags
+local REQUESTS = 30 -- one a second, since a busy member refuses
+
+local SCHEMA = { wait = { "boolean" } }
 
 --- Says why a member cannot take a snapshot now.
 ---@param self Cluster
@@ -51,33 +58,92 @@ local function request_snapshot(self, id, obstacle)
   return true
 end
 
---- Asks a member to take a snapshot, without waiting. snapshot_index in
---- cluster:status grows when it is complete.
+-- Waits while the member lags, and returns the obstacle that remains.
+local function await_catch_up(self, id)
+  local obstacle, is_lagging
+  self:wait_until(function()
+    obstacle, is_lagging = snapshot_obstacle(self, id)
+    return not is_lagging
+  end, CATCH_UP)
+  return obstacle
+end
+
+-- Returns once a snapshot covers all that the member has applied by now, and
+-- has shortened the log.
+local function complete_snapshot(self, id)
+  local obstacle = await_catch_up(self, id)
+  local status = self.handle:status(id)
+  local index = status.applied
+  if obstacle or not index then
+    return request_snapshot(self, id, obstacle or "does not answer")
+  end
+  local function is_complete()
+    return status.applied ~= nil and status.snapshot_index >= index
+      and status.log_base >= index - self.retained
+  end
+  for _ = 1, REQUESTS do
+    self.handle:snapshot(id)
+    self:wait_until(function()
+      status = self.handle:status(id)
+      return is_complete() or status.state ~= "up"
+    end, "1s")
+    if is_complete() then
+      return true
+    elseif status.state ~= "up" then
+      return request_snapshot(self, id, "is " .. status.state)
+    end
+  end
+  return request_snapshot(self, id,
+    ("has not completed one within %ds"):format(REQUESTS))
+end
+
+--- Makes a member take a snapshot. With `defaults = "1.9"`, the call returns
+--- when the snapshot is complete and has shortened the log, or fails after 30
+--- seconds. With earlier defaults, it only asks.
 ---
 --- The request waits while the member opens its log, is silent, or lags and has
 --- applied nothing since its last snapshot. After ten seconds it is dropped.
 ---@param id integer
----@return true? is_asked nil: the member is not running, or has nothing new to
---- save
+---@param given { wait: boolean? }? `{ wait = false }` returns at once
+---@return true? ok nil: the member is not running, has nothing new to save, or
+--- has not completed the snapshot
 ---@return string? message
-function Cluster:snapshot(id)
+function Cluster:snapshot(id, given)
   check_id(self, "cluster:snapshot", id)
+  local waits = options.check("cluster:snapshot", given, SCHEMA).wait
+  if waits == nil then
+    waits = defaults.get(self.defaults, "awaits_snapshot")
+  end
   local ok, message = self.takes_snapshots()
   if not ok then
     user_line.raise("cluster:snapshot: " .. message)
+  end
+  if waits then
+    return complete_snapshot(self, id)
   end
   local obstacle, is_lagging = snapshot_obstacle(self, id)
   if not is_lagging then
     return request_snapshot(self, id, obstacle)
   end
   self:spawn(function()
-    self:wait_until(function()
-      obstacle, is_lagging = snapshot_obstacle(self, id)
-      return not is_lagging
-    end, CATCH_UP)
-    request_snapshot(self, id, obstacle)
+    request_snapshot(self, id, await_catch_up(self, id))
   end)
   return true
 end
 
-return Cluster
+local snapshot = { methods = Cluster }
+
+--- Lets snapshots shorten the log, since a test seldom writes as many entries
+--- as a member retains. A schedule keeps the limits of its recording.
+---@param flat table options of the simulator, which this changes
+---@param read table the options of the scenario
+---@return table flat
+function snapshot.with_short_log(flat, read)
+  if defaults.get(read.defaults, "short_log")
+     and not (read.schedule or read.program or read.driver) then
+    flat.limits = tables.update({ retained_entries = 1 }, flat.limits)
+  end
+  return flat
+end
+
+return snapshot

@@ -25,6 +25,14 @@ function Sim:state(id)
   return true, backend_state.decode(bytes)
 end
 
+function Sim:watch(time)
+  return self:advance(time, false, true)
+end
+
+function Sim:record(at)
+  return self:records(at, at)[1]
+end
+
 function Sim:count_steps()
   return (self:counts())
 end

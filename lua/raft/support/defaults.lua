@@ -49,6 +49,15 @@ defaults.ROWS = {
       .. " only if a process was working on a job." },
   { since = "1.8", rule = "settings", value = 7,
     text = "Simulated members have settings 7, unless you choose others." },
+  { since = "1.9", rule = "short_log",
+    text = "A snapshot removes all entries before its last, unless you set"
+      .. " `sim_options.limits.retained_entries`. So a follower that has missed"
+      .. " two entries is sent the snapshot." },
+  { since = "1.9", rule = "awaits_snapshot",
+    text = "`cluster:snapshot` returns when the snapshot is complete." },
+  { since = "1.9", rule = "installs",
+    text = "The seeds of a machine make a running follower install a"
+      .. " snapshot." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },

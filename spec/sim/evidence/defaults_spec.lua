@@ -30,7 +30,7 @@ local COUNTS = "run = function() count = count + 1; assert(count == 1) end"
 
 describe("the defaults of a release", function()
   it("never change", function()
-    local names = { ["1.6"] = {}, ["1.7"] = {}, ["1.8"] = {} }
+    local names = { ["1.6"] = {}, ["1.7"] = {}, ["1.8"] = {}, ["1.9"] = {} }
     for _, row in ipairs(defaults.ROWS) do
       table.insert(names[row.since], row.rule or row.doubt)
     end
@@ -42,6 +42,7 @@ describe("the defaults of a release", function()
       names["1.6"])
     assert.same({ "settings", "retypes", "has_all_parts" }, names["1.7"])
     assert.same({ "settings" }, names["1.8"])
+    assert.same({ "short_log", "awaits_snapshot", "installs" }, names["1.9"])
     assert.equal(5, defaults.get("1.6", "settings"))
     assert.equal(6, defaults.get("1.7", "settings"))
     assert.equal(7, defaults.get("1.8", "settings"))

@@ -52,4 +52,19 @@ function STEPS.restore(self, generator)
     nemesis.crash { target = id, lasts = "10ms" })
 end
 
+-- The follower keeps its process, so that the snapshot replaces a used state.
+-- It misses the calls of the steps that follow.
+---@param self DriveRun
+function STEPS.install(self)
+  if self.cluster.nodes < 3 or not self.cluster.takes_snapshots() then
+    return
+  end
+  inflict(self, nemesis.partition { target = "follower", kind = "isolate",
+    lasts = "400ms" })
+  self:in_background(function()
+    self.cluster:sleep "300ms"
+    nemesis.snapshot { target = "leader" }:once(self.cluster)
+  end)
+end
+
 return STEPS

@@ -3,6 +3,7 @@
 -- steps.lua - the steps of a driven run, and how often each is chosen.
 
 local Script = require "raft.fuzz.save.script"
+local defaults = require "raft.support.defaults"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local quantity = require "raft.support.quantity"
@@ -29,11 +30,14 @@ local WEIGHTS = {
   { "restore", 3 }, -- a member takes a snapshot, and restarts from it
   { "sleep", 4 },
   { "upgrade", 0 }, -- once, in a run that begins with an old version
+  { "install", 0 }, -- once a round: a running follower is sent a snapshot
 }
 
 local ROUNDS, ROUND_STEPS = 3, 80
 local GUESS_AFTER = 40 -- steps in which a generator can ask its own questions
 local UPGRADE_AFTER = 30 -- steps that give the old version a state
+-- An install comes in the middle of a round, so that there are calls to miss.
+local INSTALL_AFTER, INSTALL_STEPS = 20, 40
 local SEED_MAX = 2 ^ 30
 
 -- The short sleeps let some timers fire, and leave others.
@@ -81,6 +85,14 @@ function steps.draw(cluster, with_upgrade, leaps)
   if with_upgrade then
     local at = UPGRADE_AFTER + cluster:random(ROUND_STEPS)
     table.insert(list, at, steps.upgrade(cluster))
+  end
+  -- These come last, so that a seed has its other steps with all defaults.
+  if defaults.get(cluster.defaults, "installs") then
+    for round = 1, ROUNDS do
+      local at = (round - 1) * ROUND_STEPS + cluster:random(INSTALL_STEPS)
+      table.insert(list, at + INSTALL_AFTER,
+        { "install", cluster:random(SEED_MAX) })
+    end
   end
   return list
 end

@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Waits for moments inside the protocol on real processes.
+
+local Runs = require "spec.real.chaos_runs"
+
+describe("luaraft chaos #once", function()
+  it("sends a snapshot, and waits for the moments of that", function()
+    local runs = Runs.new()
+    finally(function() runs:close() end)
+    local code, out = runs:run(runs:scenario("behind", [[
+      return raft.scenario { defaults = "1.9", run = function(cluster)
+        cluster:await_moment "leader"
+        local client = cluster:client { timeout = "30s" }
+        client:propose { "set", "x", 0 }
+        local late = cluster:others(cluster:await_leader())[1]
+        cluster:kill(late)
+        for n = 1, 3 do client:propose { "set", "x", n } end
+        for _, id in ipairs(cluster:others(late)) do
+          assert(cluster:wait_until(function()
+            return cluster:status(id).applied
+              == cluster:status(cluster:await_leader()).last
+          end))
+          assert(cluster:snapshot(id))
+          local status = cluster:status(id)
+          assert(status.log_base == status.snapshot_index - 1)
+        end
+        cluster:restart(late)
+        assert(cluster:await_moment "snapshot_half_sent" == late)
+        cluster:await_moment("snapshot_installed", late)
+      end }]]) .. " --level info")
+    assert.equal(0, code, out)
+  end)
+end)
