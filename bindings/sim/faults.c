@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** faults.c - methods of a simulation that limit how much data faults destroy.
+** faults.c - methods of a simulation that limit how much data faults destroy,
+** and say what faults have met.
 **
 ** Faults themselves are actions: see action.c. */
 
@@ -30,7 +31,20 @@ static int method_lose (lua_State *L) {
   return 0;
 }
 
+static raft_id check_end (lua_State *L, int index) {
+  return luaL_checkinteger (L, index) == 0 ? 0 : binding_sim_id (L, index);
+}
+
+/* hits (name, from, to) -> how often that fault has struck; see base/hit.h. */
+static int method_hits (lua_State *L) {
+  int hit = luaL_checkoption (L, 2, NULL, raft_hit_names);
+  raft_id from = check_end (L, 3), to = check_end (L, 4);
+  lua_pushnumber (L, binding_simulation (L)->hits[hit][from][to]);
+  return 1;
+}
+
 static const luaL_Reg METHODS[] = {
+  { "hits", method_hits },
   { "lose", method_lose },
   { "may_lose", method_may_lose },
   { NULL, NULL },

@@ -187,6 +187,25 @@ static void push_peers (lua_State *L, const struct raft_status *status) {
   lua_setfield (L, -2, "peers");
 }
 
+static void push_ids (lua_State *L, const char *name,
+                      const struct raft_id_set *set) {
+  lua_createtable (L, (int)set->count, 0);
+  for (uint32_t i = 0; i < set->count; i++) {
+    lua_pushinteger (L, (lua_Integer)set->ids[i]);
+    lua_rawseti (L, -2, (int)i + 1);
+  }
+  lua_setfield (L, -2, name);
+}
+
+static void push_configuration (lua_State *L,
+                                const struct raft_status *status) {
+  field_set_number (L, "configuration", status->configuration_index);
+  push_ids (L, "voters", &status->configuration->voters);
+  push_ids (L, "learners", &status->configuration->learners);
+  push_ids (L, "outgoing", &status->configuration->outgoing);
+  push_peers (L, status);
+}
+
 void binding_sim_push_status (lua_State *L, struct simulation *sim,
                               raft_id id) {
   const struct sim_member *member = sim->members[id];
@@ -249,7 +268,7 @@ void binding_sim_push_status (lua_State *L, struct simulation *sim,
   }
   lua_pushstring (L, raft_why_slow (replica_raft (member->replica), NULL));
   lua_setfield (L, -2, "slow");
-  push_peers (L, &status.raft);
+  push_configuration (L, &status.raft);
   if (sim_member_is_witness (member)) {
     field_set_boolean (L, "witness", true);
     return;

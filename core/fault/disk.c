@@ -43,6 +43,7 @@ struct fault_disk {
   struct port_fs port; /* must be the first field */
   struct port_fs *below;
   struct port_clock *clock;
+  struct fault_hits *hits;  /* may be NULL */
   struct fault_task *first; /* queue of requests that are not submitted yet */
   struct fault_task *last;
   struct fault_task *tasks; /* all tasks, newest first */
@@ -185,6 +186,9 @@ static void send (struct fault_disk *fault, struct fault_task *task) {
     remove_file (fault, task->request.file);
   }
   if (task->status != RAFT_OK) {
+    fault_hit (fault->hits,
+               task->status == RAFT_EIO ? RAFT_HIT_FAIL : RAFT_HIT_FULL,
+               FAULT_SELF, 0, true);
     if (fault->lost != NULL && is_sync (&task->request)) {
       fault->lost (fault->owner, &task->request);
     }
@@ -199,6 +203,7 @@ static void pump (struct fault_disk *fault) {
     struct fault_task *task = fault->first;
     if (is_sync (&task->request) && fault->slow_us > 0
         && !fault->is_holding) {
+      fault_hit (fault->hits, RAFT_HIT_SLOW, FAULT_SELF, 0, true);
       fault->is_holding = true;
       fault->until = fault->clock->now (fault->clock) + fault->slow_us;
     }
@@ -267,6 +272,10 @@ void fault_disk_free (struct fault_disk *fault) {
   raft_release (&raft_memory_plain, fault->files,
                 fault->file_capacity * sizeof *fault->files);
   raft_release (&raft_memory_plain, fault, sizeof *fault);
+}
+
+void fault_disk_watch (struct fault_disk *fault, struct fault_hits *hits) {
+  fault->hits = hits;
 }
 
 struct port_fs *fault_disk_port (struct fault_disk *fault) {

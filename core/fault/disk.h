@@ -16,6 +16,7 @@
 #ifndef RAFT_FAULT_DISK_H
 #define RAFT_FAULT_DISK_H
 
+#include "fault/hits.h"
 #include "port/clock.h"
 #include "port/fs.h"
 
@@ -33,6 +34,8 @@ void fault_disk_free (struct fault_disk *fault);
 
 /* Returns the port_fs that injects the faults. Valid until fault_disk_free. */
 struct port_fs *fault_disk_port (struct fault_disk *fault);
+/* Reports to 'hits' from now on. */
+void fault_disk_watch (struct fault_disk *fault, struct fault_hits *hits);
 
 /* Makes each sync take 'by' microseconds longer; 0: no delay. */
 void fault_disk_slow (struct fault_disk *fault, raft_time by);

@@ -24,6 +24,7 @@
 struct fault_fs {
   struct port_fs port; /* must be the first field */
   struct port_fs *below;
+  struct fault_hits *hits; /* may be NULL */
   struct held held;
   /* pending requests to the wrapped disk, newest first */
   struct fault_call *calls;
@@ -296,7 +297,7 @@ static void finish_with (struct fault_fs *fault, struct fs_request *above,
 static void do_sync (struct fault_fs *fault, struct fs_request *above) {
   struct held_file *file = held_of (&fault->held, above->file);
   struct fault_call *first = NULL;
-  if (fault->lies) {
+  if (fault_hit (fault->hits, RAFT_HIT_LIES, FAULT_SELF, 0, fault->lies)) {
     finish_with (fault, above, NULL, FS_LIST);
     return;
   }
@@ -465,6 +466,10 @@ void fault_fs_free (struct fault_fs *fault) {
   }
   held_free (&fault->held);
   raft_release (&raft_memory_plain, fault, sizeof *fault);
+}
+
+void fault_fs_watch (struct fault_fs *fault, struct fault_hits *hits) {
+  fault->hits = hits;
 }
 
 struct port_fs *fault_fs_port (struct fault_fs *fault) {

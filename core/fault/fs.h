@@ -16,6 +16,7 @@
 #ifndef RAFT_FAULT_FS_H
 #define RAFT_FAULT_FS_H
 
+#include "fault/hits.h"
 #include "base/types.h"
 #include "port/fs.h"
 
@@ -31,6 +32,8 @@ void fault_fs_free (struct fault_fs *fault);
 
 /* Returns the port_fs that injects the faults. Valid until fault_fs_free. */
 struct port_fs *fault_fs_port (struct fault_fs *fault);
+/* Reports to 'hits' from now on. */
+void fault_fs_watch (struct fault_fs *fault, struct fault_hits *hits);
 
 /* If 'lies' is true, syncs report success but make nothing durable. No correct
 ** disk behaves this way. */

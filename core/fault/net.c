@@ -43,6 +43,7 @@ struct fault_net {
   struct port_net port; /* must be the first field */
   struct port_net *below;
   struct port_clock *clock;
+  struct fault_hits *hits; /* may be NULL */
   bool (*is_exempt) (struct port_net *below, uint64_t connection);
   struct fault_peer peers[FAULT_NET_PEERS_MAX];
   size_t peer_count;
@@ -101,8 +102,10 @@ static uint64_t draw (struct fault_net *fault, uint64_t bound) {
   return bound == 0 ? 0 : fault->clock->random (fault->clock) % bound;
 }
 
-static bool happens (struct fault_net *fault, uint64_t permille) {
-  return permille > 0 && draw (fault, PERMILLE) < permille;
+static bool happens (struct fault_net *fault, enum raft_hit hit,
+                     uint64_t permille) {
+  return fault_hit (fault->hits, hit, 0, 0,
+                    permille > 0 && draw (fault, PERMILLE) < permille);
 }
 
 /* Returns a random extra delay of at most tail_us, for the few messages that
@@ -165,10 +168,10 @@ static raft_time arrival (struct fault_net *fault, struct fault_peer *peer,
                        : fault->delay_max_us;
     time += least + draw (fault, fault->delay_max_us - least + 1);
   }
-  if (happens (fault, fault->reorder)) {
+  if (happens (fault, RAFT_HIT_REORDER, fault->reorder)) {
     return time + draw (fault, fault->reorder_us + 1);
   }
-  if (happens (fault, fault->tail)) {
+  if (happens (fault, RAFT_HIT_TAIL, fault->tail)) {
     time += draw_tail (fault);
   }
   if (peer != NULL && peer->id != FAULT_NET_CLIENTS) {
@@ -202,15 +205,20 @@ static void send_with_faults (struct fault_net *fault,
   struct fault_peer *peer = find_or_add (fault, late->member);
   raft_time now = fault->clock->now (fault->clock);
   raft_time time;
-  if ((peer != NULL && peer->is_cut) || happens (fault, fault->loss)) {
+  if (fault_hit (fault->hits, RAFT_HIT_CUT, FAULT_SELF, late->member,
+                 peer != NULL && peer->is_cut)
+      || happens (fault, RAFT_HIT_LOSS, fault->loss)) {
     raft_slice_release (&late->message);
     return;
   }
-  if (late->member != FAULT_NET_CLIENTS && happens (fault, fault->corrupt)) {
+  if (late->member != FAULT_NET_CLIENTS
+      && happens (fault, RAFT_HIT_CORRUPT, fault->corrupt)) {
     damage (fault, &late->message);
   }
+  fault_hit (fault->hits, RAFT_HIT_SLOW_LINK, FAULT_SELF, late->member,
+             peer != NULL && peer->slow_us > 0);
   time = arrival (fault, peer, now);
-  if (happens (fault, fault->duplicate)) {
+  if (happens (fault, RAFT_HIT_DUPLICATE, fault->duplicate)) {
     struct fault_late copy = *late;
     copy.message = raft_slice_retain (late->message);
     put (fault, &copy, time + 1 + draw (fault, fault->reorder_us + 1));
@@ -292,6 +300,10 @@ void fault_net_free (struct fault_net *fault, bool release) {
   raft_release (&raft_memory_plain, fault, sizeof *fault);
 }
 
+void fault_net_watch (struct fault_net *fault, struct fault_hits *hits) {
+  fault->hits = hits;
+}
+
 struct port_net *fault_net_port (struct fault_net *fault) {
   return &fault->port;
 }
@@ -315,7 +327,10 @@ void fault_net_block_incoming (struct fault_net *fault, raft_id id,
 bool fault_net_reaches (const struct fault_net *fault, raft_id id) {
   for (size_t i = 0; i < fault->peer_count; i++) {
     if (fault->peers[i].id == id) {
-      return !fault->peers[i].is_cut && !fault->peers[i].is_deaf;
+      return !fault_hit (fault->hits, RAFT_HIT_CUT, FAULT_SELF, id,
+                         fault->peers[i].is_cut)
+             && !fault_hit (fault->hits, RAFT_HIT_CUT, id, FAULT_SELF,
+                            fault->peers[i].is_deaf);
     }
   }
   return true;
@@ -323,7 +338,9 @@ bool fault_net_reaches (const struct fault_net *fault, raft_id id) {
 
 bool fault_net_hears_client (struct fault_net *fault) {
   const struct fault_peer *peer = find (fault, FAULT_NET_CLIENTS);
-  return (peer == NULL || !peer->is_deaf) && !happens (fault, fault->loss);
+  return !fault_hit (fault->hits, RAFT_HIT_CUT, FAULT_NET_CLIENTS, FAULT_SELF,
+                     peer != NULL && peer->is_deaf)
+         && !happens (fault, RAFT_HIT_LOSS, fault->loss);
 }
 
 void fault_net_slow (struct fault_net *fault, raft_id id, raft_time by) {

@@ -18,6 +18,7 @@
 #ifndef RAFT_FAULT_NET_H
 #define RAFT_FAULT_NET_H
 
+#include "fault/hits.h"
 #include "port/clock.h"
 #include "port/net.h"
 
@@ -56,6 +57,8 @@ void fault_net_free (struct fault_net *fault, bool release);
 
 /* Returns the port_net that injects the faults. Valid until fault_net_free. */
 struct port_net *fault_net_port (struct fault_net *fault);
+/* Reports to 'hits' from now on. */
+void fault_net_watch (struct fault_net *fault, struct fault_hits *hits);
 
 /* These functions block the messages to a peer and from a peer, respectively.
 ** If 'is_cut' is false, they lift the block. */

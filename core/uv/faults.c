@@ -19,6 +19,23 @@ struct command {
   int64_t second;
 };
 
+static void note_hit (struct fault_hits *hits, enum raft_hit hit, raft_id from,
+                      raft_id to) {
+  struct real_server *server
+    = (struct real_server *)(void *)((char *)hits
+                                     - offsetof (struct real_server,
+                                                 faults.hits));
+  bool is_inbound = to == FAULT_SELF;
+  raft_id peer = is_inbound ? from : to;
+  uint64_t *reported = &server->faults.reported[hit][is_inbound];
+  struct raft_trace trace = { .kind = RAFT_TRACE_CHAOS_HIT,
+    .fields = { peer, is_inbound }, .text = raft_hit_names[hit] };
+  if ((*reported >> peer % 64 & 1) == 0) {
+    *reported |= (uint64_t)1 << peer % 64;
+    real_mailbox_put (&server->mailbox, 0, &trace);
+  }
+}
+
 /* ---- commands ----------------------------------------------------------- */
 
 static void do_cut (struct real_server *server, const struct command *command) {
@@ -48,11 +65,11 @@ static void do_slow_link (struct real_server *server,
 
 static void do_reset (struct real_server *server,
                       const struct command *command) {
-  if (command->first == (int64_t)FAULT_NET_CLIENTS) {
-    real_connections_reset (server);
-  } else {
-    real_link_reset (server, (raft_id)command->first);
-  }
+  raft_id peer = (raft_id)command->first;
+  bool has_closed = peer == FAULT_NET_CLIENTS ? real_connections_reset (server)
+                                              : real_link_reset (server, peer);
+  fault_hit (&server->faults.hits, RAFT_HIT_RESET, FAULT_SELF, peer,
+             has_closed);
 }
 
 static void do_set (struct real_server *server, const struct command *command) {
@@ -139,6 +156,7 @@ static void call_command (struct real_server *server, void *argument) {
   }
   command.first = first;
   command.second = second;
+  memset (server->faults.reported, 0, sizeof server->faults.reported);
   for (size_t i = 0; i < sizeof COMMANDS / sizeof COMMANDS[0]; i++) {
     if (strcmp (COMMANDS[i].word, word) == 0) {
       COMMANDS[i].act (server, &command);
@@ -235,6 +253,10 @@ static int start_commands (struct real_server *server) {
     return RAFT_ENOMEM;
   }
   fault_disk_on_sync_failed (faults->disk, on_lost_sync, faults->held);
+  faults->hits.note = note_hit;
+  fault_net_watch (faults->net, &faults->hits);
+  fault_disk_watch (faults->disk, &faults->hits);
+  fault_fs_watch (faults->held, &faults->hits);
   (void)uv_timer_init (&server->loop, &faults->timer);
   (void)uv_pipe_init (&server->loop, &faults->pipe, 0);
   faults->timer.data = server;

@@ -14,6 +14,9 @@
 ** Standard input must be a pipe from the test. If the test's end of that pipe
 ** is closed, the member kills its own process, so as not to outlive the test.
 **
+** When a fault first strikes after a command, the member writes the trace
+** record chaos.hit.
+**
 ** Commands. P is a member, or 0 for all clients; US is in microseconds:
 **   cut P, mend P           drop all messages to P; stop doing so
 **   deafen P, hear P        drop all messages from P; stop doing so
@@ -51,6 +54,10 @@ struct real_faults {
   struct fault_fs *held;   /* holds back unsynced writes; may be NULL */
   struct fault_disk *disk; /* NULL unless options.is_controlled is set */
   struct fault_net *net;
+  struct fault_hits hits;
+  /* The hits that were reported since the last command, for outgoing and for
+  ** incoming messages. Bit i stands for the peers with the id i modulo 64. */
+  uint64_t reported[RAFT_HIT_COUNT][2];
   uv_pipe_t pipe;
   uv_timer_t timer;        /* for delayed messages and syncs */
   bool is_open;            /* the pipe and the timer are open */

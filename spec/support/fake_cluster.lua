@@ -98,6 +98,10 @@ function Fake:set_members(voters, learners)
   return true
 end
 
+function Fake:inject(_, verb, ...)
+  return self[verb](self, ...)
+end
+
 function Fake:others(id)
   local list = {}
   for other = 1, self.nodes do

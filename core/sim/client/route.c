@@ -17,7 +17,7 @@ static bool is_healthy (const struct sim_member *member) {
   struct raft_status status;
   if (!sim_member_is_up (member) || member->is_paused
       || sim_member_is_witness (member)
-      || sim_net_is_blocked (sim->net, 0, member->id)) {
+      || sim_net_stops (sim->net, 0, member->id)) {
     return false;
   }
   raft_get_status (replica_raft (member->replica), &status);

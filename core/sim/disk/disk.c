@@ -361,6 +361,7 @@ bool sim_disk_step (struct sim_disk *disk) {
     request->status = fault;
     disk->counts.failed++;
   }
+  disk->counts.full += request->status == RAFT_EDISK_FULL;
   request->done (request);
   return true;
 }

@@ -20,6 +20,7 @@ static raft_time sync_latency (struct sim_storage *storage,
   const struct sim_options *options = &sim->options;
   raft_time late = sim_chance (sim, SIM_DECISION_LATE, subject,
                                options->slow_sync, options->slow_sync_us + 1);
+  sim_hit (sim, RAFT_HIT_SLOW, storage->member->id, 0, storage->slow_us > 0);
   sim->counters.slow_syncs += late > 0 || storage->slow_us > 0;
   return 1 + options->sync_min_us + late + storage->slow_us
          + sim_decide (sim, SIM_DECISION_DELAY, subject,
@@ -196,7 +197,8 @@ static bool fails_now (struct sim_storage *storage,
   if (!is_write && !is_sync (request)) {
     return false;
   }
-  fails = storage->fails_in == 1
+  fails = sim_hit (sim, RAFT_HIT_FAIL, storage->member->id, 0,
+                   storage->fails_in == 1)
           || sim_happens (sim, SIM_DECISION_FAIL, subject,
                           is_write ? options->write_failure
                                 : options->sync_failure);
@@ -207,6 +209,8 @@ static bool fails_now (struct sim_storage *storage,
 void sim_storage_step (struct sim_storage *storage, uint64_t number) {
   struct simulation *sim = storage->member->sim;
   const struct fs_request *request = sim_disk_oldest (storage->disk);
+  raft_id id = storage->member->id;
+  struct sim_disk_counts before, after;
   bool has_synced;
   raft_assert (request != NULL);
   has_synced = is_sync (request);
@@ -220,8 +224,12 @@ void sim_storage_step (struct sim_storage *storage, uint64_t number) {
                    RAFT_EIO);
   }
   sim->counters.syncs += is_sync (request);
-  sim->counters.lies += is_sync (request) && sim_disk_lies (storage->disk);
+  sim->counters.lies += sim_hit (sim, RAFT_HIT_LIES, id, 0,
+                                 has_synced && sim_disk_lies (storage->disk));
+  sim_disk_get_counts (storage->disk, &before);
   (void)sim_disk_step (storage->disk);
+  sim_disk_get_counts (storage->disk, &after);
+  sim_hit (sim, RAFT_HIT_FULL, id, 0, after.full > before.full);
   if (has_synced) {
     maybe_copy (storage);
   }

@@ -30,6 +30,9 @@ static void request_as (struct sim_member *member, raft_id sender,
   struct raft_buffer request = begin ();
   uint32_t id = strcmp (method, "upgrade") == 0 ? member->machine.upgrade_id
                                                 : ORDER_ID;
+  if (id == ORDER_ID) {
+    member->machine.has_order_answer = false;
+  }
   if (sim_member_is_up (member) && !member->is_paused
       && wire_rpc_request (&request, id, method, view) == RAFT_OK) {
     member->sim->counters.orders++;
@@ -158,7 +161,6 @@ void sim_admin_snapshot (struct sim_member *member) {
   struct raft_buffer params = begin ();
   int status = wire_value_array (&params, 0);
   raft_assert (status == RAFT_OK);
-  member->machine.has_order_answer = false;
   request_admin (member, "snapshot", &params);
 }
 

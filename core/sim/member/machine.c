@@ -125,7 +125,8 @@ void sim_machine_end (struct sim_machine *machine) {
 static bool runs_out_of_memory (struct sim_machine *machine,
                                 struct sim_subject subject) {
   struct simulation *sim = machine->member->sim;
-  bool dies = machine->dies_in == 1
+  bool dies = sim_hit (sim, RAFT_HIT_MACHINE, machine->member->id, 0,
+                       machine->dies_in == 1)
               || sim_happens (sim, SIM_DECISION_FAIL, subject,
                               sim->options.machine_failure);
   machine->dies_in -= machine->dies_in > 0;
@@ -150,7 +151,8 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
   struct simulation *sim = member->sim;
   struct machine_request *request = machine->first;
   raft_assert (request != NULL && machine->machine != NULL);
-  if (machine->is_stalled || sim_upgrade_goes_on (member, request)) {
+  if (sim_hit (sim, RAFT_HIT_STALLS, member->id, 0, machine->is_stalled)
+      || sim_upgrade_goes_on (member, request)) {
     step_later (member, number);
     return;
   }

@@ -22,7 +22,7 @@ static raft_time dial_delay (struct sim_net *net, enum sim_subject_kind kind,
   raft_time ignored = 0;
   return sim_net_arrival (
     net, sim_next_subject (net->sim, kind, sim_scope_pair (from, to)),
-    net->slow[from][to], &ignored);
+    sim_net_slowness (net, from, to), &ignored);
 }
 
 /* ---- sending ----------------------------------------------------------- */
@@ -125,8 +125,8 @@ static void dial (struct sim_net *net, struct sim_member *from, raft_id to) {
   link->state = SIM_LINK_DIALLING;
   link->dialled = sim->now;
   link->epoch++;
-  if (sim_net_is_blocked (net, from->id, to)
-      || sim_net_is_blocked (net, to, from->id)) {
+  if (sim_net_stops (net, from->id, to)
+      || sim_net_stops (net, to, from->id)) {
     push_link_down (net, from, to, link->epoch, NET_DOWN_SILENT,
                     sim->now + sim->options.redial_us * 4);
   } else {
@@ -259,8 +259,8 @@ void sim_link_on_dial (struct sim_net *net, struct sim_member *member,
   uint64_t incarnation = 0;
   struct wire_refusal refusal;
   refusal.code = RAFT_OK;
-  if (sim_net_is_blocked (net, event->source, member->id)
-      || sim_net_is_blocked (net, member->id, event->source)) {
+  if (sim_net_stops (net, event->source, member->id)
+      || sim_net_stops (net, member->id, event->source)) {
     push_link_down (net, from, member->id, event->tag, NET_DOWN_SILENT, time);
   } else if (!sim_member_is_up (member)) {
     push_link_down (net, from, member->id, event->tag, NET_DOWN_REFUSED, time);
@@ -303,7 +303,7 @@ void sim_link_on_greeted (struct sim_net *net, struct sim_member *member,
   if (link->epoch != event->tag || link->state != SIM_LINK_DIALLING) {
     return;
   }
-  if (sim_net_is_blocked (net, event->source, member->id)) {
+  if (sim_net_stops (net, event->source, member->id)) {
     push_link_down (net, member, event->source, event->tag, NET_DOWN_SILENT,
                     net->sim->now);
   } else if (handle_refusal (member, event)
@@ -330,8 +330,8 @@ void sim_link_on_down (struct sim_net *net, struct sim_member *member,
   }
   /* Ignore the link's timeout if the partition that caused it has healed. */
   if (was_up && event->reason == NET_DOWN_SILENT
-      && !sim_net_is_blocked (net, member->id, event->source)
-      && !sim_net_is_blocked (net, event->source, member->id)) {
+      && !sim_net_stops (net, member->id, event->source)
+      && !sim_net_stops (net, event->source, member->id)) {
     return;
   }
   link->state = SIM_LINK_DOWN;
@@ -368,9 +368,10 @@ void sim_net_reset (struct sim_net *net, raft_id from, raft_id to) {
   if (from == 0 || to == 0) {
     sim_connection_reset (net, from + to);
   } else if (link->state == SIM_LINK_UP
-             && !sim_net_is_blocked (net, to, from)) {
+             && !sim_net_stops (net, to, from)) {
     const uint64_t fields[4] = { from, to };
     net->sim->counters.resets++;
+    sim_hit (net->sim, RAFT_HIT_RESET, from, to, true);
     sim_trace_fields (net->sim, RAFT_TRACE_SIM_RESET, RAFT_ID_NONE, fields);
     push_link_down (net, member, to, link->epoch, NET_DOWN_ENDED,
                     dial_delay (net, SIM_SUBJECT_DOWN, to, from));
@@ -392,7 +393,7 @@ void sim_net_on_process_end (struct sim_net *net, raft_id id) {
     if (other == id || theirs->state != SIM_LINK_UP) {
       continue;
     }
-    if (sim_net_is_blocked (net, id, other)) {
+    if (sim_net_stops (net, id, other)) {
       sim_link_give_up_later (net, other, id);
     } else {
       push_link_down (net, sim->members[other], id, theirs->epoch,

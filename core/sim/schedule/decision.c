@@ -105,7 +105,7 @@ raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
   }
   bits = sim_decisions_bits (&sim->decisions, SIM_DECISION_DELAY, subject);
   value = tail_of (sim, bits);
-  sim->counters.tails += value > 0;
+  sim->counters.tails += sim_hit (sim, RAFT_HIT_TAIL, 0, 0, value > 0);
   value += below (bits, bound);
   sim_record_decision (sim, SIM_DECISION_DELAY, subject, value);
   return value;

@@ -110,15 +110,17 @@ void real_link_note_plain (struct real_server *server, raft_id member) {
   }
 }
 
-void real_link_reset (struct real_server *server, raft_id member) {
+bool real_link_reset (struct real_server *server, raft_id member) {
   struct real_link *link = find (server, member, false);
   struct real_link *bulk = find (server, member, true);
   if (bulk != NULL && bulk->state == LINK_UP) {
     real_link_go_down (bulk, NET_DOWN_ENDED);
   }
-  if (link != NULL && link->state == LINK_UP) {
-    real_link_go_down (link, NET_DOWN_ENDED);
+  if (link == NULL || link->state != LINK_UP) {
+    return false;
   }
+  real_link_go_down (link, NET_DOWN_ENDED);
+  return true;
 }
 
 static struct real_link *link_new (struct real_server *server,

@@ -45,6 +45,8 @@ local random = require "raft.support.random"
 ---@field pause fun(self, id: integer)
 ---@field resume fun(self, id: integer)
 ---@field status fun(self, id: integer): table
+---@field process fun(self, id: integer): table 'state' and 'paused' of the
+--- status, without asking the member
 ---@field state fun(self, id: integer, wait: function?): true?, any, string?
 --- of its machine. The codes are "unreachable", "busy", "machine" and
 --- "unsupported". Real members need wait(condition), which lets the run go on
@@ -100,10 +102,16 @@ local random = require "raft.support.random"
 ---@field jump fun(self, id: integer, us: integer)
 ---@field drift fun(self, id: integer, ppm: integer)
 
---- Requests that are sent to the member 'id'. Nothing waits for the outcome.
+--- Requests that are sent to the member 'id'. Nothing waits for the outcome,
+--- except that real members get 300 ms to answer, or less with 'is_brief'.
 ---@class BackendAdmin
----@field transfer fun(self, id: integer, to: integer?)
----@field set_members fun(self, id: integer, voters: table, learners: table?)
+---@field transfer fun(self, id: integer, to: integer?, _: nil, is_brief: any)
+---@field set_members fun(self, id: integer, voters: table, learners: table?,
+--- is_brief: any)
+---@field refusal fun(self, id: integer): string?, string? the message and the
+--- code, if the member has refused the request that was just sent
+---@field has_members fun(self, voters: table, learners: table): boolean whether
+--- a change to these sorted lists is complete
 ---@field snapshot fun(self, id: integer)
 ---@field begin_action fun(self, id: integer, name: string): ActionAttempt?
 ---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
@@ -130,6 +138,8 @@ local random = require "raft.support.random"
 ---@field expects_maelstrom fun(self): boolean its members assume that no
 --- process is killed, and no message duplicated
 ---@field new_streams fun(self, seed: integer): Streams
+---@field hits fun(self, name: string, from: integer, to: integer): integer?
+--- grows when that fault strikes (core/base/hit.h); nil: that is not known
 ---@field journal Journal records the faults of the nemesis, for a replay
 
 --- What luaraft chaos also asks of "processes" and of a "service".
@@ -187,12 +197,27 @@ local DEFAULTS = {
   take_steps = constant(nil),
   count_steps = constant(nil),
   expects_maelstrom = constant(false),
+  hits = constant(nil),
+  refusal = constant(nil),
   journal = { follow = nothing, inherit = nothing, enter = nothing,
               ignore = nothing, note = nothing, follows = constant(false) },
 }
 
 function DEFAULTS.watch(self, time)
   return self:advance(time)
+end
+
+function DEFAULTS.process(self, id)
+  return self:status(id)
+end
+
+function DEFAULTS.has_members(self, voters, learners)
+  local leader = self:leader()
+  local status = leader and self:status(leader) or {}
+  return status.voters ~= nil and not status.outgoing[1]
+    and status.configuration <= status.commit
+    and table.concat(status.voters, " ") == table.concat(voters, " ")
+    and table.concat(status.learners, " ") == table.concat(learners, " ")
 end
 
 function DEFAULTS.state()

@@ -16,7 +16,9 @@ local chaos_process = require "raft.chaos.process"
 local core = require "raft.core"
 local random = require "raft.support.random"
 local faults = require "raft.chaos.faults"
+local hits = require "raft.chaos.hits"
 local interface = require "raft.backend.interface"
+local json = require "raft.support.json"
 local membership = require "raft.chaos.membership"
 local node = require "raft.node"
 local quiet_phase = require "raft.chaos.quiet_phase"
@@ -36,6 +38,7 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field audit Audit
 ---@field cuts table
 ---@field slow_links table
+---@field hit_counts table<string, integer>
 ---@field generator raft.support.Random
 ---@field hosts Hosts?
 ---@field keeps_copies boolean?
@@ -51,7 +54,7 @@ local RealCluster = {}
 -- processes could use up a short duration.
 RealCluster.startup_timeout = "10s"
 
-for _, part in ipairs { real_clock, faults, membership, quiet_phase } do
+for _, part in ipairs { real_clock, faults, hits, membership, quiet_phase } do
   tables.update(RealCluster, part)
 end
 
@@ -161,7 +164,13 @@ function RealCluster:status(id)
   local shown = { id = id, state = member.state, paused = member.paused,
     code = member.code, detail = member.detail }
   shown.upgrade_code, shown.upgrade_text = upgrade.outcome(member)
-  return tables.update(shown, member:status())
+  return membership.add_lists(tables.update(shown, member:status()))
+end
+
+---@param id integer
+---@return table
+function RealCluster:process(id)
+  return self.members[id] or self:status(id)
 end
 
 --- Returns the state of a member's machine.
@@ -286,6 +295,9 @@ RealCluster.make_directory = make_directory
 local function observe(self, record)
   local member = self.members[record.member]
   member:observe(record)
+  if record.text:find "^chaos%.hit " then
+    self:note_hit(member.id, select(2, assert(json.decode(record.json))).fields)
+  end
   if member.must_refuse and member.state == "up" then
     violate(self, "damage", ("member %d has opened a log of which an old entry"
       .. " is damaged"):format(member.id))
@@ -327,7 +339,7 @@ function chaos_cluster.new(given)
     addresses = given.addresses, began = core.now(), check_time = 0,
     iteration_time = 0, keeps_copies = given.keeps_copies,
     generator = random.new(given.seed + 77), members = {}, counts = {},
-    cuts = {}, slow_links = {}, hosts = given.hosts,
+    cuts = {}, slow_links = {}, hit_counts = {}, hosts = given.hosts,
     founders = given.founders or given.nodes, settings = given.settings,
     tries_wrong_index = given.tries_wrong_index,
     duration_us = given.duration_us,

@@ -191,8 +191,17 @@ end
 
 -- ---- admin requests -------------------------------------------------------
 
-function RealCluster:transfer(leader, to)
-  self.members[leader]:operate("transfer", { to })
+function RealCluster:transfer(leader, to, _, is_brief)
+  self.members[leader]:operate("transfer", { to }, is_brief)
+end
+
+function RealCluster:refusal(id)
+  local member = self.members[id]
+  if member.paused then
+    return "the leader is paused", "busy"
+  elseif member.request_code ~= "timeout" then
+    return member.request_message, member.request_code
+  end
 end
 
 function RealCluster:snapshot(id)

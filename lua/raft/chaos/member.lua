@@ -54,8 +54,7 @@ function chaos_member.run(path)
   given.hold_unsynced, given.is_controlled = true, true
   io.stdout:setvbuf("line")
   given.on_log = function(record)
-    write_record(record.wall, record.member, record.term, record.text,
-      record.json)
+    write_record(record.wall, id, record.term, record.text, record.json)
   end
   local member, message, code = node.start(given)
   if not member then

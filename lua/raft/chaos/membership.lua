@@ -58,6 +58,24 @@ function RealCluster:configured()
   return ids
 end
 
+local LISTS = { voter = "voters", learner = "learners", outgoing = "outgoing" }
+
+--- Adds the ids of the configuration to a status, as the simulator has them.
+---@param status table
+---@return table status
+function RealCluster.add_lists(status)
+  for role, name in pairs(status.members and LISTS or {}) do
+    status[name] = {}
+    for _, member in ipairs(status.members) do
+      if member[role] then
+        table.insert(status[name], member.id)
+      end
+    end
+    table.sort(status[name])
+  end
+  return status
+end
+
 ---@param self RealCluster
 ---@param ids integer[]?
 ---@return table[] pairs of id and address
@@ -95,13 +113,14 @@ end
 ---@param leader integer
 ---@param voters integer[]
 ---@param learners integer[]?
-function RealCluster:set_members(leader, voters, learners)
+---@param is_brief boolean?
+function RealCluster:set_members(leader, voters, learners, is_brief)
   local change = { voters = with_addresses(self, voters),
     learners = with_addresses(self, learners) }
   if self.tries_wrong_index then
     request_with_wrong_index(self, self.members[leader], change)
   end
-  self.members[leader]:operate("set_members", { change })
+  self.members[leader]:operate("set_members", { change }, is_brief)
 end
 
 return RealCluster

@@ -32,6 +32,8 @@ local sim_options = require "raft.sim.options"
 ---@field is_lost boolean? a fault has destroyed data on its disk
 ---@field must_refuse boolean? its log is damaged beyond repair, so the test
 --- fails if the member starts
+---@field request_message string? why its latest admin request has failed
+---@field request_code string?
 ---@field readers table<integer, any> the helper processes that read its state
 ---@field upgrader any? the helper process that sends an upgrade request
 --- (chaos/upgrade.lua)
@@ -43,6 +45,7 @@ local chaos_process = {}
 -- How long to wait for the process to exit after a simulated power failure.
 local DYING_US = 500 * 1000
 local STATUS_US = 300 * 1000 -- longest time to wait for an answer
+local REFUSAL_US = 50 * 1000
 local NOTHING = "\144" -- an empty array in MessagePack
 
 -- ---- how a process is started ---------------------------------------------
@@ -262,12 +265,16 @@ end
 --- Sends an admin request, and waits a short time for its result.
 ---@param method string
 ---@param params any[]
+---@param is_brief boolean? waits only as long as a refusal takes
 ---@return any result nil: the request has failed, or has not completed yet
-function Process:operate(method, params)
+function Process:operate(method, params, is_brief)
+  local result
   if self.state == "up" and not self.paused then
-    return (core.ask(self.dir, method, select(2, assert(core.encode(params))),
-      STATUS_US))
+    result, self.request_message, self.request_code = core.ask(self.dir, method,
+      select(2, assert(core.encode(params))),
+      is_brief and REFUSAL_US or STATUS_US)
   end
+  return result
 end
 
 --- Updates the member's known role, term and state from one of its trace

@@ -4,6 +4,7 @@
 -- them over all seeds. support/defaults.lua lists those that can be decisive.
 
 local defaults = require "raft.support.defaults"
+local ordered = require "raft.ordered"
 local tables = require "raft.support.tables"
 
 local doubts = {}
@@ -21,6 +22,8 @@ local doubts = {}
 --- A result, or the sum of several. It has only plain values, for JSON.
 ---@class Doubted
 ---@field doubts Doubt[]?
+---@field struck string[]? the keys of steps that have had an effect. That
+--- dispels their doubts in all seeds, even certain ones.
 
 -- The doubts about two histories match, whatever their names are.
 local function find(list, doubt)
@@ -70,7 +73,18 @@ function doubts.merge(so_far, more)
       table.insert(list, doubt)
     end
   end
-  return { doubts = list }
+  local struck, left = {}, {}
+  for _, keys in ipairs { before.struck or {}, more.struck or {} } do
+    for _, key in ipairs(keys) do
+      struck[key] = true
+    end
+  end
+  for _, doubt in ipairs(list) do
+    if not struck[doubt.key] then
+      table.insert(left, doubt)
+    end
+  end
+  return { doubts = left, struck = next(struck) and ordered.keys(struck) }
 end
 
 --- Lists all doubts.

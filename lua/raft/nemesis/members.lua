@@ -45,7 +45,8 @@ local function request_members(cluster, active)
     end
   end
   active:note_action(cluster)
-  return cluster:set_members(voters, learners[1] and learners or nil)
+  return cluster:inject(nil, "set_members", voters,
+    learners[1] and learners or nil)
 end
 
 local function count_of(cluster, active)

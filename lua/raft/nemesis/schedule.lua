@@ -89,7 +89,7 @@ local function begin(cluster, about, ids)
   end
   local active = active_faults.of(cluster)
   active.has_unnamed = active.has_unnamed or not about.name
-  return { left = about.count, processes = {},
+  return { left = about.count, processes = {}, is_written = not about.leader,
     band = about.name and active:open(cluster, about.name, targets or {}) or {},
     record = (about.count > 1 or about.name) and { name = about.name,
       targets = targets, open = about.open,
@@ -131,11 +131,9 @@ local function perform(cluster, call, ids, fault)
     arguments[i] = renamed(arguments[i], ids)
     check_members(cluster, call[1], arguments[i], count > 1)
   end
-  if call[1] == "snapshot" then -- later faults must not wait for it
-    arguments[2] = arguments[2] or { wait = false }
-  end
   if not LASTING[call[1]] then
-    cluster[call[1]](cluster, unpack(arguments))
+    cluster:inject(fault.is_written and schedule_steps.label(call) or nil,
+      call[1], unpack(arguments))
     if IS_OF_LINK[call[1]] then
       active_faults.note_link(cluster, fault.band, { unpack(arguments, 1, 2) })
     end

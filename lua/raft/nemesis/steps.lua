@@ -88,6 +88,13 @@ function schedule_steps.read(faults, level)
   return steps
 end
 
+--- Names a call in messages.
+---@param call table
+---@return string
+function schedule_steps.label(call)
+  return ("the scheduled %s at %s"):format(call[1], call.at)
+end
+
 local HEALS = { heal = true, heal_all = true, mend = true, restart = true,
   resume = true }
 
@@ -99,8 +106,8 @@ function schedule_steps.parts(steps)
   for _, step in ipairs(steps) do
     if not (is_listed[step.about] or HEALS[step.call[1]]) then
       is_listed[step.about] = true
-      table.insert(parts, { fault = step.about, label =
-        ("the scheduled %s at %s"):format(step.call[1], step.call.at) })
+      table.insert(parts, { fault = step.about,
+        label = schedule_steps.label(step.call) })
     end
   end
   return parts

@@ -8,8 +8,8 @@
 -- before the simulator's next event.
 
 local arguments = require "raft.scenario.arguments"
-local doubts = require "raft.check.doubts"
 local messages = require "raft.support.messages"
+local steps = require "raft.scenario.steps"
 local tables = require "raft.support.tables"
 local user_line = require "raft.support.user_code.user_line"
 
@@ -134,7 +134,7 @@ local Cluster = {}
 --- here is the timeout; default: any member
 ---@param timeout string? default: "30s"
 ---@return integer member the member whose moment it is
----@return boolean holds false: it has already passed, which gets a remark
+---@return boolean holds false: it has already passed
 function Cluster:await_moment(name, member, timeout)
   if type(member) == "string" and timeout == nil then
     member, timeout = nil, member
@@ -164,11 +164,12 @@ function Cluster:await_moment(name, member, timeout)
   local has_passed = find(self, record.number, record.member, function(one)
     return one.kind == row.ends
   end)
+  local step = { place = user_line.place() or self.place, name = WHERE }
   if has_passed then
-    local place = user_line.place() or self.place
-    doubts.add(self, { name = "passed_moment", key = place, is_remark = true,
-      is_certain = true, text = ('%s%s: "%s" had already passed; slow down the'
-        .. " links to make it last"):format(place, WHERE, name) })
+    steps.miss(self, step, "idle_step", ('came too late: "%s" had passed; slow'
+      .. " down the links to make it last"):format(name))
+  else
+    steps.strike(self, step)
   end
   return record.member, not has_passed
 end

@@ -6,6 +6,7 @@
 local arguments = require "raft.scenario.arguments"
 local defaults = require "raft.support.defaults"
 local options = require "raft.support.options"
+local steps = require "raft.scenario.steps"
 local tables = require "raft.support.tables"
 local user_line = require "raft.support.user_code.user_line"
 
@@ -70,11 +71,14 @@ end
 
 -- Returns once a snapshot covers all that the member has applied by now, and
 -- has shortened the log.
-local function complete_snapshot(self, id)
+local function complete_snapshot(self, id, step)
   local obstacle = await_catch_up(self, id)
   local status = self.handle:status(id)
   local index = status.applied
-  if obstacle or not index then
+  if obstacle and index and index > 0 and index <= status.snapshot_index then
+    steps.miss(self, step, "idle_undo", "has found nothing new to save")
+    return true
+  elseif obstacle or not index then
     return request_snapshot(self, id, obstacle or "does not answer")
   end
   local function is_complete()
@@ -105,13 +109,14 @@ end
 --- applied nothing since its last snapshot. After ten seconds it is dropped.
 ---@param id integer
 ---@param given { wait: boolean? }? `{ wait = false }` returns at once
----@return true? ok nil: the member is not running, has nothing new to save, or
---- has not completed the snapshot
+---@return true? ok nil: the member is not running, or has not completed the
+--- snapshot
 ---@return string? message
 function Cluster:snapshot(id, given)
   check_id(self, "cluster:snapshot", id)
   local waits = options.check("cluster:snapshot", given, SCHEMA).wait
-  if waits == nil then
+  local step = self.steps.current --[[@as Step]]
+  if waits == nil and not step.is_at_once then
     waits = defaults.get(self.defaults, "awaits_snapshot")
   end
   local ok, message = self.takes_snapshots()
@@ -119,14 +124,17 @@ function Cluster:snapshot(id, given)
     user_line.raise("cluster:snapshot: " .. message)
   end
   if waits then
-    return complete_snapshot(self, id)
+    return complete_snapshot(self, id, step)
   end
   local obstacle, is_lagging = snapshot_obstacle(self, id)
   if not is_lagging then
     return request_snapshot(self, id, obstacle)
   end
+  steps.miss(self, step, "refused_step", "was dropped: the member lagged")
   self:spawn(function()
-    request_snapshot(self, id, await_catch_up(self, id))
+    if request_snapshot(self, id, await_catch_up(self, id)) then
+      steps.strike(self, step)
+    end
   end)
   return true
 end

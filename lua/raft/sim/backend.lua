@@ -33,6 +33,15 @@ function Sim:record(at)
   return self:records(at, at)[1]
 end
 
+function Sim:refusal(id)
+  local status = self:status(id)
+  if status.paused then
+    return "the leader is paused", "busy"
+  elseif status.order_code ~= "ok" then
+    return status.order_text, status.order_code
+  end
+end
+
 function Sim:count_steps()
   return (self:counts())
 end

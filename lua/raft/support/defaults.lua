@@ -58,6 +58,9 @@ defaults.ROWS = {
   { since = "1.9", rule = "installs",
     text = "The seeds of a machine make a running follower install a"
       .. " snapshot." },
+  { since = "1.9", rule = "awaits_requests",
+    text = "`cluster:set_members` and `cluster:transfer` return when they have"
+      .. " happened, and retry while the leader is new or busy." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },
@@ -91,6 +94,14 @@ defaults.ROWS = {
     text = "No write has a `value`." },
   { since = "1.6", doubt = "no_check",
     text = "A hand-written workload has no check." },
+  { since = "1.9", doubt = "refused_step",
+    text = "[A step of your script](scenarios.md#steps-without-an-effect) was"
+      .. " refused." },
+  { since = "1.9", doubt = "idle_step",
+    text = "A step of your script met nothing, in any seed." },
+  { since = "1.9", doubt = "idle_undo",
+    text = "A step of your script found its work done already. That is never"
+      .. " more than a remark." },
 }
 
 local RANKS = {}

@@ -44,6 +44,21 @@ function user_line.place(thread)
   end
 end
 
+--- Returns the line that has called the running function, if that is user code.
+---@param fallback string if a tail call has left no caller on the stack
+---@return string? place
+function user_line.caller(fallback)
+  for level = 3, LEVELS do
+    local info = getinfo(level, "Sl")
+    if not info then
+      return fallback
+    elseif info.currentline > 0 then
+      return not is_ours(info)
+        and ("%s:%d: "):format(info.short_src, info.currentline) or nil
+    end
+  end
+end
+
 --- Returns the file of the innermost user code on the stack. Unlike in
 --- user_line.place, a long name is not shortened.
 ---@return string? path
@@ -175,6 +190,18 @@ function user_line.wrap(what, object)
   return wrapper
 end
 
+--- Raises an error if a method has got too many arguments.
+---@param what string the object's name
+---@param name string the method's
+---@param most number? nil: it takes any number
+---@param count integer
+function user_line.check_count(what, name, most, count)
+  if most and count > most then
+    user_line.raise(("%s:%s: expected at most %d argument%s, got %d"):format(
+      what, name, most, most == 1 and "" or "s", count))
+  end
+end
+
 --- Adds checks to each method of a class. The method then accepts a wrapper
 -- from user_line.wrap as 'self', and raises an error if the user wrote a dot in
 -- place of the colon, or passed too many arguments.
@@ -190,12 +217,7 @@ function user_line.check_calls(what, class, most)
           user_line.raise(("%s.%s: expected a colon, %s:%s(…), got a dot")
             :format(what, name, what, name))
         end
-        local count = select("#", ...)
-        if most and count > (most[name] or count) then
-          user_line.raise(("%s:%s: expected at most %d argument%s, got %d")
-            :format(what, name, most[name], most[name] == 1 and "" or "s",
-              count))
-        end
+        user_line.check_count(what, name, most and most[name], select("#", ...))
         return method(objects[self] or self, ...)
       end
   end

@@ -1,0 +1,60 @@
+-- SPDX-License-Identifier: MIT
+--
+-- verbs.lua - gives a scenario's cluster its fault methods, the verbs of
+-- backend/faults.lua. Each call of one is counted, recorded for a replay, and
+-- checked for its effect.
+
+local admin = require "raft.scenario.admin"
+local arguments = require "raft.scenario.arguments"
+local devices = require "raft.scenario.devices"
+local evidence = require "raft.scenario.evidence"
+local fault_rows = require "raft.backend.faults"
+local faults = require "raft.scenario.faults"
+local recorded = require("raft.nemesis.journal").recorded
+local snapshot = require "raft.scenario.snapshot"
+local steps = require "raft.scenario.steps"
+local user_line = require "raft.support.user_code.user_line"
+
+local verbs = {}
+
+local METHODS = {} ---@type table<string, function>
+
+--- Adds the verbs to the class, and wraps those that it has already.
+---@param class table<string, function>
+function verbs.add(class)
+  class.heal = recorded("heal", class.heal)
+  class.heal_all = recorded("heal_all", class.heal_all)
+  for _, part in ipairs { devices, faults, snapshot.methods } do
+    for name, method in pairs(part) do
+      class[name] = evidence.counted(name, recorded(name, method))
+    end
+  end
+  for name, method in pairs(admin) do -- these record each of their attempts
+    class[name] = evidence.counted(name, method)
+  end
+  for _, row in ipairs(fault_rows.rows) do
+    local name, method = row.name, class[row.name]
+    if method and name ~= "settle" then
+      assert(row.effect, name)
+      METHODS[name] = method
+      class[name] = function(self, ...)
+        return steps.take(self, { place = user_line.caller(self.place) }, name,
+          method, ...)
+      end
+    end
+  end
+end
+
+--- Takes a step for a nemesis, whose other faults must not wait for this one.
+---@param cluster Cluster
+---@param label string? names the step, if a user has written it
+---@param verb string
+---@return any ...
+function verbs.inject(cluster, label, verb, ...)
+  user_line.check_count("cluster", verb, arguments.MOST[verb], select("#", ...))
+  cluster = user_line.unwrap(cluster)
+  return steps.take(cluster, { place = label and cluster.place, name = label,
+    is_at_once = true }, verb, METHODS[verb], ...)
+end
+
+return verbs
