@@ -17,10 +17,27 @@ static struct sim_member *check_member (lua_State *L) {
 /* may_lose (id) -> whether the member's disk may be wiped. There are two
 ** conditions. A majority must keep its data. And every other member must have
 ** stored the incarnation of this member's directory, so that it would notice
-** the wipe. */
+** the wipe. A refusal also returns the results of sim_loss_obstacle. */
 static int method_may_lose (lua_State *L) {
   struct sim_member *member = check_member (L);
-  lua_pushboolean (L, sim_loss_may_wipe (member->sim, member->id));
+  raft_id stranger = RAFT_ID_NONE;
+  const char *obstacle = sim_loss_obstacle (member->sim, member->id, &stranger);
+  lua_pushboolean (L, obstacle == NULL);
+  lua_pushstring (L, obstacle);
+  lua_pushinteger (L, (lua_Integer)stranger);
+  return 3;
+}
+
+/* amnesia () -> see lua/raft/backend/interface.lua */
+static int method_amnesia (lua_State *L) {
+  const struct simulation *sim = binding_simulation (L);
+  lua_pushboolean (L, sim_loss_lacks_quorum (sim));
+  for (raft_id id = 1; id <= sim->member_count; id++) {
+    if (sim->members[id]->has_returned) {
+      lua_pushinteger (L, (lua_Integer)id);
+      return 2;
+    }
+  }
   return 1;
 }
 
@@ -44,6 +61,7 @@ static int method_hits (lua_State *L) {
 }
 
 static const luaL_Reg METHODS[] = {
+  { "amnesia", method_amnesia },
   { "hits", method_hits },
   { "lose", method_lose },
   { "may_lose", method_may_lose },

@@ -52,7 +52,12 @@ void fault_clock_drift (struct fault_clock *clock, int64_t ppm) {
   raft_time ours = now (&clock->port);
   clock->since = clock->below->now (clock->below);
   clock->ours = ours;
-  clock->ppm = ppm > FAULT_CLOCK_PPM_MAX    ? FAULT_CLOCK_PPM_MAX
-               : ppm < -FAULT_CLOCK_PPM_MAX ? -FAULT_CLOCK_PPM_MAX
-                                            : ppm;
+  clock->ppm = ppm > FAULT_CLOCK_PPM_MAX   ? FAULT_CLOCK_PPM_MAX
+               : ppm < FAULT_CLOCK_PPM_MIN ? FAULT_CLOCK_PPM_MIN
+                                           : ppm;
+}
+
+raft_time fault_clock_sleep_us (const struct fault_clock *clock, raft_time us) {
+  /* An overflow only shortens the sleep. */
+  return clock->ppm > 0 ? us * MILLION / (raft_time)(MILLION + clock->ppm) : us;
 }

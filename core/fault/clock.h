@@ -11,7 +11,8 @@
 
 #include "port/clock.h"
 
-#define FAULT_CLOCK_PPM_MAX 50000 /* 5 %, more than real clocks drift */
+#define FAULT_CLOCK_PPM_MIN (-500000) /* half the speed */
+#define FAULT_CLOCK_PPM_MAX 1000000   /* twice the speed */
 
 struct fault_clock {
   struct port_clock port; /* must be the first field */
@@ -26,8 +27,10 @@ struct fault_clock {
 void fault_clock_init (struct fault_clock *clock, struct port_clock *below);
 /* Moves the wall clock forwards or backwards. */
 void fault_clock_jump (struct fault_clock *clock, int64_t by_us);
-/* Sets the drift of the monotonic clock, limited to FAULT_CLOCK_PPM_MAX in
-** either direction. */
+/* Sets the drift of the monotonic clock, within the limits above. */
 void fault_clock_drift (struct fault_clock *clock, int64_t ppm);
+/* Returns how long to sleep until 'clock' has advanced by 'us'. The result may
+** be too short, but never too long. */
+raft_time fault_clock_sleep_us (const struct fault_clock *clock, raft_time us);
 
 #endif

@@ -51,6 +51,7 @@ struct fault_disk {
   raft_time until;
   raft_time slow_us;
   uint64_t left;            /* bytes by which files may still grow */
+  bool refuses_writes;      /* also those that let no file grow */
   uint64_t fail;            /* the Nth write or sync fails; 0: none */
   void (*lost) (void *owner, const struct fs_request *sync);
   void *owner;              /* argument of 'lost' */
@@ -138,7 +139,8 @@ static int next_failure (struct fault_disk *fault,
     case FS_ALLOCATE:
       return grow (fault, request, request->size);
     case FS_WRITE:
-      return grow (fault, request, end_of (request));
+      return fault->refuses_writes ? RAFT_EDISK_FULL
+                                   : grow (fault, request, end_of (request));
     case FS_CREATE:
       return fault->left == 0 ? RAFT_EDISK_FULL : RAFT_OK;
     default:
@@ -292,6 +294,11 @@ void fault_disk_slow (struct fault_disk *fault, raft_time by) {
 
 void fault_disk_fill (struct fault_disk *fault, uint64_t left) {
   fault->left = left;
+  fault->refuses_writes = false;
+}
+
+void fault_disk_refuse_writes (struct fault_disk *fault) {
+  fault->refuses_writes = true;
 }
 
 void fault_disk_fail (struct fault_disk *fault, uint64_t nth) {

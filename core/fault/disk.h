@@ -42,6 +42,9 @@ void fault_disk_slow (struct fault_disk *fault, raft_time by);
 /* Lets all files together grow by only 'left' more bytes. Removing a file frees
 ** no space. FAULT_DISK_ENDLESS lifts the limit. */
 void fault_disk_fill (struct fault_disk *fault, uint64_t left);
+/* Until the next fault_disk_fill, every write fails, as on a full copy-on-write
+** file system. */
+void fault_disk_refuse_writes (struct fault_disk *fault);
 /* Makes the Nth write or sync from now on fail. If 'nth' is 0, none fails. */
 void fault_disk_fail (struct fault_disk *fault, uint64_t nth);
 

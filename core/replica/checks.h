@@ -12,6 +12,8 @@ struct wal_position replica_position (const struct replica *replica);
 /* Returns whether the member has just started, and ignores Raft messages
 ** because a peer has not answered its greeting (members/position.c). */
 bool replica_awaits_peers (const struct replica *replica);
+/* Returns whether the member has opened its log, and found no entry in it. */
+bool replica_found_empty_log (const struct replica *replica);
 /* Returns the parked queries in turn, beginning with *slot == 0. */
 bool replica_next_parked (const struct replica *replica, uint32_t *slot,
                           struct machine_entry *query);

@@ -101,6 +101,9 @@ static void do_left (struct real_server *server,
   fault_disk_fill (server->faults.disk, command->first < 0
                                           ? FAULT_DISK_ENDLESS
                                           : (uint64_t)command->first);
+  if (command->second != 0) {
+    fault_disk_refuse_writes (server->faults.disk);
+  }
 }
 
 static void do_fail (struct real_server *server,

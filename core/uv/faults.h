@@ -28,6 +28,7 @@
 **   jump US, drift PPM      change the clocks, see fault/clock.h
 **   sync US                 delay each sync by US
 **   left BYTES              set the free disk space; below 0: unlimited
+**   left 0 1                refuse even writes that let no file grow
 **   fail N                  fail the Nth write or sync from now; 0: none
 **   lie N                   1: syncs do nothing but report success
 **   die BITS                simulate a power failure. BITS is the seed that

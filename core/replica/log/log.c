@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "replica/checks.h"
 #include "replica/common/status_map.h"
 #include "replica/inside.h"
 #include "replica/log/inside.h"
@@ -112,6 +113,11 @@ bool replica_log_exists (const struct replica *replica) {
 const struct wal_recovered *replica_recovered (
   const struct replica *replica) {
   return &replica->log->recovered;
+}
+
+bool replica_found_empty_log (const struct replica *replica) {
+  const struct wal_recovered *log = replica_recovered (replica);
+  return log->base_index > 0 && log->last_index <= log->base_index;
 }
 
 /* ---- starting from a snapshot ------------------------------------------ */

@@ -132,6 +132,25 @@ static void check_recovered (struct simulation *sim,
   }
 }
 
+/* Takes what a member with a lying disk has kept as its new state. */
+static void forget (struct sim_member *member, struct check_member *own,
+                    const struct raft_status *status) {
+  const struct raft *raft = replica_raft (member->replica);
+  raft_index kept = status->base;
+  raft_term term = 0;
+  while (kept < own->stable && raft_term_of (raft, kept + 1, &term) == RAFT_OK
+         && term == own->log[kept + 1].term) {
+    kept++;
+  }
+  member->has_forgotten
+    |= kept < own->stable || status->term < own->durable_term
+       || (status->term == own->durable_term && own->durable_vote != 0
+           && status->vote != own->durable_vote);
+  own->promised = own->stable > own->promised ? own->stable : own->promised;
+  own->stable = kept < own->stable ? kept : own->stable;
+  own->durable_term = own->durable_vote = 0;
+}
+
 void sim_check_opened (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   struct raft_status status;
@@ -149,6 +168,9 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
       sim_check_restored (sim, member, status.base);
     }
     return;
+  }
+  if (member->may_forget && member->is_damaged) {
+    forget (member, own, &status);
   }
   check_recovered (sim, member, &status);
   own->is_open = true;
@@ -192,7 +214,17 @@ void sim_check_ended (struct simulation *sim, struct sim_member *member) {
 
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other) {
-  return (sim->checks->members[id].known_incarnations >> other & 1) != 0;
+  return !sim->members[id]->may_forget
+         && (sim->checks->members[id].known_incarnations >> other & 1) != 0;
+}
+
+void sim_check_wiped (struct simulation *sim, raft_id wiped) {
+  for (raft_id id = 1; id <= sim->member_count; id++) {
+    if (sim->options.wide_faults != 0
+        && sim_check_disk_has_met (sim->members[id], wiped)) {
+      sim->checks->members[id].known_incarnations |= (uint16_t)(1u << wiped);
+    }
+  }
 }
 
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
@@ -272,6 +304,7 @@ void sim_check_trace (struct simulation *sim, struct sim_member *member,
     }
   } else if (trace->kind == RAFT_TRACE_RECEIVE) {
     member->has_taken = true;
+    member->has_returned |= member->has_forgotten;
     own->got_late_message = trace->fields[2] < trace->term;
     if (trace->fields[0] == RAFT_MESSAGE_APPEND && !own->got_late_message) {
       own->leader_heard_at = trace->time;

@@ -18,12 +18,13 @@ typedef unsigned long long number;
 
 struct inspection {
   struct simulation *sim;
-  struct sim_member *member;
-  const struct raft_status *status;
+  const struct sim_member *member;
+  const struct raft_status *status; /* NULL: only read 'peers' */
   bool is_opened;
   /* last index and term that the newest complete snapshot covers; 0: none */
   raft_index covered;
   raft_term covered_term;
+  uint32_t peers; /* bit i: the log has the incarnation of member i */
 };
 
 static raft_term term_at (const struct wal_recovered *recovered,
@@ -93,7 +94,11 @@ static void on_opened (void *owner, int status,
                        const struct raft_detail *detail) {
   struct inspection *inspection = owner;
   inspection->is_opened = true;
-  if (status == RAFT_OK) {
+  if (inspection->status == NULL) {
+    for (uint32_t i = 0; status == RAFT_OK && i < recovered->peer_count; i++) {
+      inspection->peers |= 1u << recovered->peers[i].member;
+    }
+  } else if (status == RAFT_OK) {
     compare (inspection, recovered);
   } else if (status != RAFT_EDISK_FULL) {
     sim_violate (inspection->sim, "durable_ack",
@@ -186,15 +191,15 @@ static uint64_t fixed_value (struct port_clock *clock) {
   return 1;
 }
 
-void sim_check_disk (struct simulation *sim, struct sim_member *member,
-                     const struct raft_status *status) {
-  struct inspection inspection = { sim, member, status, false, 0, 0 };
+static struct inspection inspect (const struct sim_member *member,
+                                  const struct raft_status *status) {
+  struct simulation *sim = member->sim;
+  struct inspection inspection = { sim, member, status, false, 0, 0, 0 };
   struct sim_disk *copy = sim_disk_copy_durable (member->storage.disk);
   struct port_clock fixed_clock = { fixed_value, fixed_value, fixed_value };
   struct wal_options options = { 0 };
   struct wal *wal = NULL;
   raft_assert (copy != NULL);
-  sim->counters.inspections++;
   sim_disk_set_capacity (copy, 0);
   options.memory = &raft_memory_plain;
   options.fs = sim_disk_port (copy);
@@ -212,7 +217,7 @@ void sim_check_disk (struct simulation *sim, struct sim_member *member,
   if (wal_open (&wal, &options) == RAFT_OK) {
     while (!inspection.is_opened && sim_disk_step (copy)) {
     }
-    if (!inspection.is_opened) {
+    if (!inspection.is_opened && status != NULL) {
       sim_violate (sim, "durable_ack",
                    "the durable log of member %llu cannot be opened",
                    (number)member->id);
@@ -221,4 +226,15 @@ void sim_check_disk (struct simulation *sim, struct sim_member *member,
     wal_free (wal);
   }
   sim_disk_free (copy);
+  return inspection;
+}
+
+void sim_check_disk (struct simulation *sim, struct sim_member *member,
+                     const struct raft_status *status) {
+  sim->counters.inspections++;
+  (void)inspect (member, status);
+}
+
+bool sim_check_disk_has_met (const struct sim_member *member, raft_id other) {
+  return (inspect (member, NULL).peers >> other & 1) != 0;
 }

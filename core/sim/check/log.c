@@ -228,8 +228,10 @@ static bool has_durable (const struct sim_checks *checks, raft_id id,
                          const struct raft_status *status) {
   const struct check_member *own = &checks->members[id];
   raft_index stable = id == self->id ? status->stable : own->stable;
-  return index <= stable && index <= own->last
-         && own->log[index].term == term;
+  /* A leader cannot know that a lying disk has lost what it acknowledged. */
+  return index <= own->promised
+         || (index <= stable && index <= own->last
+             && own->log[index].term == term);
 }
 
 static bool is_on_quorum (const struct simulation *sim,

@@ -33,6 +33,7 @@ static void check_match_is_true (struct simulation *sim,
   ** its last event. Its acknowledgements were already verified when it sent
   ** them (check durable_ack). */
   if (other->term > status->term || peer->match > status->last
+      || peer->match <= other->promised
       || !sim_member_is_up (sim->members[peer->id])) {
     return;
   }

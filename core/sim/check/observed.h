@@ -92,6 +92,7 @@ struct check_member {
   /* last index that the snapshot being installed covers; 0: none */
   raft_index installing;
   raft_index stable; /* last durable index, also while the member is down */
+  raft_index promised; /* the highest 'stable' that a lying disk has lost */
   raft_term durable_term;
   raft_id durable_vote;
   struct raft_status status; /* engine status at the last check */

@@ -20,6 +20,8 @@ void sim_check_tick_entry (struct simulation *sim,
                            struct check_log_ticks *ticks) {
   struct raft_slice bytes = replica_entry (member->replica, index);
   raft_time passed = sim->now - ticks->last_at, elapsed = 0;
+  uint64_t drift
+    = sim->checks->ticks.has_fast_clock ? SIM_DRIFT_FASTEST : SIM_DRIFT_MAX;
   struct wire_entry entry;
   if (bytes.size == 0 || wire_entry_kind (bytes.data) != RAFT_ENTRY_TICK
       || wire_entry_decode (bytes.data, bytes.size, &entry) != RAFT_OK) {
@@ -28,7 +30,7 @@ void sim_check_tick_entry (struct simulation *sim,
   }
   (void)wire_number_decode (
     (struct wire_view){ entry.payload, entry.payload_size }, &elapsed);
-  if (elapsed > passed + passed / (SIM_DRIFT_ONE / SIM_DRIFT_MAX) + 2) {
+  if (elapsed > passed + passed / (SIM_DRIFT_ONE / drift) + 2) {
     sim_violate (sim, "tick_not_early", "the tick at entry %llu reports %llu "
                  "us, but %llu us have passed since the tick before",
                  (number)index, (number)elapsed, (number)passed);

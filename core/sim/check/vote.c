@@ -24,7 +24,7 @@ void sim_check_vote (struct simulation *sim, raft_id id, raft_term term,
   own->votes = sim_check_grow (own->votes, &own->vote_capacity, term + 1,
                                sizeof *own->votes);
   vote = &own->votes[term];
-  if (*vote != 0 && *vote != candidate) {
+  if (*vote != 0 && *vote != candidate && !sim->members[id]->has_forgotten) {
     sim_violate (sim, "vote_once",
                  "member %llu votes for %llu and for %llu in term %llu",
                  (number)id, (number)*vote, (number)candidate,
@@ -260,7 +260,7 @@ void sim_check_claims (struct simulation *sim, struct sim_member *member,
     }
     is_worth |= is_worth_inspecting (sim, own, claim);
   }
-  if (is_worth && !member->is_damaged) {
+  if (is_worth && !member->is_damaged && !member->may_forget) {
     sim_check_disk (sim, member, status);
   }
   own->claim_count = 0;

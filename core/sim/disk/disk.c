@@ -199,7 +199,7 @@ static int do_write (struct sim_disk *disk, struct sim_file *file,
   for (size_t i = 0; i < request->slice_count; i++) {
     end += request->slices[i].size;
   }
-  if (reserve_space (disk, file, end) != RAFT_OK) {
+  if (disk->refuses_writes || reserve_space (disk, file, end) != RAFT_OK) {
     return RAFT_EDISK_FULL;
   }
   sim_file_begin (file);
@@ -555,4 +555,9 @@ bool sim_disk_lies (const struct sim_disk *disk) {
 
 void sim_disk_set_capacity (struct sim_disk *disk, uint64_t bytes) {
   disk->capacity = bytes;
+  disk->refuses_writes = false;
+}
+
+void sim_disk_refuse_writes (struct sim_disk *disk) {
+  disk->refuses_writes = true;
 }

@@ -133,6 +133,9 @@ void sim_disk_set_keep_policy (struct sim_disk *disk,
 /* Limits the total size of all files; 0 means unlimited. Existing files are
 ** kept, and writes to space that is already allocated still succeed. */
 void sim_disk_set_capacity (struct sim_disk *disk, uint64_t bytes);
+/* Until the next sim_disk_set_capacity, those writes fail too, as on a full
+** copy-on-write file system. */
+void sim_disk_refuse_writes (struct sim_disk *disk);
 uint64_t sim_disk_used (const struct sim_disk *disk);
 
 /* Makes syncs succeed without making anything durable, as a broken disk

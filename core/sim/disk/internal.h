@@ -36,6 +36,7 @@ struct sim_disk {
   size_t pending;
   struct sim_plan plans[SIM_DISK_FAULTS];
   struct sim_keep_policy *policy;
+  bool refuses_writes; /* also those to space that is allocated */
   bool lies;           /* syncs have no effect */
   bool asks_names; /* 'policy' is deciding on a name, not on contents */
   struct sim_disk_counts counts;

@@ -116,6 +116,16 @@ static bool is_noticed (const struct simulation *sim, raft_id id,
   return is_known;
 }
 
+void sim_set_back_on_open (struct sim_member *member) {
+  const struct simulation *sim = member->sim;
+  if (sim->options.wide_faults != 0 && member->is_set_back
+      && (may_greet_too_late (&sim->options)
+          || !is_noticed (sim, member->id, member->copy_batch))) {
+    member->is_set_back = member->is_wiped = false;
+    member->may_forget = member->is_damaged = true;
+  }
+}
+
 bool sim_set_back (struct simulation *sim, struct sim_member *member,
                    uint64_t number) {
   const struct sim_storage *storage = &member->storage;

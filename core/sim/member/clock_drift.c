@@ -20,7 +20,7 @@ void sim_drift_init (struct sim_drift *drift, raft_time now) {
 
 void sim_drift_set (struct sim_drift *drift, raft_time now, bool is_slower,
                     uint64_t parts) {
-  raft_assert (parts <= SIM_DRIFT_MAX);
+  raft_assert (parts <= (is_slower ? SIM_DRIFT_SLOWEST : SIM_DRIFT_FASTEST));
   drift->from = sim_drift_now (drift, now);
   drift->since = now;
   drift->rate = is_slower ? SIM_DRIFT_ONE - parts : SIM_DRIFT_ONE + parts;

@@ -14,6 +14,9 @@
 
 #define SIM_DRIFT_ONE 1000000   /* rate of a correct clock */
 #define SIM_DRIFT_MAX 50000     /* largest deviation from that rate: 5 % */
+/* With the option wide_faults, a clock may run at half or twice the speed. */
+#define SIM_DRIFT_SLOWEST 500000
+#define SIM_DRIFT_FASTEST 1000000
 
 struct sim_drift {
   uint64_t rate; /* microseconds of this clock per second of simulated time */

@@ -233,8 +233,10 @@ static int check_greeting (struct sim_net *net, struct sim_member *member,
     if (status == RAFT_EWIPED) {
       sim->counters.wiped_refused++;
     } else if (status != RAFT_ENOMEM && !is_removed (sim, status)
-               /* a wiped member may be stopping */
-               && !(status == RAFT_ECLOSED && member->is_wiped)
+               /* a member that has lost data may be stopping */
+               && !(status == RAFT_ECLOSED
+                    && (member->is_wiped
+                        || (member->may_forget && member->is_damaged)))
                && !is_outdated (member, &greeting, status)) {
       sim_violate (sim, "greeting", "member %llu refuses member %u: %s",
                    (unsigned long long)member->id, event->source,

@@ -92,7 +92,11 @@ local random = require "raft.support.random"
 ---@field fill fun(self, id: integer, bytes: integer?)
 ---@field fail fun(self, id: integer, part: string, nth: integer?)
 ---@field lie fun(self, id: integer, state: string?)
----@field may_lose fun(self, id: integer): boolean a quorum would recover
+---@field may_lose fun(self, id: integer): boolean, string?, integer? whether a
+--- quorum would recover. If not, why: "quorum" (the default), "lost",
+--- "changed", or "unmet" and the member that would not notice the loss
+---@field amnesia fun(self): boolean, integer? whether lying disks have left no
+--- majority with its data; a member that has forgotten data, but taken part
 ---@field lose fun(self, id: integer) counts a loss, for may_lose
 ---@field wipe fun(self, id: integer)
 ---@field rot fun(self, id: integer, aim: any): boolean 'aim': RotOptions, only
@@ -173,6 +177,7 @@ end
 local DEFAULTS = {
   conclude = constant(nil),
   add_findings = nothing,
+  amnesia = constant(false),
   freeze = nothing, -- simulated time stands still between two faults
   takes_part = constant(true),
   app_names = constant(nil),

@@ -5,9 +5,9 @@
 -- This cluster is a back end (backend/interface.lua), so it runs the scenarios,
 -- nemeses and workloads of the simulator. The rest of the implementation is in
 -- chaos/process.lua (one process), calls.lua (clients), records.lua (logs),
--- faults.lua, clock.lua, membership.lua and quiet_phase.lua. close() ends all
--- processes, whatever the outcome of the run. The run fails if a member exits
--- and no injected fault explains why.
+-- faults.lua, losses.lua, clock.lua, membership.lua and quiet_phase.lua.
+-- close() ends all processes, whatever the outcome of the run. The run fails if
+-- a member exits and no injected fault explains why.
 
 local Audit = require "raft.chaos.audit.audit"
 local calls = require "raft.chaos.calls"
@@ -19,6 +19,7 @@ local faults = require "raft.chaos.faults"
 local hits = require "raft.chaos.hits"
 local interface = require "raft.backend.interface"
 local json = require "raft.support.json"
+local losses = require "raft.chaos.losses"
 local membership = require "raft.chaos.membership"
 local node = require "raft.node"
 local quiet_phase = require "raft.chaos.quiet_phase"
@@ -47,6 +48,8 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field settings table? lease and priority settings that the cluster has yet
 --- to commit
 ---@field tries_wrong_index boolean?
+---@field has_wide_faults boolean?
+---@field has_changed boolean? a change of the members was requested
 local RealCluster = {}
 
 -- A workload waits up to this long for the first leader, and only then starts
@@ -54,7 +57,8 @@ local RealCluster = {}
 -- processes could use up a short duration.
 RealCluster.startup_timeout = "10s"
 
-for _, part in ipairs { real_clock, faults, hits, membership, quiet_phase } do
+for _, part in ipairs { real_clock, faults, hits, losses, membership,
+                        quiet_phase } do
   tables.update(RealCluster, part)
 end
 
@@ -242,6 +246,7 @@ function RealCluster:start(id)
   if id > self.founders and member.starts == 0 then
     self:join(member)
   end
+  self:check_promises(member)
   if self.keeps_copies and not member.process and not member.is_lost then
     self:copy_directory(id)
   end
@@ -323,6 +328,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field member table options of raft.node
 ---@field duration_us integer?
 ---@field keeps_copies boolean?
+---@field has_wide_faults boolean? as the option wide_faults of the simulator
 ---@field witnesses integer? as the option of the simulator
 ---@field tls boolean?
 ---@field is_plain boolean? the clients are those of raft.plain
@@ -342,7 +348,7 @@ function chaos_cluster.new(given)
     cuts = {}, slow_links = {}, hit_counts = {}, hosts = given.hosts,
     founders = given.founders or given.nodes, settings = given.settings,
     tries_wrong_index = given.tries_wrong_index,
-    duration_us = given.duration_us,
+    duration_us = given.duration_us, has_wide_faults = given.has_wide_faults,
   }, { __index = RealCluster })
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0

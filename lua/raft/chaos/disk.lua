@@ -30,6 +30,17 @@ function chaos_disk.peers(dir)
   return peers
 end
 
+--- Returns whether the log in 'dir' has the term and the durable entries of a
+--- member's earlier status.
+---@param dir string
+---@param status table
+---@return boolean
+function chaos_disk.holds(dir, status)
+  local ok, found = inspect.open(dir)
+  return ok and (found.log.last or 0) >= status.stable
+    and (found.log.term or 0) >= status.term or false
+end
+
 -- ---- locating entries in the log files ------------------------------------
 
 local function number_at(bytes, at)

@@ -9,9 +9,7 @@
 -- ends the run as "not applicable". Links that are cut in one iteration of the
 -- event loop get the same timestamp, so that reports show them as one fault.
 
-local chaos_disk = require "raft.chaos.disk"
 local not_applicable = require("raft.chaos.process").not_applicable
-local shell = require "raft.support.shell"
 
 ---@class RealCluster
 local RealCluster = {}
@@ -153,7 +151,10 @@ end
 --- Ends the process of a member.
 ---@param id integer
 function RealCluster:kill(id)
-  if self.members[id]:kill() then
+  local member = self.members[id]
+  self:note_promises(member)
+  -- What a lying disk holds back is in the process, and must outlive it.
+  if member.has_lied and member:crash(-1) or member:kill() then
     ended(self, id, "sim.kill", "kills")
   end
 end
@@ -171,6 +172,7 @@ function RealCluster:crash(id, keeps)
   if self.hosts and self.hosts.has_silent_crashes then
     self.hosts:vanish(id)
   end
+  self:note_promises(self.members[id])
   if self.members[id]:crash(bits) then
     ended(self, id, "sim.crash", "crashes")
   end
@@ -253,7 +255,11 @@ end
 function RealCluster:fill(id, bytes)
   local member = self.members[id]
   local was = member.set_faults.left
-  member:set_fault("left", bytes and ("left %.0f"):format(bytes), "left -1")
+  local line = bytes and ("left %.0f"):format(bytes)
+  if bytes == 0 and self.has_wide_faults then
+    line = "left 0 1"
+  end
+  member:set_fault("left", line, "left -1")
   member.faulted = member.faulted or bytes ~= nil
   if bytes or was then
     note_disk(self, "sim.disk_full", "disk_fulls", id, bytes ~= nil)
@@ -277,112 +283,12 @@ function RealCluster:lie(id, word)
   local lies = word == "on"
   local member = self.members[id]
   member:set_fault("lie", lies and "lie 1", "lie 0")
-  member.is_lost = member.is_lost or lies
+  if self.has_wide_faults then
+    member.has_lied = member.has_lied or lies
+  else
+    member.is_lost = member.is_lost or lies
+  end
   self.records:note(self:now(), "sim.lie", id, { on = lies })
-end
-
--- ---- faults that lose stored data -----------------------------------------
-
---- Counts the members whose disks have lost data.
----@return integer
-function RealCluster:count_lost()
-  local count = 0
-  for _, member in ipairs(self.members) do
-    count = count + (member.is_lost and 1 or 0)
-  end
-  return count
-end
-
---- Returns whether it is safe to destroy a member's disk. The other members
---- must still form a quorum. They must also have stored this member's
---- incarnation (the id of its data directory), so that they can detect that the
---- directory was replaced.
----@param id integer
----@return boolean
-function RealCluster:may_lose(id)
-  if self.members[id].is_lost
-     or (self:count_lost() + 1) * 2 >= self.founders then
-    return false
-  end
-  for _, other in ipairs(self.members) do
-    if other.id ~= id and other.id <= self.founders and not other.is_lost
-       and not chaos_disk.peers(other.dir)[id] then
-      return false
-    end
-  end
-  return true
-end
-
---- Does nothing. The simulator needs this call to learn that a member has lost
---- data. On real processes, the methods wipe and rot record that loss
---- themselves.
-function RealCluster:lose() -- luacheck: no self
-end
-
---- Replaces the disk of a member by an empty one and creates its directory
---- again, as an operator might do.
----@param id integer
-function RealCluster:wipe(id)
-  local member = self.members[id]
-  member:kill()
-  member.is_lost = true
-  shell.run("rm -rf -- %s", member.dir)
-  self:make_directory(member)
-  self.counts.wipes = self.counts.wipes + 1
-  self.records:note(self:now(), "sim.wipe", id)
-end
-
---- Copies the directory of a member that is down, as a backup tool does.
----@param id integer
-function RealCluster:copy_directory(id)
-  local dir = self.members[id].dir
-  assert(shell.finish("rm -rf -- %s && cp -R -- %s %s", dir .. ".older", dir,
-    dir .. ".older"))
-end
-
---- Rolls the directory of a stopped member back to the copy that copy_directory
---- made before the member's last start. The current directory is kept for
---- undo_set_back.
----@param id integer
-function RealCluster:set_back(id)
-  local member = self.members[id]
-  assert(os.rename(member.dir, member.dir .. ".own"))
-  assert(os.rename(member.dir .. ".older", member.dir))
-  member.is_lost = true
-  self.counts.set_backs = self.counts.set_backs + 1
-  self.records:note(self:now(), "sim.set_back", id)
-end
-
---- Gives a member its original directory back after set_back. Does nothing
---- unless the member has detected the rollback and exited.
----@param id integer
----@return boolean is_done
-function RealCluster:undo_set_back(id)
-  local member = self.members[id]
-  if member.process or member.code ~= "rolled_back" then
-    return false
-  end
-  assert(os.rename(member.dir, member.dir .. ".older"))
-  assert(os.rename(member.dir .. ".own", member.dir))
-  member.is_lost, member.code = false, nil
-  return true
-end
-
---- Corrupts one byte of a log entry on a stopped member's disk.
----@param id integer
----@return boolean is_done false: the log has no suitable entry (see
---- chaos/disk.lua)
-function RealCluster:rot(id)
-  local member = self.members[id]
-  local is_done, must_refuse = chaos_disk.rot(member.dir, function(bound)
-    return self.generator:number(bound)
-  end)
-  if is_done then
-    member.is_lost, member.must_refuse = true, must_refuse
-    self.counts.rots = self.counts.rots + 1
-    self.records:note(self:now(), "sim.rot", id)
-  end
-  return is_done
 end
 
 return RealCluster

@@ -120,6 +120,7 @@ function RealCluster:set_members(leader, voters, learners, is_brief)
   if self.tries_wrong_index then
     request_with_wrong_index(self, self.members[leader], change)
   end
+  self.has_changed = true
   self.members[leader]:operate("set_members", { change }, is_brief)
 end
 

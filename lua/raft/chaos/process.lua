@@ -30,6 +30,10 @@ local sim_options = require "raft.sim.options"
 ---@field within fun(fn: function): ... calls fn in its network namespace
 ---@field wall integer? offset of its wall clock, in microseconds
 ---@field is_lost boolean? a fault has destroyed data on its disk
+---@field has_lied boolean? its disk has skipped syncs, under wide_faults
+---@field promised table? its last status before a lying disk lost power
+---@field has_forgotten boolean? its directory lacks a term or entry that it had
+---@field has_returned boolean? and yet it has taken part again
 ---@field must_refuse boolean? its log is damaged beyond repair, so the test
 --- fails if the member starts
 ---@field request_message string? why its latest admin request has failed
@@ -289,6 +293,14 @@ function Process:observe(record)
     self.state = "up"
   elseif text:find("^chaos%.ended") then
     self.code, self.detail = text:match("^chaos%.ended code=(%S+) (.*)$")
+    if self.has_lied and (self.code == "corrupt" or self.code == "rolled_back")
+    then
+      self.is_lost = true
+    end
+  end
+  if self.has_forgotten and (role == "leader" or role == "candidate"
+     or text:find "^raft%.vote " or text:find "^raft%..* leader=[1-9]") then
+    self.has_returned = true
   end
   self.term = math.max(self.term, record.term)
 end

@@ -109,6 +109,11 @@ local function end_faults(self)
     self:resume(id)
     self:slow(id, 0)
     self:fill(id)
+    local ongoing = self.members[id].set_faults
+    if self.has_wide_faults and (ongoing.drift or ongoing.lie) then
+      self:drift(id, 0)
+      self:lie(id)
+    end
     self:start(id)
   end
 end

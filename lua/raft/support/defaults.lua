@@ -61,6 +61,10 @@ defaults.ROWS = {
   { since = "1.9", rule = "awaits_requests",
     text = "`cluster:set_members` and `cluster:transfer` return when they have"
       .. " happened, and retry while the leader is new or busy." },
+  { since = "1.9", rule = "wide_faults",
+    text = "A simulated follower can lose its disk, a minority's disks can"
+      .. " lie, a clock can run at half or twice the speed, and a disk with"
+      .. " `full = true` refuses the next write." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },

@@ -69,7 +69,7 @@ describe("docs/scenarios.md #once #all", function()
       local code, out = sim((source:gsub("cluster:leader%(%)",
         "cluster:others(%0)[1]")))
       assert.equal(1, code, out)
-      assert.matches("a quorum might not recover", out)
+      assert.matches("might not notice the loss", out)
     end)
 
     it("is right that a new leader refuses set_members in silence", function()

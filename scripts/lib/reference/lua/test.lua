@@ -71,10 +71,14 @@ The first four cut the power, so call cluster:start afterwards. After
 cluster:wipe, the member stops with the code `wiped`, until you
 [replace it](docs/scenarios.md#lose-a-disk-and-replace-the-member).
 
-Fewer than half of the members may lose data. cluster:wipe and cluster:set_back
-also refuse until every other member would notice the loss. In the simulator,
-each must have voted for the member, or exchanged entries with it. That holds
-for the leader after cluster:settle, but seldom for a follower.]]),
+Fewer than half of the members may lose data, and a
+[lying disk](docs/reference/simulation.md#lying-disks) counts as one of them.
+So cluster:wipe, cluster:set_back and cluster:rot refuse at that limit, and
+after a change of the members. They also refuse until every other member would
+notice the loss, which it does once the two have connected. The message names
+the reason. Without `defaults = "1.9"`, the simulator
+seldom accepts
+[a follower](docs/reference/older-releases.md#earlier-defaults).]]),
   of_cluster("faults", "lose_names"),
   of_cluster("devices", "wipe set_back rot undo_set_back"),
   rows "End the faults",
