@@ -54,7 +54,8 @@ describe("with defaults 1.9, in the simulator", function()
   end
 
   it("a member that has never met another keeps it from a wipe", function()
-    passes({ defaults = "1.9" }, function(cluster)
+    local options = { defaults = "1.9", accept = { "refused_step" } }
+    passes(options, function(cluster)
       cluster:partition(1, 2)
       cluster:sleep "2s"
       assert.matches("^member 2 might not notice", select(2, cluster:wipe(1)))

@@ -237,7 +237,7 @@ describe("cluster:await_moment", function()
       assert.same({ leader, false },
         { cluster:await_moment "joint_configuration" })
     end, HASTY)
-    assert.equal("passed_moment", doubts.list(result)[1].name)
+    assert.equal("idle_step", doubts.list(result)[1].name)
   end)
 
   it("lists the moments if it gets another name", function()

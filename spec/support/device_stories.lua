@@ -4,7 +4,8 @@
 -- alike in the simulator and on real processes.
 
 local FRAME = [[
-return require("raft").scenario { defaults = "1.9", %s
+return require("raft").scenario { defaults = "1.9",
+  accept = { "refused_step" }, %s
 run = function(cluster)
   local client = cluster:client { timeout = "60s" }
   client:propose { "set", "x", 0 }

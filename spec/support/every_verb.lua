@@ -142,6 +142,7 @@ function(cluster, write, leader, follower, client)
   assert(cluster:transfer() and cluster:leader() ~= follower)
   write()
   assert(cluster:snapshot(follower))
+  assert(cluster:snapshot(follower)) -- idle_undo
   client:query({ "get", "x" }, { read = "lease" }) -- idle_step
   cluster:kill(follower)
   assert(not cluster:snapshot(follower)) -- refused_step
@@ -153,10 +154,13 @@ end)
 
 script("losses", { sim_options = { set_back = 1 } },
 function(cluster, write, leader, follower)
-  assert(cluster:wait_until(function() return cluster:wipe(leader) end))
-  assert(not cluster:wipe(follower)) -- refused_step
-  assert(not cluster:rot(follower)) -- refused_step
-  assert(not cluster:set_back(follower)) -- refused_step
+  assert(cluster:wait_until(function() return cluster:wipe(follower) end))
+  assert(not cluster:wipe(leader)) -- refused_step
+  assert(not cluster:rot(leader)) -- refused_step
+  assert(not cluster:set_back(leader)) -- refused_step
+  cluster:disk(leader, { full = true })
+  assert(not cluster:client():try("propose", { "set", "x", 0 }))
+  cluster:disk(leader, { full = false })
   write()
 end)
 

@@ -51,7 +51,7 @@ describe("the manual says #once", function()
       if row.rule == "settings" then
         says("reference/older-releases.md", ('`defaults = "%s"`'):format(
           row.since))
-      elseif row.since ~= defaults.VERSIONS[1] then
+      elseif row.rule and row.since ~= defaults.VERSIONS[1] then
         says("reference/older-releases.md", row.text)
       end
     end

@@ -63,7 +63,7 @@ local ROWS = {
     { "set_members 1 2 3 | " } },
   { "membership", { kind = "replace" }, { "set_members 1 3 4 | " }, {} },
   { "transfer", {}, { "transfer 2" }, {} },
-  { "snapshot", {}, { "snapshot 2 wait=false" }, {} },
+  { "snapshot", {}, { "snapshot 2" }, {} },
 }
 
 -- Injects the fault of 'row' at 1 s. Returns the calls made at that time, and

@@ -25,6 +25,7 @@ describe("luaraft chaos #once", function()
           local status = cluster:status(id)
           assert(status.log_base == status.snapshot_index - 1)
         end
+        cluster:slow_link(cluster:others(late), late, "300ms")
         cluster:restart(late)
         assert(cluster:await_moment "snapshot_half_sent" == late)
         cluster:await_moment("snapshot_installed", late)
