@@ -8,6 +8,7 @@ local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
 local project = require "raft.cli.test.test.project"
 local shell = require "raft.support.shell"
+local untested = require "raft.cli.test.test.untested"
 
 local directory = {}
 
@@ -99,8 +100,16 @@ function directory.find(paths, options)
         end
       end
     end
-    if prefix:find "^spec/" or prefix:find "^tests?/" then
-      table.insert(found.specs, { path = prefix:sub(1, -2) })
+    local is_run, members = prefix:find "^spec/" or prefix:find "^tests?/", {}
+    for _, file in ipairs(all.specs) do
+      if file.path:sub(1, #prefix) == prefix and is_run then
+        table.insert(members, file.path)
+      elseif file.path:sub(1, #prefix) == prefix then
+        table.insert(found.untested, untested.entry(file.path, "a spec"))
+      end
+    end
+    if is_run then
+      table.insert(found.specs, { path = prefix:sub(1, -2), members = members })
     end
   end
   return found

@@ -3,11 +3,15 @@
 -- machines.lua - decides which machines of a project luaraft test runs.
 
 local bare = require "raft.machine.bare"
-local shell = require "raft.support.shell"
+local ordered = require "raft.ordered"
+local outline = require "raft.cli.test.test.outline"
 local source = require "raft.support.user_code.source"
 local subject = require "raft.machine.subject"
 local tables = require "raft.support.tables"
+local tools = require "raft.cli.test.test.tools"
+local untested = require "raft.cli.test.test.untested"
 local version = require "raft.upgrade.version"
+local words = require "raft.cli.test.test.words"
 
 local machines = {}
 
@@ -16,6 +20,7 @@ local machines = {}
 ---@field named "sandbox"|"plain"|nil how a spec or scenario uses it
 ---@field loads boolean? in a machine's sandbox
 ---@field problem string? why it does not load or start
+---@field hints raft.cli.test.Hints? once they were needed
 
 local LOAD_INSTRUCTIONS = 10000000 -- as in sim
 local SCRIPT_INSTRUCTIONS = 1000000 -- its loop may build ever longer strings
@@ -31,62 +36,70 @@ function machines.start_problem(machine, options)
   return message and bare.reason(message)
 end
 
---- Makes the entry of a file that is only named.
----@param path string
----@param why string
----@param command string? that would test it, with %s for the path
----@return raft.cli.test.File
-function machines.untested(path, why, command)
-  return { path = path, verdict = "skipped", text = why, command = (command
-    or "luaraft test %s"):format(shell.typed((path:gsub("^%-", "./-")))) }
-end
-
-local function defines(text, name)
-  return text:find("function%s[%w_.:]-%f[%w_]" .. name .. "%s*%(")
-    or text:find("[.{,\"']%s*" .. name .. "[\"'%]%s]*=[^=]")
-    or text:find("%s" .. name .. "%s*=%s*function")
+local function hints_of(file)
+  file.hints = file.hints or words.hints(file.text)
+  return file.hints
 end
 
 local function is_service(file)
-  return file.is_service
-    or not file.has_ended and (file.text:find "function [%w_]+%.command[.:]"
-      or file.text:find "require[%s(]*[\"']raft%.service[\"']")
+  return file.is_service or not file.has_ended and hints_of(file).service
 end
 
+-- A file is a machine if it starts as one. Hints only find a broken one.
 local function is_machine(file)
-  local text = file.text
   return file.loads and not file.problem or is_service(file)
-    or not file.is_library and defines(text, "apply") and defines(text, "new")
+    or not file.is_library and hints_of(file).plain
 end
 
--- Many classes that are no machines have the functions new, apply and query.
--- They may need a method call, another Lua, or another program such as nginx.
-local function may_be_class(file)
-  local without_lists = file.text:gsub("commands%s*=%s*{", "")
-  return not (is_service(file) or defines(without_lists, "commands"))
+-- Returns the machine's code, or nil and why the file is none.
+local function load_machine(file)
+  local may_loop = not (file.has_ended or next(file.required)
+    or is_machine(file))
+  return bare.read({ machine = file.path, describes = true,
+    instructions = may_loop and SCRIPT_INSTRUCTIONS or LOAD_INSTRUCTIONS }, nil,
+    function(handle) return handle:code() end)
 end
 
 local function open(file, options)
-  local may_loop = not (file.has_ended or next(file.required)
-    or is_machine(file))
-  local code, message = bare.read({ machine = file.path, describes = true,
-    instructions = may_loop and SCRIPT_INSTRUCTIONS or LOAD_INSTRUCTIONS }, nil,
-    function(handle) return handle:code() end)
+  local code, message = load_machine(file)
   if not code then
     file.problem = bare.reason(message)
     return
   end
   file.loads, file.problem = true, machines.start_problem(file.path, options)
   for name, text in pairs(version.decode(code).sources) do
-    file.required[text] = name ~= "" or nil
+    local found = name ~= "" and outline.find_module(file, name)
+    if found then
+      file.required[tools.identity(found)] = text
+    end
   end
 end
 
 -- In the top directory, less evidence makes a file an error.
 local function is_broken_at_top(file)
   return file.problem and not file.path:find "/"
-    and (not source.compile(file.path) or file.text:find "raft%.service%f[%W]"
-      or file.text:find "function [%w_]+[.:]apply%(")
+    and (not source.compile(file.path) or hints_of(file).service
+      or hints_of(file).apply)
+end
+
+--- Returns whether a file is a scenario, or a broken one. A machine must not
+--- pass for either, and nor must a broken machine, which is an error.
+---@param file raft.cli.test.Candidate
+---@return any
+function machines.is_scenario(file)
+  if file.has_ended then
+    return file.is_scenario and (file.path:find "^spec/"
+      or file.path:find "^scenarios/" or not load_machine(file))
+  elseif is_service(file)
+     or not file.path:find "/" and not source.compile(file.path) then
+    return false
+  end
+  local texts = {}
+  for _, text in ordered.pairs(file.required) do
+    table.insert(texts, text)
+  end
+  return words.hints(table.concat(texts, "\n") .. "\n" .. file.text).scenario
+    and not load_machine(file)
 end
 
 -- Returns 0 for the top directory, more for a less likely place of the
@@ -148,10 +161,13 @@ local function needs_of(file, options)
   elseif is_below and not file.loads and file.needs_root then
     return file.problem, "git init && luaraft test %s"
   elseif file.loads and file.problem and options == nil
-     and (file.text:find ":init%s*%(%s*%a"
-       or file.text:find "new[%s=]*%a*%s*%(%s*%l") then
+     and (hints_of(file).options
+       or machines.start_problem(file.path, {}) ~= file.problem) then
     return file.problem, "luaraft test %s --machine-options JSON"
-  elseif is_below and file.problem and may_be_class(file) then
+  elseif is_below and file.problem
+     and not (is_service(file) or hints_of(file).commands) then
+    -- Many classes that are no machines have the functions new, apply and
+    -- query. They may need another Lua, or another program such as nginx.
     return file.problem
   elseif is_below and not file.problem then
     local own = subject.describe { machine = file.path }
@@ -180,8 +196,12 @@ function machines.add(found, candidates, options)
     end
   end
   for _, file in ipairs(candidates) do
-    local why, command = needs_of(file, options)
-    if is_part[file.text] then
+    local is_required = is_part[tools.identity(file.path)]
+    local why, command
+    if is_machine(file) then
+      why, command = needs_of(file, options)
+    end
+    if is_required then
       why = "another file requires it"
     elseif is_broken_at_top(file) then
       why, chosen[file] = nil, true
@@ -190,8 +210,8 @@ function machines.add(found, candidates, options)
         or "a copy, or a machine in another directory"
     end
     if why and is_machine(file) then
-      table.insert(found.untested, machines.untested(file.path, why, command))
-    elseif not why or rank_of(file) == 0 and not is_part[file.text] then
+      table.insert(found.untested, untested.entry(file.path, why, command))
+    elseif not why or rank_of(file) == 0 and not is_required then
       table.insert(found.machines, { path = file.path,
         machine_options = options,
         verdict = file.problem and (chosen[file] and "error" or "skipped"),

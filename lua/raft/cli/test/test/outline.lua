@@ -13,13 +13,14 @@ local scenario_file = require "raft.scenario.file"
 local scenario_program = require "raft.scenario.program"
 local semantics = require "raft.machine.semantics"
 local source = require "raft.support.user_code.source"
+local tools = require "raft.cli.test.test.tools"
 
 local outline = {}
 
 ---@class raft.cli.test.Outline
 ---@field path string
 ---@field text string
----@field required table<string, true> the texts of its modules
+---@field required table<string, string> its modules' texts, by tools.identity
 ---@field has_ended boolean? without an error
 ---@field is_scenario boolean?
 ---@field is_maelstrom boolean? luaraft maelstrom saves each test so
@@ -41,7 +42,11 @@ local function stub(fields)
     __newindex = itself, __index = get })
 end
 
-local function find_module(self, name)
+--- Returns the path of a user's module, and notes what finding it takes.
+---@param self raft.cli.test.Outline
+---@param name string
+---@return string|false|nil
+function outline.find_module(self, name)
   if semantics.ASKED[name] or name == "raft.atomic" or name == "raft.ordered"
   then
     return nil
@@ -62,9 +67,10 @@ local function find_module(self, name)
 end
 
 ---@param path string
+---@param own_text string
 ---@return raft.cli.test.Outline
-function outline.of(path)
-  local self = { path = path, text = source.read(path) or "", required = {} }
+function outline.of(path, own_text)
+  local self = { path = path, text = own_text, required = {} }
   local env, depth, has_made = scenario_file.environment "./", 0, false
   local function use_host() self.needs_host = true end
   local scenario, service = stub { run = use_host, check = use_host }, stub {}
@@ -94,10 +100,10 @@ function outline.of(path)
   function env.require(name)
     if not loaded[name] then
       loaded[name] = stub {}
-      local found = find_module(self, name)
+      local found = outline.find_module(self, name)
       if found then
         local text = assert(source.read(found))
-        self.required[text], depth = true, depth + 1
+        self.required[tools.identity(found)], depth = text, depth + 1
         loaded[name] = run(text, name) or true
         depth = depth - 1
       end
@@ -119,7 +125,8 @@ function outline.of(path)
   self.has_ended, self.is_scenario = ok, rawequal(value, scenario)
   self.is_service = rawequal(value, service) or has_made and not (ok and value)
   self.is_library = ok and (type(value) == "function" or type(value) == "table"
-    and not (rawget(value, "new") or rawget(value, "apply")))
+    and type(rawget(value, "new")) ~= "function"
+    and type(rawget(value, "apply")) ~= "function")
   return self
 end
 

@@ -6,6 +6,7 @@
 local core = require "raft.core"
 local project = require "raft.cli.test.test.project"
 local seed_ranges = require "raft.cli.test.sim.seeds"
+local tables = require "raft.support.tables"
 local tools = require "raft.cli.test.test.tools"
 
 local parts = {}
@@ -15,6 +16,7 @@ local parts = {}
 
 local SCENARIOS = "scenarios/" -- owns the kept failures that name no machine
 local MACHINE_SEEDS = 5
+local LABEL_MAX = 200 -- bytes of the paths in the row of the specs
 local GUESSES = "its calls are guesses; if no client makes them, delete it, and"
   .. " give the machine a function commands(random)\n"
 
@@ -73,27 +75,34 @@ function parts.kept(self, file)
   return case
 end
 
+local function label(paths)
+  local text = table.concat(paths, " ")
+  return paths[2] and #text > LABEL_MAX and #paths .. " files" or text
+end
+
 --- Returns one run of busted for all specs, if there may be any.
 ---@param specs raft.cli.test.File[]
 ---@param is_named any the command line has named them
 ---@return table? file for parts.specs
 function parts.as_one(specs, is_named)
   local paths, roots = {}, { core.file_look "spec/." and "spec" or nil }
-  local is_usual = true
+  local found, is_usual = {}, true
   for at, file in ipairs(specs) do
     paths[at] = file.path
+    tables.append(found, file.members or { file.path })
     if not file.path:find "^spec/" then
       table.insert(roots, file.path)
       is_usual = false
     end
   end
   if is_named then
-    return paths[1] and { path = table.concat(paths, " "), paths = paths }
+    return paths[1] and { path = label(paths), paths = paths, found = found }
   elseif paths[1] then
-    return { path = is_usual and "spec/" or table.concat(paths, " "),
-      roots = roots }
+    return { path = is_usual and "spec/" or label(paths), roots = roots,
+      found = found }
   end
-  return core.file_look ".busted" and { path = ".busted", roots = roots } or nil
+  return core.file_look ".busted"
+    and { path = ".busted", roots = roots, found = found } or nil
 end
 
 ---@type raft.cli.test.Part
@@ -103,6 +112,21 @@ function parts.specs(_, file)
     case.verdict = "skipped" -- a project without specs needs no busted
   elseif file.path == "spec/" and case.matches_none then
     case.verdict = "failed"
+  end
+  -- The row must not name a spec that has not run.
+  local ran, is_complete = tables.copy(case.ran), true
+  for _, path in ipairs(file.found) do
+    local identity = tools.identity(path)
+    is_complete = is_complete and ran[identity]
+    ran[identity] = ran[identity] and path
+  end
+  case.files = {}
+  for _, path in pairs(ran) do
+    table.insert(case.files, path)
+  end
+  table.sort(case.files)
+  if case.files[1] and not is_complete then
+    file.path = label(case.files)
   end
   return case
 end

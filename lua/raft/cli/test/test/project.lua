@@ -13,7 +13,10 @@ local output = require "raft.support.output"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
 local shell = require "raft.support.shell"
+local source = require "raft.support.user_code.source"
 local subject = require "raft.machine.subject"
+local untested = require "raft.cli.test.test.untested"
+local words = require "raft.cli.test.test.words"
 
 local project = {}
 
@@ -26,9 +29,11 @@ local project = {}
 ---@field verdict string? it cannot run: "skipped" or "error"
 ---@field text string? why
 ---@field command string? would test a file that is not tested
+---@field members string[]? the specs in this directory
 ---@field as_written boolean? a scenario that gets no stricter flags
 
 local DEPTH_MAX = 9 -- of directories
+local LARGE = 1024 * 1024 -- bytes, above which data is too slow to load
 local PARTS = { "kept", "specs", "machines", "scenarios", "untested" }
 local FIXTURE = "%f[%w]fixtures?/"
 local FOREIGN = { lua_modules = true, node_modules = true }
@@ -86,15 +91,6 @@ local function add_test(found, path, as_written)
   return true
 end
 
--- Records the strings in a test, since a spec cannot be asked for its files.
-local function add_names(named, path)
-  local text = (input.read(path) or ""):gsub("upgrade_from%s*=%s*%S+", "")
-  local is_plain = text:find "sandbox%s*=%s*false"
-  for name in text:gmatch "[\"'][./]*([^\"'\n]+)" do
-    named[name] = is_plain and "plain" or named[name] or "sandbox"
-  end
-end
-
 ---@param path string
 ---@return boolean
 local function is_in_nested_repository(path)
@@ -135,25 +131,21 @@ local function obstacle_of(file, top, named, has_specs)
   end
 end
 
--- If a file does not end among the stubs, its text and its modules decide.
-local function may_be_scenario(file)
-  if file.has_ended then
-    return file.is_scenario
-  end
-  local texts = file.text .. table.concat(ordered.keys(file.required))
-  return texts:find "scenario[\"')%s]*[({]"
-end
-
 -- Adds a scenario. Returns any other file, since it may be a machine.
 local function add_scenario(found, path, named)
-  local file, top = outline.of(path), path:match "^(.-)/"
+  local top = path:match "^(.-)/"
   if top ~= "scenarios" or path:find(FIXTURE) then
-    if not may_be_scenario(file) then
+    local text = source.read(path) or ""
+    if #text > LARGE and words.is_data(text) then
+      return nil
+    end
+    local file = outline.of(path, text)
+    if not machines.is_scenario(file) then
       return file
     end
     local why, command = obstacle_of(file, top, named, found.specs[1] ~= nil)
     if why then
-      return table.insert(found.untested, machines.untested(path, why, command))
+      return table.insert(found.untested, untested.entry(path, why, command))
     end
   end
   local is_test, module = add_test(found, path,
@@ -174,14 +166,17 @@ local function add_tests(found, paths)
     elseif top == "spec" or top == "scenarios"
        or path:find "_spec%.lua$" and (not top or FOR_TESTS[top]) then
       add_test(found, path)
-      add_names(named, path)
+      words.add_names(named, source.read(path) or "")
+    else
+      table.insert(found.untested,
+        untested.entry(path, "not where luaraft test looks for specs"))
     end
   end
   for _, path in ipairs(rest) do
     others[#others + 1] = add_scenario(found, path, named)
   end
   for _, file in ipairs(found.scenarios) do
-    add_names(named, file.path)
+    words.add_names(named, source.read(file.path) or "")
   end
   for _, file in ipairs(others) do
     local module = file.path:gsub("^src/", ""):gsub("^lua/", "")
@@ -217,7 +212,6 @@ function project.find(paths, options)
   end
   if not paths[1] then
     machines.add(all, add_tests(all, list_lua("", DEPTH_MAX, {}, {})), options)
-    table.sort(all.untested, function(a, b) return a.path < b.path end)
     return all
   end
   add_tests(all, list_lua("", 0, {}, {}))

@@ -39,8 +39,13 @@ end
 ---@param is_verbose boolean? adds the output of each test that has not passed
 ---@return string
 function report.part(cases, verdict, is_verbose)
+  local count = 0
+  for _, case in ipairs(cases) do
+    count = count + (case.verdict == verdict and 1 or 0)
+  end
+  local files = (count < #cases and count .. " of " or "") .. #cases .. " files"
   local lines = { ("%-14s %-12s %s\n"):format(cases[1].part, verdict,
-    cases[2] and #cases .. " files" or label(cases[1])) }
+    cases[2] and files or label(cases[1])) }
   for _, case in ipairs(cases) do
     if cases[2] and (case.verdict ~= "passed" or case.text) then
       table.insert(lines, ("  %s: %s\n"):format(case.verdict, label(case)))

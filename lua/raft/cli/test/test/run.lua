@@ -13,10 +13,11 @@ local prints = require "raft.support.user_code.prints"
 local suite = require "raft.cli.test.sim.suite"
 local test_report = require "raft.cli.test.test.report"
 local tools = require "raft.cli.test.test.tools"
+local untested = require "raft.cli.test.test.untested"
 
 local cli_test = {}
 
-local NAMED_MAX = 100 -- failed specs that get a JUnit case of their own
+local NAMED_MAX = 100 -- failed specs, or untested files, that a report names
 
 -- The highest rank decides. 'junit' is a failure of sim/suite.lua.
 local VERDICTS = {
@@ -60,6 +61,7 @@ local function add_part(self, name, files, cases)
   cases[1] = cases[1] or { verdict = "skipped", text = "no files" }
   for at, case in ipairs(cases) do
     case.part, case.file = name, (files[at] or {}).path
+    case.is_no_test = (files[at] or {}).verdict == "skipped"
     table.insert(self.cases, case)
     table.insert(self.suite.printed, case.output or "")
     self.suite:add(name .. (case.file and ": " .. case.file or ""),
@@ -106,16 +108,35 @@ local function run_machines(self, files)
   end
 end
 
+local function add_untested(self)
+  local has_case, most = {}, self.given.verbose and math.huge or NAMED_MAX
+  for _, case in ipairs(self.cases) do
+    has_case[case.file or ""] = true
+  end
+  for at, file in ipairs(self.untested) do
+    local name = file.path
+    local text = ("(%s); run: %s"):format(file.text, file.command)
+    if at > most then
+      name, text = #self.untested - most .. " more", "(--verbose lists them)"
+    end
+    self.print(printable.line(("not tested: %s %s"):format(name, text)) .. "\n")
+    if not has_case[name] then
+      self.suite:add("not tested: " .. name, VERDICTS.skipped.junit, text, 0)
+    end
+    if at > most then
+      break
+    end
+  end
+end
+
 local function run_parts(self, found)
   run_in_turn(self, "kept failures", found.kept, parts.kept)
   run_in_turn(self, "specs", { parts.as_one(found.specs, self.given.files[1]) },
     parts.specs)
   run_machines(self, found.machines)
   run_in_turn(self, "scenarios", found.scenarios, parts.scenario)
-  for _, file in ipairs(found.untested) do
-    self.print(printable.line(("not tested: %s (%s); run: %s"):format(file.path,
-      file.text, file.command)) .. "\n")
-  end
+  self.untested = untested.list(found, self.cases)
+  add_untested(self)
   if not self.given.verbose then
     self.print(test_report.failures(self.cases))
   end
@@ -136,7 +157,8 @@ local function json_cases(cases)
   local list = {}
   for at, case in ipairs(cases) do
     list[at] = { part = case.part, file = case.file, verdict = case.verdict,
-      text = case.text, output = case.output, saved = case.saved }
+      text = case.text, output = case.output, saved = case.saved,
+      files = case.files }
   end
   return list
 end
@@ -193,12 +215,13 @@ function cli_test.run(console, given)
   local page = given.view and draw(self, verdict) or nil
   core.sim_interrupt(false)
   local why = problem or test_report.culprits(self.cases)
-  self.print(("%s after %.1f s%s\n"):format(verdict, (core.now() - began) / 1e6,
-    why and ": " .. why or ""))
+  self.print(("%s after %.1f s%s%s\n"):format(verdict,
+    (core.now() - began) / 1e6, why and ": " .. why or "",
+    self.untested[1] and ("; %d not tested"):format(#self.untested) or ""))
   if given.json then
     console.out(json.encode { ok = verdict == "passed", verdict = verdict,
       text = problem, cases = json_cases(self.cases), page = page,
-      untested = found.untested } .. "\n")
+      untested = self.untested } .. "\n")
   end
   return report:close(console, VERDICTS[verdict].code, problem)
 end

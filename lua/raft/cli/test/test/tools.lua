@@ -8,6 +8,7 @@ local defaults = require "raft.support.defaults"
 local input = require "raft.support.input"
 local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
+local output_file = require "raft.support.output"
 local pool = require "raft.cli.test.test.pool"
 local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
@@ -29,6 +30,10 @@ local tools = {}
 ---@field is_merged true? of that case of lint, which has no report of its own
 ---@field failures { file: string?, name: string, text: string }[]? of busted
 ---@field matches_none boolean? busted finds no spec, although it excludes none
+---@field ran table<string, string>? busted's paths, by tools.identity
+---@field files string[]? the specs of which a test ran
+---@field command string? would test a file that was skipped
+---@field is_no_test boolean? the file is a script or a module
 ---@field us integer? how long it took
 
 -- The configuration of busted runs luaraft. Debian's busted starts under
@@ -36,7 +41,9 @@ local tools = {}
 local BUSTED = 'PATH="$PATH":%s; busted --version > /dev/null 2>&1'
   .. ' || unset LUA_PATH LUA_CPATH; here=$(CDPATH= cd -- %s && pwd);'
   .. ' export LUARAFT_BUSTED="$here" LUARAFT_BUSTED_CONFIG=%s'
-  .. ' LUARAFT_BUSTED_ROOTS=%s; exec busted -f "$here/config.lua" %s 3>&1 1>&2'
+  .. " LUARAFT_BUSTED_PATHS=%s LUARAFT_BUSTED_NAMED=%s;"
+  .. ' exec busted -f "$here/config.lua" 3>&1 1>&2'
+local PATHS_MAX = 20000 -- bytes; Linux limits a command of sh to 128 KiB
 local RECORD = ("([\1-\255]*)[^\1-\255]"):rep(4)
 local BUSTED_CONFIG = input.here() .. "../../begin/template/busted.txt"
 -- If its time ran out, lint would warn of handlers that it has not reached.
@@ -79,18 +86,46 @@ local function last_object(out)
   return ok and type(value) == "table" and value or nil
 end
 
+--- Returns the same string for all paths of one file.
+---@param path string
+---@return string
+function tools.identity(path)
+  local what, identity = core.file_look(path)
+  return what and identity or path
+end
+
 -- Reads the records of busted/handler.lua. Without a count, busted has died.
 local function read_records(out)
-  local failures, passed = {}, nil
+  local failures, passed, ran = {}, nil, {}
   for kind, file, name, text in out:gmatch(RECORD) do
     if kind == "passed" then
       passed = tonumber(text)
+    elseif kind == "ran" then
+      ran[tools.identity(file)] = name
     else
       table.insert(failures, { kind = kind, name = name, text = text,
         file = file ~= "" and file or nil })
     end
   end
-  return failures, passed
+  return failures, passed, ran
+end
+
+-- Passes the paths to busted/config.lua, in a file if there are many.
+local function execute_busted(paths, is_named)
+  local command, file = jobs.command(), nil
+  local list = paths[1] and table.concat(paths, "\1") .. "\1" or ""
+  if #list > PATHS_MAX then
+    local ok, name = pcall(os.tmpname)
+    file = ok and output_file.write(name, "own", { list }) and name or nil
+  end
+  local code, out, err = pool.execute(shell.line(BUSTED,
+    command[#command]:match "^(.*)/" or ".", input.here() .. "busted",
+    core.file_look ".busted" and "./.busted" or BUSTED_CONFIG, file or list,
+    is_named and "yes" or "no"), "TERM")
+  if file then
+    os.remove(file)
+  end
+  return code, out, err
 end
 
 ---@param paths string[] what busted shall run; none: its configuration decides
@@ -100,17 +135,14 @@ function tools.busted(paths, roots)
   if not shell.finish "command -v busted" then
     return { verdict = "inconclusive", text = "expected busted on the PATH" }
   end
-  local command = jobs.command()
-  local code, out, err = pool.execute(shell.line(BUSTED,
-    command[#command]:match "^(.*)/" or ".", input.here() .. "busted",
-    core.file_look ".busted" and "./.busted" or BUSTED_CONFIG,
-    table.concat(roots or {}, "\n"), paths[1] and { "--", paths } or {}),
-    "TERM")
-  local failures, passed = read_records(out)
+  local code, out, err = execute_busted(roots or paths, not roots)
+  local failures, passed, ran = read_records(out)
   -- A wrong path is one more error, beside the one that no file matches.
   if passed == 0 and #failures == 1 and failures[1].kind ~= "failed" then
     return { verdict = "skipped", text = "busted selects no file",
-      matches_none = failures[1].kind == "missing" }
+      matches_none = failures[1].kind == "missing",
+      output = printable.text(failures[1].text) .. "\nif there is a .busted,"
+        .. " check its pattern, and that its ROOT is a list\n" }
   end
   local texts = {}
   for at, failure in ipairs(failures) do
@@ -119,6 +151,7 @@ function tools.busted(paths, roots)
   end
   local case = case_of(failures[1] and 1 or code,
     failures[1] or code == 0 and passed, table.concat(texts) .. err)
+  case.ran = ran
   if case.verdict == "passed" and passed == 0 then
     case.verdict = "skipped"
   elseif failures[1] then
@@ -154,9 +187,13 @@ function tools.sim(file, words)
   local result = last_object(out)
   local case = case_of(code, result, err)
   if result and result.verdict == "not_applicable" and file.options then
-    case = { verdict = "skipped", text = result.failure.text }
+    case = { verdict = "skipped", text = result.failure.text,
+      command = "luaraft chaos %s" }
   elseif result and result.seeds == 0 and case.verdict == "passed" then
     case.verdict, case.text = "inconclusive", "--time allowed no seed"
+  elseif file.as_written and case.verdict == "passed" then
+    case.text = "without --strict and --defaults; for those, run: luaraft test "
+      .. shell.typed((file.path:gsub("^%-", "./-")))
   end
   case.result = result or {}
   return case

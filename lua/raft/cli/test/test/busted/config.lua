@@ -8,7 +8,19 @@ if not here then -- luaraft test has not started this process
   return {}
 end
 local config = dofile(os.getenv "LUARAFT_BUSTED_CONFIG")
-local task, all = config.default or {}, config._all or {}
+if type(config) ~= "table" then
+  error(".busted: expected the file to return a table, got " .. type(config), 0)
+end
+local task = type(config.default) == "table" and config.default or {}
+local all = type(config._all) == "table" and config._all or {}
+
+local paths = os.getenv "LUARAFT_BUSTED_PATHS" -- each ends with the byte 1
+if paths:find "[^\1]$" then -- they are in this file
+  local file = assert(io.open(paths, "rb"))
+  paths = file:read "*a"
+  file:close()
+end
+local is_named = os.getenv "LUARAFT_BUSTED_NAMED" == "yes"
 
 local function patterns(name, default)
   local value = task[name] or all[name] or default
@@ -27,12 +39,13 @@ end
 local excluded = patterns("exclude-pattern", {})
 task.Xoutput = { excluded[1] and "excluded" or "missing" } -- for handler.lua
 table.insert(excluded, "_found_spec") -- the kept failures have run already
-if not (task.ROOT or all.ROOT or task.directory or all.directory) then
+if is_named
+   or not (task.ROOT or all.ROOT or task.directory or all.directory) then
   task.ROOT = {}
   -- busted applies its patterns only to the files that it finds itself.
-  for path in (os.getenv "LUARAFT_BUSTED_ROOTS" or ""):gmatch "[^\n]+" do
-    if path == "spec" or matches(path, patterns("pattern", "_spec"))
-       and not matches(path, excluded) then
+  for path in paths:gmatch "[^\1]+" do
+    if is_named or path == "spec" or not matches(path, excluded)
+       and matches(path, patterns("pattern", "_spec")) then
       table.insert(task.ROOT, path)
     end
   end
