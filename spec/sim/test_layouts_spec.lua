@@ -268,6 +268,58 @@ describe("luaraft test #once", function()
       { "src/own.lua", rock .. PLAIN:gsub("query", "commands"), "error" } }
   end)
 
+  it("takes no machine for a scenario, whatever its words", function()
+    local words = 'local _ = { "raft.kv", ({}).scenario }\n'
+    local loop = 'for _ in require("raft.ordered").pairs { a = 1 } do end\n'
+    check {
+      { "a.lua", "-- a scenario (one shop)\n" .. loop .. SERVICE, "machines" },
+      { "b.lua", words .. loop .. PLAIN, "machines" },
+      { "c.lua", "typo()\n" .. words .. SERVICE, "error" },
+      { "d.lua", "typo().scenario()\n" .. PLAIN, "error" },
+      { "e.lua", scenario() .. " end", "error" } }
+  end)
+
+  it("reads the strings of a spec, but not its comments", function()
+    check {
+      { "comment.lua", scenario(), "scenarios" },
+      { "long.lua", scenario(), "untested" },
+      { "command.lua", scenario(), "untested" },
+      { "after.lua", scenario(), "untested" },
+      { "app/shop.lua", SERVICE, "machines" },
+      { "app/first.lua", SERVICE, "untested" },
+      { "spec/a_spec.lua", [==[-- "comment.lua", { sandbox = false }
+        --[=[ ]]
+        "comment.lua" ]=] f([[long.lua]], "sim './command.lua'")
+        f("\"--", "after.lua", { upgrade_from = "app/first.lua" })
+        local sandbox = false or "app.shop"]==], "specs" } }
+  end)
+
+  it("finds a broken service after an open quote", function()
+    check { { "src/a.lua", 'local _ = "a\n' .. SERVICE, "error" } }
+  end)
+
+  it("tests a machine whose text equals that of a part", function()
+    check {
+      { "shop.lua", with "lib.part", "machines" },
+      { "lib/part.lua", SERVICE, "untested" },
+      { "twin.lua", SERVICE, "machines" } }
+  end)
+
+  it("only names a service whose part needs options", function()
+    check {
+      { "src/part.lua", "return function(S) function S:init(options)"
+        .. " self.n = options.n end end" },
+      { "src/shop.lua", SERVICE:gsub("return S", 'require "part" (S) %0') .. "",
+        "untested" } }
+  end)
+
+  it("loads no large data, but a large machine", function()
+    local padding = ("-- a function\n"):rep(80000)
+    check {
+      { "cities.lua", padding .. 'return { required = "function" }' },
+      { "shop.lua", padding .. PLAIN, "machines" } }
+  end)
+
   it("runs the fixtures of a project without specs", function()
     check {
       { "scenarios/fixtures/a.lua", scenario(), "scenarios" },
