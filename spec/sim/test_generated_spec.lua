@@ -176,7 +176,7 @@ describe("luaraft test in a generated project #once", function()
   end)
 
   it("reports each test once, with the same verdict #full", function()
-    for seed in helper.seeds(4) do
+    for seed in helper.seeds(12) do
       check(seed, report_in)
     end
   end)

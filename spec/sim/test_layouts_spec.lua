@@ -52,6 +52,7 @@ local LAYOUTS = {
     { "src/shop.lua", SERVICE, "machines" },
     { "src/before/shop.lua", SERVICE, "untested" },
     { "v1/shop.lua", SERVICE, "untested" },
+    { "scenarios/shop.lua", SERVICE, "untested" },
     { "scenarios/a.lua", scenario 'machine = "../v1/shop.lua",', "scenarios" },
     { "spec/a_spec.lua", 'local _ = "spec/bad.lua"\n' .. SPEC, "specs" },
     { "spec/bad.lua", "typo()\n" .. SERVICE, "untested" },
@@ -305,8 +306,10 @@ describe("luaraft test #once", function()
       { "twin.lua", SERVICE, "machines" } }
   end)
 
-  it("only names a service whose part needs options", function()
+  it("only names a machine whose local or part needs options", function()
     check {
+      { "src/own.lua", "local make = function(n) assert(n == 5) end\n"
+        .. "return { new = make, apply = make, commands = make }", "untested" },
       { "src/part.lua", "return function(S) function S:init(options)"
         .. " self.n = options.n end end" },
       { "src/shop.lua", SERVICE:gsub("return S", 'require "part" (S) %0') .. "",

@@ -3,12 +3,12 @@
 -- machines.lua - decides which machines of a project luaraft test runs.
 
 local bare = require "raft.machine.bare"
+local core = require "raft.core"
 local ordered = require "raft.ordered"
 local outline = require "raft.cli.test.test.outline"
 local source = require "raft.support.user_code.source"
 local subject = require "raft.machine.subject"
 local tables = require "raft.support.tables"
-local tools = require "raft.cli.test.test.tools"
 local untested = require "raft.cli.test.test.untested"
 local version = require "raft.upgrade.version"
 local words = require "raft.cli.test.test.words"
@@ -68,9 +68,10 @@ local function open(file, options)
   end
   file.loads, file.problem = true, machines.start_problem(file.path, options)
   for name, text in pairs(version.decode(code).sources) do
-    local found = name ~= "" and outline.find_module(file, name)
+    local found = name ~= ""
+      and outline.find_module({ path = file.path }, name)
     if found then
-      file.required[tools.identity(found)] = text
+      file.required[select(2, core.file_look(found))] = text
     end
   end
 end
@@ -196,7 +197,7 @@ function machines.add(found, candidates, options)
     end
   end
   for _, file in ipairs(candidates) do
-    local is_required = is_part[tools.identity(file.path)]
+    local is_required = is_part[select(2, core.file_look(file.path))]
     local why, command
     if is_machine(file) then
       why, command = needs_of(file, options)

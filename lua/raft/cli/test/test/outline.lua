@@ -6,6 +6,7 @@
 -- and clusters through luaraft's modules, so here those are stubs.
 
 local code = require "raft.machine.code"
+local core = require "raft.core"
 local files = require "raft.machine.files"
 local guard = require "raft.machine.guard"
 local limits = require "raft.support.user_code.limits"
@@ -13,14 +14,13 @@ local scenario_file = require "raft.scenario.file"
 local scenario_program = require "raft.scenario.program"
 local semantics = require "raft.machine.semantics"
 local source = require "raft.support.user_code.source"
-local tools = require "raft.cli.test.test.tools"
 
 local outline = {}
 
 ---@class raft.cli.test.Outline
 ---@field path string
 ---@field text string
----@field required table<string, string> its modules' texts, by tools.identity
+---@field required table<string, string> its modules' texts, by file identity
 ---@field has_ended boolean? without an error
 ---@field is_scenario boolean?
 ---@field is_maelstrom boolean? luaraft maelstrom saves each test so
@@ -43,7 +43,7 @@ local function stub(fields)
 end
 
 --- Returns the path of a user's module, and notes what finding it takes.
----@param self raft.cli.test.Outline
+---@param self table an outline, of which only the path is read
 ---@param name string
 ---@return string|false|nil
 function outline.find_module(self, name)
@@ -103,7 +103,8 @@ function outline.of(path, own_text)
       local found = outline.find_module(self, name)
       if found then
         local text = assert(source.read(found))
-        self.required[tools.identity(found)], depth = text, depth + 1
+        self.required[select(2, core.file_look(found))] = text
+        depth = depth + 1
         loaded[name] = run(text, name) or true
         depth = depth - 1
       end

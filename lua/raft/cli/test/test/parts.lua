@@ -6,8 +6,8 @@
 local core = require "raft.core"
 local project = require "raft.cli.test.test.project"
 local seed_ranges = require "raft.cli.test.sim.seeds"
-local tables = require "raft.support.tables"
 local tools = require "raft.cli.test.test.tools"
+local untested = require "raft.cli.test.test.untested"
 
 local parts = {}
 
@@ -86,23 +86,22 @@ end
 ---@return table? file for parts.specs
 function parts.as_one(specs, is_named)
   local paths, roots = {}, { core.file_look "spec/." and "spec" or nil }
-  local found, is_usual = {}, true
+  local is_usual = true
   for at, file in ipairs(specs) do
     paths[at] = file.path
-    tables.append(found, file.members or { file.path })
     if not file.path:find "^spec/" then
       table.insert(roots, file.path)
       is_usual = false
     end
   end
   if is_named then
-    return paths[1] and { path = label(paths), paths = paths, found = found }
+    return paths[1] and { path = label(paths), paths = paths, specs = specs }
   elseif paths[1] then
     return { path = is_usual and "spec/" or label(paths), roots = roots,
-      found = found }
+      specs = specs }
   end
   return core.file_look ".busted"
-    and { path = ".busted", roots = roots, found = found } or nil
+    and { path = ".busted", roots = roots, specs = specs } or nil
 end
 
 ---@type raft.cli.test.Part
@@ -113,20 +112,8 @@ function parts.specs(_, file)
   elseif file.path == "spec/" and case.matches_none then
     case.verdict = "failed"
   end
-  -- The row must not name a spec that has not run.
-  local ran, is_complete = tables.copy(case.ran), true
-  for _, path in ipairs(file.found) do
-    local identity = tools.identity(path)
-    is_complete = is_complete and ran[identity]
-    ran[identity] = ran[identity] and path
-  end
-  case.files = {}
-  for _, path in pairs(ran) do
-    table.insert(case.files, path)
-  end
-  table.sort(case.files)
-  if case.files[1] and not is_complete then
-    file.path = label(case.files)
+  if case.files and untested.list({ specs = file.specs }, { case })[1] then
+    file.path = label(case.files) -- name no spec that has not run
   end
   return case
 end

@@ -133,12 +133,10 @@ end
 
 -- Adds a scenario. Returns any other file, since it may be a machine.
 local function add_scenario(found, path, named)
-  local top = path:match "^(.-)/"
-  if top ~= "scenarios" or path:find(FIXTURE) then
-    local text = source.read(path) or ""
-    if #text > LARGE and words.is_data(text) then
-      return nil
-    end
+  local top, text = path:match "^(.-)/", source.read(path) or ""
+  if #text > LARGE and words.is_data(text) then
+    return nil
+  elseif top ~= "scenarios" or path:find(FIXTURE) then
     local file = outline.of(path, text)
     if not machines.is_scenario(file) then
       return file
@@ -150,7 +148,11 @@ local function add_scenario(found, path, named)
   end
   local is_test, module = add_test(found, path,
     top ~= "scenarios" and top ~= "spec")
-  if not is_test then -- sim says why a file does not load
+  if is_test then
+    return nil
+  elseif kind.of(path) == "machine" and not machines.start_problem(path) then
+    table.insert(found.untested, untested.entry(path, "it is no scenario"))
+  else -- sim says why a file does not load
     table.insert(found.scenarios, { path = path, text = "it is no scenario",
       verdict = (module or kind.of(path)) and "skipped" or nil })
   end

@@ -113,18 +113,16 @@ local function add_untested(self)
   for _, case in ipairs(self.cases) do
     has_case[case.file or ""] = true
   end
-  for at, file in ipairs(self.untested) do
-    local name = file.path
-    local text = ("(%s); run: %s"):format(file.text, file.command)
+  for at = 1, math.min(#self.untested, most + 1) do
+    local file = self.untested[at]
+    local name, text = file.path, ("(%s); run: %s"):format(file.text,
+      file.command)
     if at > most then
       name, text = #self.untested - most .. " more", "(--verbose lists them)"
     end
-    self.print(printable.line(("not tested: %s %s"):format(name, text)) .. "\n")
+    self.print(printable.line("not tested: " .. name .. " " .. text) .. "\n")
     if not has_case[name] then
       self.suite:add("not tested: " .. name, VERDICTS.skipped.junit, text, 0)
-    end
-    if at > most then
-      break
     end
   end
 end

@@ -30,7 +30,6 @@ local tools = {}
 ---@field is_merged true? of that case of lint, which has no report of its own
 ---@field failures { file: string?, name: string, text: string }[]? of busted
 ---@field matches_none boolean? busted finds no spec, although it excludes none
----@field ran table<string, string>? busted's paths, by tools.identity
 ---@field files string[]? the specs of which a test ran
 ---@field command string? would test a file that was skipped
 ---@field is_no_test boolean? the file is a script or a module
@@ -41,7 +40,8 @@ local tools = {}
 local BUSTED = 'PATH="$PATH":%s; busted --version > /dev/null 2>&1'
   .. ' || unset LUA_PATH LUA_CPATH; here=$(CDPATH= cd -- %s && pwd);'
   .. ' export LUARAFT_BUSTED="$here" LUARAFT_BUSTED_CONFIG=%s'
-  .. " LUARAFT_BUSTED_PATHS=%s LUARAFT_BUSTED_NAMED=%s;"
+  .. ' LUARAFT_BUSTED_PATHS=%s LUARAFT_BUSTED_NAMED=%s'
+  .. ' LUARAFT_BUSTED_TOP="$(pwd -P)";'
   .. ' exec busted -f "$here/config.lua" 3>&1 1>&2'
 local PATHS_MAX = 20000 -- bytes; Linux limits a command of sh to 128 KiB
 local RECORD = ("([\1-\255]*)[^\1-\255]"):rep(4)
@@ -86,22 +86,15 @@ local function last_object(out)
   return ok and type(value) == "table" and value or nil
 end
 
---- Returns the same string for all paths of one file.
----@param path string
----@return string
-function tools.identity(path)
-  local what, identity = core.file_look(path)
-  return what and identity or path
-end
-
 -- Reads the records of busted/handler.lua. Without a count, busted has died.
 local function read_records(out)
   local failures, passed, ran = {}, nil, {}
   for kind, file, name, text in out:gmatch(RECORD) do
     if kind == "passed" then
       passed = tonumber(text)
-    elseif kind == "ran" then
-      ran[tools.identity(file)] = name
+      for path in file:gmatch "[^\1]+" do
+        table.insert(ran, path)
+      end
     else
       table.insert(failures, { kind = kind, name = name, text = text,
         file = file ~= "" and file or nil })
@@ -151,7 +144,7 @@ function tools.busted(paths, roots)
   end
   local case = case_of(failures[1] and 1 or code,
     failures[1] or code == 0 and passed, table.concat(texts) .. err)
-  case.ran = ran
+  case.files = ran[1] and ran
   if case.verdict == "passed" and passed == 0 then
     case.verdict = "skipped"
   elseif failures[1] then

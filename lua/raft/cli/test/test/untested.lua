@@ -2,10 +2,16 @@
 --
 -- untested.lua - lists each file that luaraft test has found, but not tested.
 
+local core = require "raft.core"
 local shell = require "raft.support.shell"
-local tools = require "raft.cli.test.test.tools"
 
 local untested = {}
+
+-- A file may have several paths, or be gone.
+local function identity(path)
+  local what, found = core.file_look(path)
+  return what and found or path
+end
 
 --- Makes the entry of a file that is only named.
 ---@param path string
@@ -25,26 +31,25 @@ end
 function untested.list(found, cases)
   local list, is_told = {}, {}
   local function add(entry)
-    local identity = tools.identity(entry.path)
-    if not is_told[identity] then
-      is_told[identity] = true
+    if not is_told[identity(entry.path)] then
+      is_told[identity(entry.path)] = true
       table.insert(list, entry)
     end
   end
   for _, case in ipairs(cases) do
-    for identity in pairs(case.ran or {}) do
-      is_told[identity] = true
+    for _, path in ipairs(case.files or {}) do
+      is_told[identity(path)] = true
     end
     if case.file and case.part ~= "specs" and case.verdict ~= "skipped" then
-      is_told[tools.identity(case.file)] = true
+      is_told[identity(case.file)] = true
     end
   end
-  for _, entry in ipairs(found.untested) do
+  for _, entry in ipairs(found.untested or {}) do
     add(entry)
   end
   for _, file in ipairs(found.specs) do
     for _, path in ipairs(file.members or { file.path }) do
-      add(untested.entry(path, "busted ran none of its tests"))
+      add(untested.entry(path, "busted reported no test of it"))
     end
   end
   for _, case in ipairs(cases) do

@@ -73,7 +73,8 @@ end
 
 local function new_has_parameter(code)
   for name in code:gmatch "[.{,;] ?new ?= ?([%w_]+)" do -- perhaps of a local
-    if code:find("function " .. name .. " ?%( ?%a") then
+    if code:find("function " .. name .. " ?%( ?%a")
+       or code:find(" " .. name .. " ?= ?function ?%( ?%a") then
       return true
     end
   end
@@ -96,7 +97,9 @@ function words.hints(text)
   local code = strip(text, function(contents)
     return contents:match "^[%w_.]*$" or ""
   end):gsub("%s+", " "):gsub('%[ ?"([%w_]+)" ?%]', ".%1")
-    :gsub("local [%w_ ,]+=", "local _ =")
+    :gsub("local [%w_ ,]+=", function(names) -- they must not look like fields
+      return (names:gsub(",", " "))
+    end)
   local function defines(name)
     return code:find("function [%w_.]+[.:]" .. name .. " ?%(")
       or code:find("[.{,;] ?" .. name .. " ?= ?[^={ ]")

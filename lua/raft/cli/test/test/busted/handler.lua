@@ -2,23 +2,22 @@
 --
 -- handler.lua - an output handler for busted. It writes to descriptor 3, where
 -- no spec prints. A record is a kind, a file, a name and a text. A NUL ends
--- each of them.
+-- each of them. The last record lists the files of which a test has run.
 
 return function(options)
   local busted = require "busted"
   local handler = require "busted.outputHandlers.base"()
   local results = assert(io.open("/dev/fd/3", "w"))
   local path = require "pl.path" -- busted needs it too
-  local folder, has_run = path.currentdir(), {} -- a spec may leave the folder
+  -- A .busted may choose another directory, and a spec may leave that.
+  local folder, has_run = path.currentdir(), {}
   io.stdout:setvbuf "line" -- a remark on stderr then begins a line
 
   local function write(...)
     for _, field in ipairs { ... } do
       results:write((tostring(field):gsub("[^\1-\255]", "?")), "\0")
     end
-    if ... ~= "ran" then -- another record follows
-      results:flush()
-    end
+    results:flush()
     return nil, true -- other subscribers get the event too
   end
 
@@ -33,13 +32,11 @@ return function(options)
     if not element.descriptor then -- busted has found no file
       return write(options.arguments[1], "", "busted", tostring(message))
     end
-    local file = file_of(element)
-    write("ran", path.join(folder, file), file, "")
-    return write("failed", file, handler.getFullName(element),
+    has_run[file_of(element)] = true
+    return write("failed", file_of(element), handler.getFullName(element),
       tostring(message))
   end
 
-  -- These records wait for the end, since pool.lua keeps only so many pieces.
   busted.subscribe({ "test", "end" }, function(element, _, status)
     if status == "success" then
       has_run[file_of(element)] = true
@@ -49,10 +46,13 @@ return function(options)
   busted.subscribe({ "failure" }, on_failure)
   busted.subscribe({ "error" }, on_failure)
   busted.subscribe({ "exit" }, function()
+    local top, files = os.getenv "LUARAFT_BUSTED_TOP", {}
     for file in pairs(has_run) do
-      write("ran", path.join(folder, file), file, "")
+      table.insert(files, path.relpath(path.join(folder, file), top))
     end
-    return write("passed", "", "", handler.successesCount)
+    table.sort(files)
+    return write("passed", table.concat(files, "\1"), "",
+      handler.successesCount)
   end)
   return handler
 end
