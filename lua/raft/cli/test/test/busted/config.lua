@@ -16,9 +16,7 @@ local all = type(config._all) == "table" and config._all or {}
 
 local paths = os.getenv "LUARAFT_BUSTED_PATHS" -- each ends with the byte 1
 if paths:find "[^\1]$" then -- they are in this file
-  local file = assert(io.open(paths, "rb"))
-  paths = file:read "*a"
-  file:close()
+  paths = assert(require("pl.utils").readfile(paths, true)) -- busted has it
 end
 local is_named = os.getenv "LUARAFT_BUSTED_NAMED" == "yes"
 
