@@ -137,7 +137,7 @@ local function add_scenario(found, path, named)
   if #text > LARGE and words.is_data(text) then
     return nil
   elseif top ~= "scenarios" or path:find(FIXTURE) then
-    local file = outline.of(path, text)
+    local file = outline.of(path, text) --[[@as raft.cli.test.Candidate]]
     if not machines.is_scenario(file) then
       return file
     end

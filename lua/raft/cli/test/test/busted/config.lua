@@ -14,7 +14,7 @@ end
 local task = type(config.default) == "table" and config.default or {}
 local all = type(config._all) == "table" and config._all or {}
 
-local paths = os.getenv "LUARAFT_BUSTED_PATHS" -- each ends with the byte 1
+local paths = os.getenv "LUARAFT_BUSTED_PATHS" or "" -- each ends with byte 1
 if paths:find "[^\1]$" then -- they are in this file
   paths = assert(require("pl.utils").readfile(paths, true)) -- busted has it
 end
