@@ -20,6 +20,7 @@ describe("the manual's project with CI #once", function()
   before_each(function()
     project = sim_command.open()
     assert.equal(0, (project:shell "luaraft new new && cp -r new/. ."))
+    project:shell "rm -r new"
     local _, cpath = project:shell 'printf %s "$LUA_CPATH"'
     project:write("luaraft", ("#!/bin/sh\nLUA_CPATH='%s' exec %s \"$@\"\n")
       :format(cpath, project:words()))
