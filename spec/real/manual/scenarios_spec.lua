@@ -45,13 +45,44 @@ describe("docs/scenarios.md #once #all", function()
     assert.equal(9, count)
   end)
 
+  -- Runs the first example with one change, and expects the lines that the page
+  -- shows, in their order.
+  local function shows(old, new, words, code, lines)
+    local source, count = page:match "```lua\n(.-)```":gsub(old, new)
+    assert.equal(1, count)
+    folder:write("majority.lua", source)
+    local got, out = folder:sim(words .. " --no-shrink")
+    assert.equal(code, got, out)
+    local position = 1
+    for line in lines:gmatch "[^\n]+" do
+      local pattern = line:gsub("%p", "%%%0"):gsub("…", "[^\n]*")
+      local _, last = out:find(pattern .. "\n", position)
+      position = assert(last, line .. "\nis missing from\n" .. out)
+    end
+  end
+
+  it("shows how an assertion fails", function()
+    shows("== 1", "== 2", "majority.lua --seed 17", 1,
+      page:match "repeats it:\n\n```\n(.-)```")
+  end)
+
+  it("shows how a step without an effect is named", function()
+    shows("cluster:heal%(%)", "cluster:restart(leader)", "majority.lua", 3,
+      page:match "names that line:\n\n```\n(.-)```")
+  end)
+
+  it("shows the trace of its command", function()
+    local words, lines = page:match "```\n%$ luaraft sim ([^\n]*)\n(.-)```"
+    shows("== 1", "== 2", words, 1, lines)
+  end)
+
   it("finds a lost state only with the snapshot", function()
     folder:write("forgetful.lua", FORGETFUL)
     local source = page:match "## Kill and restart.-```lua\n(.-)```"
       :gsub("run =", 'machine = "forgetful.lua", %0')
     local code, out = sim(source)
     assert.equal(1, code, out)
-    assert.matches("example.lua:12: assertion failed", out, 1, true)
+    assert.matches("example.lua:10: assertion failed", out, 1, true)
     assert.equal(0, sim((source:gsub("[^\n]*snapshot[^\n]*", ""))))
   end)
 
@@ -64,23 +95,15 @@ describe("docs/scenarios.md #once #all", function()
       assert.equal(0, code, out .. err)
       assert.matches("wipes 1", out)
     end)
+  end)
 
-    it("is right that the simulator refuses to wipe a follower", function()
-      local code, out = sim((source:gsub("cluster:leader%(%)",
-        "cluster:others(%0)[1]")))
-      assert.equal(1, code, out)
-      assert.matches("might not notice the loss", out)
-    end)
-
-    it("is right that a new leader refuses set_members in silence", function()
-      raft.scenario { defaults = "1.8", sim_options = { spares = 1 },
-        run = function(cluster)
-          local voters = cluster:others(cluster:await_leader())
-          assert.is_true(cluster:set_members(voters))
-          cluster:sleep "3s"
-          assert.equal(0, cluster:status(4).applied)
-        end }:check { seeds = "1..1", dir = folder.folder }
-    end)
+  it("is right about the leader after a partition", function()
+    raft.scenario { defaults = "1.9", run = function(cluster)
+      local old = cluster:await_leader()
+      cluster:partition({ old }, cluster:others(old))
+      assert.equal(old, cluster:await_leader())
+      assert.not_equal(old, (cluster:await_moment "leader"))
+    end }:check { seeds = "1..2", dir = folder.folder }
   end)
 
   it("is inconclusive if a line never comes, even without defaults", function()
@@ -94,9 +117,11 @@ return raft.scenario { duration = "1s", workload = raft.workload.register {},
   end)
 
   it("is right about results, and about heal", function()
-    raft.scenario { defaults = "1.8", run = function(cluster)
+    raft.scenario { defaults = "1.9", run = function(cluster)
       assert.is_nil(cluster:client():propose { "set", "y", 1 })
       cluster:kill(1)
+      cluster:cut(2, 3)
+      cluster:sleep "1s"
       cluster:heal()
       cluster:sleep "1s"
       assert.equal("down", cluster:status(1).state)

@@ -11,7 +11,7 @@ local page = {}
 local HEAD = [[
 # Defaults of tests, and inconclusive runs
 
-Write `defaults = "1.8"` in each new scenario, or give `--defaults 1.8` to
+Write `defaults = "1.9"` in each new scenario, or give `--defaults 1.9` to
 `luaraft sim` or `luaraft chaos`. The test then has the rules and doubts of this
 page, and later releases add none to it. A saved failure keeps the defaults of
 its run: neither the flag nor the file that `of` names changes them.
