@@ -24,6 +24,7 @@ local user_line = require "raft.support.user_code.user_line"
 
 ---@class MomentWatchers
 ---@field seen integer the last record from before the clock last stopped
+---@field at_start integer the last record from before the script began
 ---@field waiting table<Process, integer> the last record that each has read
 ---@field found table<Process, integer> the records returned since that stop
 
@@ -190,6 +191,16 @@ local function wake_readers(cluster)
   return has_woken
 end
 
+--- Notes that the script has waited, so that earlier moments no longer count.
+---@param cluster Cluster
+function moments.end_wait(cluster)
+  local watchers = cluster.watchers
+  watchers.seen = last_record(cluster)
+  if next(watchers.found) then
+    watchers.found = {}
+  end
+end
+
 --- Advances the clock of a run, unless a process that waits for a moment has
 --- records to read first.
 ---@param cluster Cluster
@@ -205,10 +216,7 @@ function moments.advance(cluster, time)
   else
     goes_on = handle:watch(time)
   end
-  watchers.seen = last_record(cluster)
-  if next(watchers.found) then
-    watchers.found = {}
-  end
+  moments.end_wait(cluster)
   return goes_on
 end
 

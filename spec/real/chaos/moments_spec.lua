@@ -32,4 +32,19 @@ describe("luaraft chaos #once", function()
       end }]]) .. " --level info")
     assert.equal(0, code, out)
   end)
+
+  -- With spares, the script begins only after the first election.
+  it("does not find the election that await_leader has returned", function()
+    local runs = Runs.new()
+    finally(function() runs:close() end)
+    local code, out = runs:run(runs:scenario("early", [[
+      return raft.scenario { defaults = "1.9", members = 1,
+        sim_options = { spares = 1 }, run = function(cluster)
+          assert(cluster:leader() == 1)
+          cluster:await_leader()
+          cluster:await_moment("leader", "100ms")
+        end }]]))
+    assert.equal(1, code, out)
+    assert.matches('expected "leader" within 100ms, got none', out, 1, true)
+  end)
 end)
