@@ -2,7 +2,7 @@
 --
 -- search.lua [SEEDS [PATTERN]] - how many planted bugs luaraft sim finds.
 --
--- search/ has four machines and their bugs, all model-written. Each bug is
+-- search/ has ten machines and their bugs, all model-written. Each bug is
 -- planted alone, and searched for with five seeds. The time includes shrinking.
 -- A story is minimal if it has no more commands than the one in bugs.txt.
 -- PATTERN selects rows, such as "^saga" or "correct".
@@ -12,6 +12,8 @@ local json = require "raft.support.json"
 local shell = require "raft.support.shell"
 
 local CORPUS = "scripts/bench.d/search/"
+local MACHINES = { "book", "shards", "saga", "mutex", "auction", "parcels",
+  "journal", "drive", "league", "logins" }
 local SECONDS, SHARE = 10, 0.9
 
 local work, seeds, pattern = arg[1], tonumber(arg[2] or 5), arg[3] or ""
@@ -66,11 +68,11 @@ end
 
 io.stdout:setvbuf "no"
 print "  CPU seconds for each seed; * marks a story that is not minimal"
-for _, machine in ipairs { "book", "shards", "saga", "mutex" } do
+for _, machine in ipairs(MACHINES) do
   local source = assert(input.read(CORPUS .. machine .. ".txt"))
   for _, bug in ipairs(dofile(CORPUS .. "bugs.txt")[machine]) do
     if (machine .. " " .. bug[1]):find(pattern) then
-      io.write(("  %-7s%-29s"):format(machine, bug[1]))
+      io.write(("  %-8s%-29s"):format(machine, bug[1]))
       for seed = 1, seeds do
         io.write(("%8s"):format(measure(source, bug, seed)))
       end
@@ -80,7 +82,7 @@ for _, machine in ipairs { "book", "shards", "saga", "mutex" } do
   if (machine .. " correct"):find(pattern) then
     local report, cpu = simulate(source, {})
     false_alarms = false_alarms + (report.ok and 0 or 1)
-    print(("  %-7s%-29s%7.1f"):format(machine, "correct", cpu))
+    print(("  %-8s%-29s%7.1f"):format(machine, "correct", cpu))
   end
 end
 print(("  found within %d s: %d of %d; minimal: %d; false alarms: %d"):format(
