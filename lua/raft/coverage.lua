@@ -26,12 +26,15 @@ local SHOWN_RANGES = 6
 ---@field path string
 ---@field source string with line feeds, and without a byte order mark
 ---@field is_changed boolean the file has another text by now, or is gone
----@field rows { line: integer, count: integer }[] the lines that count
+---@field rows { line: integer, count: integer, is_partial: true? }[] the lines
+--- that count
 ---@field unread_line integer? where the parser gave up; then there are no rows
 
 ---@class raft.coverage.Summary
 ---@field lines integer how many lines count
 ---@field ran integer how many of them ran
+---@field partial integer? how many of those have a branch that may not have
+--- run, as in `if a then b() end`
 ---@field percent number their share, rounded down to a tenth
 ---@field files { path: string, lines: integer, ran: integer, changed: true?,
 --- missed: integer[][] }[] the same for each file. 'missed' has the first and
@@ -107,6 +110,9 @@ local function rows_of(syntax, is_test)
         rows[#rows + 1] = { line = token.line, count = span.count }
       end
     end
+    if span.is_unmeasured and not is_test[token] and rows[1] then
+      rows[#rows].is_partial = true
+    end
   end
   return rows
 end
@@ -171,10 +177,15 @@ end
 ---@param all raft.coverage.File[]
 ---@return raft.coverage.Summary? summary nil: no file is the user's
 function coverage.summary(all)
-  local files, lines, ran, unmeasured = {}, 0, 0, nil
+  local files, lines, ran, partial, unmeasured = {}, 0, 0, nil, nil
   for i, file in ipairs(coverage.lines(all)) do
     files[i] = summary_of(file)
     lines, ran = lines + files[i].lines, ran + files[i].ran
+    for _, row in ipairs(file.rows) do
+      if row.is_partial and row.count > 0 then
+        partial = (partial or 0) + 1
+      end
+    end
     if file.unread_line then
       unmeasured = unmeasured or {}
       table.insert(unmeasured, file.path .. ":" .. file.unread_line)
@@ -184,6 +195,7 @@ function coverage.summary(all)
     return nil
   end
   return { lines = lines, ran = ran, files = files, unmeasured = unmeasured,
+    partial = partial,
     percent = math.floor(1000 * ran / math.max(lines, 1)) / 10 }
 end
 
@@ -204,6 +216,9 @@ function coverage.text(summary)
   end
   local text = ("lines: %d of %d ran (%g%%)"):format(summary.ran, summary.lines,
     summary.percent)
+  if summary.partial then
+    text = ("%s, %d with an unmeasured branch"):format(text, summary.partial)
+  end
   if ranges[1] then
     text = text .. "; never: "
       .. table.concat(ranges, ", ", 1, math.min(#ranges, SHOWN_RANGES))

@@ -70,7 +70,7 @@ describe("a machine's warnings", function ()
     local code, out, err = folder:sim "s.lua --seeds 1..4 --jobs 2"
     assert.equal(0, code)
     assert.matches("commands: 20 applied, 4 refused, 8 with a Lua error\n"
-      .. "lines: 8 of 8 ran %(100%%%)\n"
+      .. "lines: 8 of 8 ran %(100%%%), 1 with an unmeasured branch\n"
       .. "4 seeds ran; failures: none; warnings: 2\n$", out)
     assert.matches("^warning: " .. ERROR .. " %(8 times%)\n  first: seed 1, "
       .. 'entry %d+, {"quote"}\nwarning: shop.lua:8: the command quote never'
@@ -125,7 +125,8 @@ describe("a machine's warnings", function ()
     assert.equal(0, code)
     assert.matches("warning: shop.lua:8: the command quote never succeeded: it"
       .. " was never called; add it to the generator, function S.commands\n"
-      .. "lines: 7 of 8 ran %(87.5%%%); never: shop.lua:8\n"
+      .. "lines: 7 of 8 ran %(87.5%%%), 1 with an unmeasured branch;"
+      .. " never: shop.lua:8\n"
       .. "shop.lua: nothing found, but not every handler was"
       .. " tested, after .*; warnings: 1\n$", out)
     code, out = folder:shell "luaraft lint shop.lua --commands 20 --strict"

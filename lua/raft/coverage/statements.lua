@@ -10,6 +10,7 @@ local statements = {}
 
 local NO_CODE = set_of "; :: break do repeat"
 local LOOPS = set_of "for while repeat ::"
+local BEGINS_BRANCH = set_of "then else do"
 local CLOSES_LOOPS = _VERSION >= "Lua 5.4"
 
 -- Returns whether some Lua may compile a statement to nothing of its own.
@@ -137,7 +138,15 @@ local function failing_blocks(syntax)
   return blocks
 end
 
---- Sets 'count' in those of syntax.spans that a test should run.
+-- Returns whether a statement is on the line of its condition or loop.
+local function shares_line(tokens, span)
+  local before = tokens[span.first - 2]
+  return before ~= nil and BEGINS_BRANCH[tokens[span.first - 1].kind]
+    and before.line == tokens[span.first].line
+end
+
+--- Sets 'count' and 'is_unmeasured' in those of syntax.spans that a test should
+--- run.
 ---@param syntax raft.syntax.Syntax
 ---@param hits table<integer, integer> by place
 function statements.count(syntax, hits)
@@ -151,6 +160,8 @@ function statements.count(syntax, hits)
       skipped_to = math.max(skipped_to, span.last)
     elseif span.first > skipped_to and not may_vanish(syntax.tokens, span) then
       span.count = count
+      span.is_unmeasured = not failing[span.block]
+        and shares_line(syntax.tokens, span)
     end
   end
 end

@@ -122,6 +122,29 @@ describe("the lines of a machine", function()
     assert.equal(31, check(open(SHAPES, { lines = true, sandbox = false }), 3))
   end)
 
+  it("are partial if a branch shares the line of its condition", function()
+    local machine = open [[
+      local M = {}
+      function M.new() return setmetatable({}, { __index = M }) end
+      function M:apply(n)
+        if n == 1 then self.a = 1 end
+        for i = 1, n - 9 do self.a = i end
+        if n == 3 then
+          self.a = 2
+        else self.a = 3
+        end
+        if n == 4 then
+          if n == 5 then self.a = 4 end
+        end
+      end
+      return M]]
+    machine:watch()
+    apply(machine, 3)
+    local text = coverage.text(coverage.summary(machine:lines()))
+    machine:close()
+    assert.matches("%%%), 2 with an unmeasured branch; never: .*:8, 11\n", text)
+  end)
+
   it("are the same in rewritten code", function()
     local source = SHAPES:gsub("coroutine.wrap", ";")
     assert.equal(31, check(open('require "raft.atomic" ' .. source), 3))

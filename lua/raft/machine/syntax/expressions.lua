@@ -50,6 +50,7 @@ local set_of = require("raft.support.list").set_of
 ---@field within raft.syntax.Function? nil: it is at the top of the file
 ---@field is_call boolean?
 ---@field count integer? for coverage/statements.lua
+---@field is_unmeasured boolean? the same: its line also runs without it
 
 ---@class raft.syntax.Function from its parameters to its 'end'
 ---@field first integer
