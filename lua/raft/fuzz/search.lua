@@ -57,6 +57,7 @@ local BACKSTOP_US = 40 * SECOND
 ---@field search_steps integer? a count of steps, replacing the default budget
 ---@field search_calls integer? the same, for the search of 1.5.0
 ---@field retypes boolean? see generate/retype.lua; also draws new names
+---@field tries_edges boolean? see search/guided.lua
 ---@field checks "all"|"cheap" "all" adds the comparisons and warnings of lint
 ---@field stops_at "error"|"invariant" "error" includes any other failure
 ---@field progress fun(text: string)?
@@ -72,6 +73,8 @@ local BACKSTOP_US = 40 * SECOND
 ---@field runner raft.fuzz.Runner closed; it has the last round and its failure
 ---@field remarks raft.fuzz.Failure[] the other failures, with their 'calls'
 ---@field succeeded table<string, table<string, integer>> by noun and name
+---@field refusals table<string, integer> by their code
+---@field invariants integer how many were checked
 ---@field line_hits raft.coverage.File[] after a pass with the cheap checks
 
 -- Returns a function that tells why the search must end, if it must.
@@ -80,6 +83,7 @@ local function new_limit(runner, start)
   local steps_max = given.search_calls or given.search_steps
   local is_default = not steps_max and not given.search
   local time_us = is_default and BACKSTOP_US or given.search
+  local work_max = WORK + (given.tries_edges and Guided.EDGES_SPAN or 0)
   return function(calls, is_stale)
     if calls % CLOCK_EVERY == 0 or is_default then
       spent = os.clock() - start
@@ -92,7 +96,7 @@ local function new_limit(runner, start)
       return "interrupt"
     elseif steps_max and calls >= steps_max then
       return "steps"
-    elseif is_default and runner.work >= WORK then
+    elseif is_default and runner.work >= work_max then
       return "work"
     elseif is_default and is_stale then
       return "stale"
@@ -240,6 +244,7 @@ function search.run(given, earlier)
     is_too_large = made.is_too_large or nil,
     interrupted = core.sim_interrupted() or nil },
     { runner = runner, remarks = self.remarks, succeeded = player.succeeded,
+      refusals = player.refusals, invariants = commands.invariants,
       line_hits = given.checks == "cheap" and not is_failed
         and count_lines(self) or {} }
 end

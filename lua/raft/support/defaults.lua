@@ -65,6 +65,9 @@ defaults.ROWS = {
     text = "A simulated follower can lose its disk, a minority's disks can"
       .. " lie, a clock can run at half or twice the speed, and a disk with"
       .. " `full = true` refuses the next write." },
+  { since = "1.9", rule = "tries_edges",
+    text = "The search also tries [edges](testing.md#edges), such as the"
+      .. " numbers in a machine's source." },
 
   { since = "1.6", doubt = "no_write",
     text = "No write succeeded." },

@@ -25,6 +25,7 @@ local subject = require "raft.machine.subject"
 ---@field text string source of the machine's file
 ---@field vocabulary table see lint_source.vocabulary
 ---@field handlers raft.fuzz.Handlers those of a service
+---@field invariants integer how many the machine has
 ---@field given integer how many requests the generator has got
 ---@field source raft.core.Machine? an instance that runs the machine's
 --- commands(random), if there is such a function
@@ -102,6 +103,7 @@ function Commands.new(name, options)
     description, problem = bare.describe(source)
   end
   self.handlers, self.problem = Handlers.new(description), problem
+  self.invariants = description and description.invariants or 0
   self.callers = description and description.callers
   self.unitless = description and description.unitless
   if description and description.closed then

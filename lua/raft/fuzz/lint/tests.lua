@@ -11,6 +11,7 @@
 -- the time limit ends the tests early.
 
 local core = require "raft.core"
+local defaults = require "raft.support.defaults"
 local findings = require "raft.fuzz.save.finding"
 local random = require "raft.support.random"
 local search = require "raft.fuzz.search"
@@ -199,7 +200,9 @@ function tests.run(runner, commands, seen)
     local searched
     seen.search, searched = search.run(tables.copy(given,
       { checks = "all", stops_at = "error", retypes = not given.search_calls
-        and (given.retypes or not given.defaults) }), runner)
+        and (given.retypes or not given.defaults),
+        tries_edges = not given.defaults
+          or defaults.get(given.defaults, "tries_edges") }), runner)
     has_succeeded = has_succeeded or searched.runner.has_succeeded
     finding = findings.shrunk(searched.runner, commands.handlers,
       { is_searched = true }) or finding

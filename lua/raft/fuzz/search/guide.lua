@@ -23,6 +23,7 @@ local work = require "raft.fuzz.run.work"
 ---@field gains table<integer, number> the rarity of what those have done
 ---@field drawn table? the latest command, with its 'arguments' and its 'case'
 ---@field depth integer how many steps of this sequence have changed the state
+---@field has_climbed boolean? the latest step has raised a counter or a size
 ---@field bytes integer of all states that were read
 ---@field is_unread boolean? this sequence's state is too large, or unreadable
 ---@field is_too_large boolean? the state exceeded BYTES_MAX within the first
@@ -157,7 +158,7 @@ end
 local function note_names(rows, step, drawn)
   local names = { step.caller }
   for _, arg in ipairs(drawn.arguments or {}) do
-    if arg.param and not arg.row then
+    if arg.param and not (arg.row or arg.is_literal) then
       table.insert(names, arg.holder[arg.key])
     end
   end
@@ -180,7 +181,7 @@ end
 function Guide:observe(step, ok, is_kept)
   local drawn, before = self.drawn or { name = 0, case = 0 }, self.rows.view
   local has_worked, gain = false, 0
-  self.drawn = nil
+  self.drawn, self.has_climbed = nil, false
   if self.is_unread or self.runner.failure then
     return
   elseif ok then
@@ -189,6 +190,7 @@ function Guide:observe(step, ok, is_kept)
     local found = features.of(before, self.rows.view, drawn.name)
     work.charge(self.runner, #found.pairs / PAIRS_PER_WORK)
     has_worked = found.effects[1] ~= nil
+    self.has_climbed = found.peaks[1] ~= nil
     self.depth = self.depth + (has_worked and 1 or 0)
     if is_kept and not self.is_unread and #self.runner.steps <= STEPS_MAX then
       gain = 1 / self.corpus:add(found, self.depth, function()

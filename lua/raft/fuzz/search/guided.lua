@@ -6,6 +6,7 @@
 -- with calls that suit that state (guide.lua). Some are random rounds
 -- (random.lua), whose long sequences reach large states.
 
+local Edges = require "raft.fuzz.search.edges"
 local Guide = require "raft.fuzz.search.guide"
 local Player = require "raft.fuzz.search.player"
 local memory = require "raft.fuzz.generate.memory"
@@ -19,12 +20,16 @@ local work = require "raft.fuzz.run.work"
 ---@field features_at integer the player's calls when 'features' last changed
 ---@field guide_at integer the same when the guide was made
 ---@field names_at integer? the same when new names were first drawn
+---@field edges raft.fuzz.Edges? once the search tries those
+---@field edges_end number? the work at which those have had their chance
 ---@field is_stale boolean? it has long found no new feature
 local Guided = {}
 Guided.__index = Guided
 
 --- So many steps take about as long as a thorough replay.
 Guided.REPLAY_EVERY = 500
+--- The work that edges get, unless the search has been short.
+Guided.EDGES_SPAN = 1000000
 
 local function mix(pauses)
   return Player.weighted { { "pause", pauses }, { "command", 27 - pauses },
@@ -48,16 +53,50 @@ local GUIDE_STEPS = 100000 -- then a new guide begins, which bounds the memory
 -- New names make calls collide less, so they wait until the search is stale, or
 -- near the end of its default budget. Then they begin each period of steps.
 local NAMES_WORK, NAMES_STEPS, NAMES_PERIOD = 8000000, 600, 10000
+-- Edges would take steps from the search for deep states. So they wait until a
+-- default search without them would end.
+local EDGES_WORK = 8500000
+local NEWS_SPAN = 300000 -- the work that they still get after a new feature
+local LATE_ODDS = 4 -- of a short round whose calls come just before timers
 
+-- If only some commands have succeeded, the state may yet teach the search the
+-- arguments of the others.
+local function is_learning(self)
+  local succeeded = self.player.succeeded.command
+  for _, handler in ipairs(self.own or self.player.commands.handlers.command) do
+    if not succeeded[handler.name] then
+      return next(succeeded) ~= nil
+    end
+  end
+  return false
+end
+
+-- Returns whether the search is busy with edges, which it then may not end.
+local function note_edges(self, has_news)
+  local spent = self.player.runner.work
+  if not self.edges and (self.is_stale or spent >= EDGES_WORK) then
+    self.edges = Edges.new(self.player)
+    self.edges_end = spent + math.min(spent / 2, Guided.EDGES_SPAN)
+  elseif not self.edges then
+    return false
+  elseif has_news or is_learning(self) then
+    self.edges_end = math.max(self.edges_end, spent + NEWS_SPAN)
+  end
+  self.guide.parameters.literals = self.edges.literals
+  return spent < self.edges_end
+end
+
+-- Returns whether a default search may end.
 local function note_progress(self, calls)
   local runner, parameters = self.player.runner, self.guide.parameters
-  if self.features ~= self.guide.corpus.features then
+  local has_news = self.features ~= self.guide.corpus.features
+  if has_news then
     self.features, self.features_at = self.guide.corpus.features, calls
   end
   self.is_too_large = self.guide.is_too_large
-  self.is_stale = not (self.is_too_large or runner.has_memory)
-    and calls - self.features_at
-      > STALE_STEPS + STALE_STEPS_PER_FEATURE * self.features
+  local is_guided = not (self.is_too_large or runner.has_memory)
+  self.is_stale = is_guided and calls - self.features_at
+    > STALE_STEPS + STALE_STEPS_PER_FEATURE * self.features
   if runner.options.retypes and (self.is_stale or runner.work >= NAMES_WORK)
   then
     self.names_at = self.names_at or calls
@@ -65,6 +104,12 @@ local function note_progress(self, calls)
   parameters.may_rename = self.names_at ~= nil
     and (calls - self.names_at) % NAMES_PERIOD < NAMES_STEPS
   self.is_stale = self.is_stale and not parameters.may_rename
+  if runner.options.tries_edges and note_edges(self, has_news) then
+    self.is_stale = false
+  elseif self.edges then
+    return is_guided
+  end
+  return self.is_stale
 end
 
 ---@param runner raft.fuzz.Runner
@@ -77,8 +122,7 @@ function Guided.new(runner, commands, limit)
     guide_at = 0, own = commands:own(), guide = Guide.new(runner, commands) },
     Guided)
   self.player = Player.new(runner, commands, function(calls)
-    note_progress(self, calls)
-    return limit(calls, self.is_stale)
+    return limit(calls, note_progress(self, calls))
   end)
   return self
 end
@@ -117,8 +161,16 @@ local function play_short(self)
     self.guide:observe(step, ok, commands.mix == self.own)
   end
   local kinds = commands:pick(MIXES)
+  local is_late = self.edges and commands.generator:number(LATE_ODDS) == 1
   while left > 0 and player:has_room() do
-    local ok = player:play(draw(self, player:draw_kind(kinds)), observe)
+    if is_late then
+      self.edges:maybe_wait(observe)
+    end
+    local step = draw(self, player:draw_kind(kinds))
+    local ok = player:play(step, observe)
+    if ok and self.edges and self.guide.has_climbed then
+      self.edges:maybe_repeat(step, observe)
+    end
     left = left - (ok and 1 or REFUSAL)
   end
 end

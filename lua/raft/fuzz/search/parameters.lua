@@ -15,6 +15,7 @@ local random = require "raft.support.random"
 ---@field param raft.fuzz.Parameter? what the search has learned about it
 ---@field row raft.fuzz.Row? the row of the state that its value comes from
 ---@field column raft.fuzz.Column? the value's column in that row
+---@field is_literal true? its value comes from the machine's source
 ---@field choice number? how the value was chosen; see raft.fuzz.Parameter
 
 ---@class raft.fuzz.Parameter
@@ -31,12 +32,14 @@ local random = require "raft.support.random"
 ---@field known table<string, raft.fuzz.Parameter> by the path of an argument
 ---@field bounds table<raft.fuzz.Parameter, integer> of this sequence
 ---@field may_rename boolean? calls go beyond the usual few names
+---@field literals raft.fuzz.Literals? once the search tries edges (guided.lua)
 local Parameters = {}
 Parameters.__index = Parameters
 
 local COUNTED, SAMPLE_ODDS = 200, 12 -- later successes are only sampled
 local SAME_NAME = 12 -- the weight of a column that is named like the parameter
 local NEIGHBOUR = 6 -- and of a column beside that of the previous argument
+local KEY = 16 -- and of keys, for a parameter that has long had no success
 local BOUND = 0.85
 -- The weight of a success with a random value. A borrowed one proves less,
 -- since it is always found in its column.
@@ -48,6 +51,8 @@ local BOUND_WEIGHTS = { several = { [4] = 2.5, [8] = 2.5 },
   single = { [5000] = 1.7, [1000000] = 1.7 } }
 local OTHER_BOUND_ODDS = 12
 local NEW_NAMES, OLD_NAME_ODDS = 999, 3
+local LITERAL_ODDS = 4
+local GUESS_MAX = 10001 -- a handler may loop as often as a number says
 
 ---@param rows raft.fuzz.Rows
 ---@param generator raft.support.Random
@@ -87,11 +92,13 @@ local function choose_column(self, arg, previous)
   local columns, present = self.rows.columns, self.rows.view.has
   local weights, sum, ends = arg.param.weights, 0, {}
   local near = previous and previous.column.kind
+  local is_stuck = self.literals and arg.param.successes == 0
   for at = 1, #columns do
     local column = columns[at]
     if present[column] then
       sum = sum + (weights[column] or weight_of(arg, column))
         * (column.kind == near and NEIGHBOUR or 1)
+        * (is_stuck and column.is_key and KEY or 1)
     end
     ends[at] = sum
   end
@@ -204,6 +211,24 @@ local function rename(self, arg)
   end
 end
 
+-- Only a word that is compared with this parameter is meant for it. Any other
+-- may be a status, which a machine need not expect as a name.
+local function take_literal(self, arg)
+  local list = self.literals.limits
+  if type(arg.holder[arg.key]) == "string" then
+    list = self.literals.words[arg.name] or {}
+  end
+  if list[1] and not (arg.wanted.from or arg.wanted.examples)
+     and self.random:number(LITERAL_ODDS) == 1 then
+    local value = list[self.random:number(#list)]
+    if fits(arg, value)
+       and (arg.wanted.kind or type(value) == "string" or value <= GUESS_MAX)
+    then
+      arg.holder[arg.key], arg.is_literal, arg.choice = value, true, nil
+    end
+  end
+end
+
 --- Returns a call like this one, whose bound arguments mostly suit the state.
 ---@param handler raft.machine.Handler
 ---@param sample table a valid call
@@ -242,6 +267,8 @@ function Parameters:fill(handler, sample)
       end
       if self.may_rename and not arg.row and rename(self, arg) then
         has_new_name = true
+      elseif self.literals and not arg.row then
+        take_literal(self, arg)
       end
     elseif wanted.choices and arg.holder == call then
       case = case + self.rows.hashes[call[arg.key]]

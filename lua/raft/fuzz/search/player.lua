@@ -5,6 +5,7 @@
 --
 -- The frozen search (random.lua) uses this file, so its draws must not change.
 
+local refusal = require "raft.support.refusal"
 local work = require "raft.fuzz.run.work"
 
 ---@class raft.fuzz.Drawn
@@ -22,6 +23,7 @@ local work = require "raft.fuzz.run.work"
 ---@field rounds integer every second one queries the guards that refuse
 ---@field calls integer
 ---@field succeeded table<string, table<string, integer>> by noun and name
+---@field refusals table<string, integer> by their code
 ---@field limit fun(calls: integer): string? is called after each step
 ---@field ended string? what 'limit' has returned
 local Player = {}
@@ -33,7 +35,8 @@ Player.STEPS_MAX = 400
 local SECOND = 1000000
 local PAUSES = { 1000, SECOND, SECOND, 60 * SECOND, 3600 * SECOND,
   86400 * SECOND }
-local PAUSE_MAX = 50 * 86400 * SECOND -- STEPS_MAX of them fit raft.unit's clock
+--- The longest pause. STEPS_MAX of them fit raft.unit's clock.
+Player.PAUSE_MAX = 50 * 86400 * SECOND
 
 ---@param runner raft.fuzz.Runner
 ---@param commands raft.fuzz.Commands
@@ -41,7 +44,7 @@ local PAUSE_MAX = 50 * 86400 * SECOND -- STEPS_MAX of them fit raft.unit's clock
 ---@return raft.fuzz.Player
 function Player.new(runner, commands, limit)
   return setmetatable({ runner = runner, commands = commands, limit = limit,
-    calls = 0, rounds = 0,
+    calls = 0, rounds = 0, refusals = {},
     succeeded = { command = {}, question = {}, timer = {} } }, Player)
 end
 
@@ -110,7 +113,7 @@ function Player:pause_step(mix, from_entry)
   elseif kind == "past_timer" then
     us = runner:until_tick()
   end
-  local step = runner:step("advance", math.min(us, PAUSE_MAX))
+  local step = runner:step("advance", math.min(us, Player.PAUSE_MAX))
   step.from_entry = from_entry
   return step
 end
@@ -227,6 +230,11 @@ function Player:play(step, observe)
     note_success(self, step, answer, 1)
   elseif ok and step.verb == "query" then
     reach(self, "question", step.value, 1)
+  elseif not ok then
+    local _, code = refusal.of_service(answer, "apply_failed")
+    if code then
+      self.refusals[code] = (self.refusals[code] or 0) + 1
+    end
   end
   if observe and step.verb ~= "query" then
     observe(step, ok)

@@ -85,6 +85,8 @@ function sim_search.here(subject, given, seed, progress)
     seed = seed, search = given.search, search_steps = given.search_steps,
     checks = "cheap", stops_at = is_strict(given) and "error" or "invariant",
     retypes = not given.defaults or defaults.get(given.defaults, "retypes"),
+    tries_edges = not given.defaults
+      or defaults.get(given.defaults, "tries_edges"),
     progress = progress }
   local result, searched = require("raft.fuzz.search").run(options)
   local report, runner = tables.copy(result, searched), searched.runner
@@ -131,6 +133,8 @@ local function add_report(total, report)
   sum.too_large = sum.too_large or report.is_too_large
   totals.sum(sum.handlers, report.succeeded.command)
   totals.sum(sum.timers, report.succeeded.timer)
+  totals.sum(sum.refusals, report.refusals)
+  sum.invariants = report.invariants
   coverage.add(total.line_hits, report.line_hits)
   for _, note in ipairs(total.notes) do
     local names = report.succeeded[note.noun] or {}
@@ -178,7 +182,7 @@ function sim_search.run(subject, total, given, show)
     seed = given.search_seed + (given.shard and given.shard.number - 1 or 0)
   end
   total.search = { seed = seed, calls = 0, handlers = core.map {},
-    timers = core.map {} }
+    timers = core.map {}, refusals = core.map {}, invariants = 0 }
   total.found = {}
   for name in pairs(total.driven and total.driven.handlers or {}) do
     total.search.handlers[name] = 0

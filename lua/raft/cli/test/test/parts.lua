@@ -8,6 +8,7 @@ local project = require "raft.cli.test.test.project"
 local seed_ranges = require "raft.cli.test.sim.seeds"
 local tools = require "raft.cli.test.test.tools"
 local untested = require "raft.cli.test.test.untested"
+local worth = require "raft.cli.test.test.worth"
 
 local parts = {}
 
@@ -163,7 +164,7 @@ local function has_each_handler_succeeded(lint, sim)
 end
 
 local function search_case(sim)
-  local search, lines = sim.result.search, sim.result.coverage
+  local search = sim.result.search
   if not search then
     return { verdict = "skipped", text = sim.verdict == "skipped" and sim.text
       or "the seeds did not pass" }
@@ -175,8 +176,7 @@ local function search_case(sim)
   if succeeded == 0 and sim.verdict ~= "passed" then
     return { verdict = "inconclusive", text = "no command succeeded" }
   end
-  return { verdict = "passed", text = ("%d calls; %d of %d lines ran"):format(
-    search.calls, lines.ran, lines.lines) }
+  return worth.case(sim.result)
 end
 
 --- Judges a machine by both of its tests, and keeps its failure.

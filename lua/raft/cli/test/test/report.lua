@@ -51,7 +51,7 @@ function report.part(cases, verdict, is_verbose)
       table.insert(lines, ("  %s: %s\n"):format(case.verdict, label(case)))
     end
     if not is_problem(case) then
-      table.insert(lines, indented(remarks(case)))
+      table.insert(lines, indented(remarks(case) .. (case.advice or "")))
     elseif is_verbose then
       table.insert(lines, indented(case.output or ""))
     end

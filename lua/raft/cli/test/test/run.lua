@@ -156,7 +156,7 @@ local function json_cases(cases)
   for at, case in ipairs(cases) do
     list[at] = { part = case.part, file = case.file, verdict = case.verdict,
       text = case.text, output = case.output, saved = case.saved,
-      files = case.files }
+      files = case.files, worth = case.worth }
   end
   return list
 end

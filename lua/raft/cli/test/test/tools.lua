@@ -33,6 +33,8 @@ local tools = {}
 ---@field files string[]? the specs of which a test ran
 ---@field command string? would test a file that was skipped
 ---@field is_no_test boolean? the file is a script or a module
+---@field worth raft.cli.test.Worth? of a search that has passed
+---@field advice string? lines that say how to make that worth more
 ---@field us integer? how long it took
 
 -- The configuration of busted runs luaraft. Debian's busted starts under

@@ -1,0 +1,111 @@
+-- SPDX-License-Identifier: MIT
+--
+-- worth.lua - says what the pass of a machine is worth. It changes no verdict.
+
+local input = require "raft.support.input"
+local literals = require "raft.fuzz.static.literals"
+local ordered = require "raft.ordered"
+
+local worth = {}
+
+local RARE = 10 -- fewer successes have hardly tested a command
+local SHOWN = 3 -- items of a list
+
+---@class raft.cli.test.Worth
+---@field invariants integer how many were checked
+---@field guessed boolean the calls were guessed
+---@field rare_commands { name: string, succeeded: integer }[]
+---@field missed_refusals { code: string, file: string, line: integer }[]
+
+local function rare_commands(search, driven)
+  local list = {}
+  for name, count in ordered.pairs(search.handlers) do
+    count = count + (driven.handlers[name] or 0)
+    if count < RARE then
+      table.insert(list, { name = name, succeeded = count })
+    end
+  end
+  return list
+end
+
+-- Tests try to make valid calls, so they need not reach the code "invalid".
+local function missed_refusals(result)
+  local list, is_listed = {}, { invalid = true }
+  for _, file in ipairs((result.coverage or {}).files or {}) do
+    for _, one in ipairs(literals.refusals(input.read(file.path) or "")) do
+      if not (result.search.refusals[one.code] or is_listed[one.code]) then
+        is_listed[one.code], one.file = true, file.path
+        table.insert(list, one)
+      end
+    end
+  end
+  return list
+end
+
+local function listed(items, show)
+  local texts = {}
+  for at = 1, math.min(#items, SHOWN) do
+    texts[at] = show(items[at])
+  end
+  return table.concat(texts, ", ")
+    .. (#items > SHOWN and (" and %d more"):format(#items - SHOWN) or "")
+end
+
+local function first_line(known, result)
+  local text = ("%d calls; %d invariant%s"):format(result.search.calls,
+    known.invariants, known.invariants == 1 and "" or "s")
+  local lines = result.coverage
+  if not lines then
+    return text
+  end
+  text = ("%s; %d of %d lines ran"):format(text, lines.ran, lines.lines)
+  if lines.partial then
+    return ("%s, %d with an unmeasured branch"):format(text, lines.partial)
+  end
+  return text
+end
+
+local function basis_line(known)
+  local parts = {}
+  if known.invariants == 0 then
+    table.insert(parts, "no invariant was checked: add a service.invariant")
+  end
+  if known.guessed then
+    table.insert(parts, "the calls were guessed: declare their arguments, or"
+      .. " write commands(random)")
+  end
+  return parts[1] and table.concat(parts, "; ")
+end
+
+local function gaps_line(known)
+  local parts = {}
+  if known.rare_commands[1] then
+    table.insert(parts, "few successes: " .. listed(known.rare_commands,
+      function(one) return ("%s %d"):format(one.name, one.succeeded) end))
+  end
+  if known.missed_refusals[1] then
+    table.insert(parts, "refusals that the search never got: "
+      .. listed(known.missed_refusals, function(one)
+        return ("%s (%s:%d)"):format(one.code, one.file, one.line)
+      end))
+  end
+  return parts[1] and table.concat(parts, "; ")
+    .. "; cover that in a spec, or try --time 1min"
+end
+
+--- Returns the case of a search that has passed.
+---@param result table the JSON of luaraft sim
+---@return raft.cli.test.Case
+function worth.case(result)
+  local driven = result.driven or { handlers = {} } -- if no seed had time
+  local known = { invariants = result.search.invariants,
+    guessed = driven.is_guessed == true,
+    rare_commands = rare_commands(result.search, driven),
+    missed_refusals = missed_refusals(result) }
+  local advice = { basis_line(known) }
+  advice[#advice + 1] = gaps_line(known)
+  return { verdict = "passed", text = first_line(known, result), worth = known,
+    advice = table.concat(advice, "\n") }
+end
+
+return worth
