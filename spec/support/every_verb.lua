@@ -107,6 +107,7 @@ end)
 
 script("devices", {}, function(cluster, write, _, follower)
   cluster:disk(follower, { slow = false }) -- idle_undo
+  cluster:disk(follower, {}) -- idle_step
   cluster:clock(follower, { drift = false }) -- idle_undo
   cluster:clock(follower, { drift = "3%", skew = "1s", jump = "-1s" })
   cluster:disk(follower, { slow = "20ms" })

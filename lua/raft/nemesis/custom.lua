@@ -57,7 +57,7 @@ local function perform(cluster, run, o, id, length_us)
   run.acting = cluster:spawn(function()
     if cluster:is_running() then
       has_acted = true
-      local ok, message = o.act(cluster, id)
+      local ok, message = user_line.call(o.act, cluster, id)
       run.failure = false
       if ok == false or ok == nil and message then
         run.failure = printable.line(tostring(message or ok))
@@ -69,7 +69,7 @@ local function perform(cluster, run, o, id, length_us)
   end)
   run.acting:wait()
   if has_acted and o.heal then
-    o.heal(cluster, id)
+    user_line.call(o.heal, cluster, id)
   end
 end
 

@@ -157,6 +157,7 @@ function Cluster:set_members(voters, learners, given)
   local sorted_voters, votes
   local sorted_learners, learns = {}, {}
   request.first, sorted_voters, votes = ids_of(self, voters)
+  self.steps.current.target = table.concat(sorted_voters, " ")
   if learners and not (type(learners) == "table" and next(learners) == nil) then
     request.second, sorted_learners, learns = ids_of(self, learners)
   end

@@ -23,7 +23,7 @@ local REFUSED = " refused" -- no other call dispels a doubt with such a key
 ---@field name string? the verb, with the option if it has several
 ---@field place string? "file.lua:12: "; nil: luaraft has made the call
 ---@field label string? its name in the summary, until it is counted there
----@field target string? its first argument
+---@field target string? the members that it aims at
 ---@field processes string? their states before the step
 ---@field is_at_once boolean? the method must not wait for its outcome
 ---@field is_missed boolean? whether steps.miss was called
@@ -35,6 +35,7 @@ local REFUSED = " refused" -- no other call dispels a doubt with such a key
 --- the steps whose effect may still come
 ---@field missed Doubt[] in the order of their first calls
 ---@field refused table<string, Doubt> by line and arguments
+---@field waiting table<string, Step> the calls that have not returned, by line
 ---@field struck table<string, true> the keys of the lines that had an effect
 ---@field counts table<string, integer> effective steps, by label
 ---@field current Step? see steps.take
@@ -42,7 +43,7 @@ local REFUSED = " refused" -- no other call dispels a doubt with such a key
 ---@return ScriptSteps
 function steps.new()
   return { on = {}, pending = {}, missed = {}, refused = {}, struck = {},
-    counts = {} }
+    counts = {}, waiting = {} }
 end
 
 -- ---- outcomes --------------------------------------------------------------
@@ -118,7 +119,9 @@ local function begin(cluster, step, kind, from, to)
     return steps.strike(cluster, step)
   end
   steps.miss(cluster, step, "idle_step", "met nothing: " .. row.missed)
-  steps.expect(cluster, step, function() return hits() > on.hits end, key)
+  steps.expect(cluster, step, function() -- unless a later step has replaced it
+    return (own.on[key] or on) == on and hits() > on.hits
+  end, key)
 end
 
 local function finish(cluster, step, key, is_whole)
@@ -202,8 +205,11 @@ local function of_options(cluster, step, row, id, given)
   else
     arguments.check_id(cluster, "cluster:" .. row.name, id)
   end
+  if type(given) ~= "table" or next(given) == nil then
+    return steps.miss(cluster, step, "idle_step", "names no fault")
+  end
   for option, kind in ordered.pairs(row.effect.options) do
-    if type(given) == "table" and given[option] ~= nil then
+    if given[option] ~= nil then
       set(cluster, { name = ("%s { %s }"):format(step.name, option),
         place = step.place, label = faults.LASTING[kind].label }, kind, id, 0,
         given[option])
@@ -262,6 +268,7 @@ end
 local function judge(cluster, step, row, ...)
   local effect = row.effect
   if effect.result then
+    cluster.steps.waiting[(step.place or "") .. step.name] = nil
     of_results(cluster, step, row, ...)
   elseif effect.ends then
     steps.end_all(cluster, effect.ends, step)
@@ -284,13 +291,15 @@ function steps.take(cluster, step, verb, method, ...)
   local row, first = faults.row(verb), ...
   check_pending(cluster)
   step.name, step.label = step.name or ("cluster:" .. verb), row.effect.label
-  step.target = type(first) == "table" and "" or " " .. tostring(first)
+  step.target = tostring(first)
   if row.effect.link then -- before the method, which may strike at once
     of_links(cluster, step, row, ...)
   elseif row.effect.options then
     of_options(cluster, step, row, ...)
   elseif step.place and row.effect.process then
     step.processes = processes_of(cluster)
+  elseif step.place and row.effect.result then
+    cluster.steps.waiting[step.place .. step.name] = step
   end
   cluster.steps.current = step
   return judge(cluster, step, row, method(cluster, ...))
@@ -318,6 +327,9 @@ end
 ---@param has_workload boolean
 function steps.examine(cluster, has_workload)
   local own, list, is_named = cluster.steps, {}, {}
+  for _, step in ordered.pairs(own.waiting) do
+    steps.miss(cluster, step, "refused_step", "has never returned")
+  end
   for _, doubt in ordered.pairs(has_workload and {} or own.refused) do
     table.insert(list, doubt)
     is_named[doubt.key] = true

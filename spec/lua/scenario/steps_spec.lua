@@ -17,6 +17,13 @@ local function run(script, options, seed)
   return result
 end
 
+local function run_beside_workload(fault)
+  fault.name, fault.every = "own", "1s"
+  return raft.scenario { defaults = "1.9", duration = "3s",
+    workload = raft.workload.register {}, nemesis = raft.nemesis.custom(fault),
+  }:run()
+end
+
 local function texts_of(doubted)
   local texts = {}
   for i, doubt in ipairs(doubts.list(doubted)) do
@@ -163,6 +170,31 @@ describe("a step without an effect", function()
     end)))
   end)
 
+  it("is not forgiven by a later fault that replaces it", function()
+    assert.matches("^idle_step cluster:disk [^\n]*$", texts_of(run(function(c)
+      local leader = c:await_leader()
+      c:disk(leader, { slow = "1s" })
+      c:disk(leader, { slow = "1ms" })
+      c:client():propose { "set", "x", 1 }
+    end)))
+  end)
+
+  it("is found in a tail call", function()
+    assert.matches("^refused_step cluster:snapshot", texts_of(run(function(c)
+      c:kill(1)
+      c:wait_until(function() return c:snapshot(1) end, "10ms")
+    end)))
+    assert.matches("^idle_step cluster:restart.*\nidle_undo cluster:resume",
+      texts_of(run_beside_workload {
+        act = function(cluster, id) return cluster:restart(id) end,
+        heal = function(cluster, id) return cluster:resume(id) end }))
+  end)
+
+  it("is found if it still waits when the workload ends", function()
+    assert.matches("cluster:transfer has never returned",
+      run_beside_workload { act = transfer_to_dead }.unknown)
+  end)
+
   it("is found in a schedule that a user has written", function()
     local result = raft.scenario { defaults = "1.9", duration = "2s",
       workload = raft.workload.register {}, nemesis = raft.nemesis.schedule {
@@ -200,15 +232,28 @@ describe("a refused step", function()
       snapshots(1, 2))
   end)
 
+  it("is not forgiven by a change to other voters", function()
+    local function changes(...)
+      local lists = { ... }
+      return texts_of(run(function(cluster)
+        cluster:kill(cluster:members())
+        for _, voters in ipairs(lists) do
+          cluster:set_members(voters, nil, { timeout = "5s" })
+          cluster:heal_all()
+        end
+      end))
+    end
+    assert.equal("", changes({ 1, 2 }, { 2, 1 }))
+    assert.matches("^refused_step cluster:set_m", changes({ 1, 3 }, { 1, 2 }))
+  end)
+
   it("is forgiven by any success beside a workload", function()
-    local result = raft.scenario { defaults = "1.9", duration = "3s",
-      workload = raft.workload.register {}, nemesis = raft.nemesis.custom {
-        name = "both", every = "1s", act = function(cluster)
-          cluster:kill(1)
-          for id = 1, 2 do
-            cluster:snapshot(id)
-          end
-        end } }:run()
+    local result = run_beside_workload { act = function(cluster)
+      cluster:kill(1)
+      for id = 1, 2 do
+        cluster:snapshot(id)
+      end
+    end }
     assert.is_true(result.ok, tostring(result))
   end)
 end)

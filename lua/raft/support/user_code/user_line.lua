@@ -44,14 +44,23 @@ function user_line.place(thread)
   end
 end
 
+--- Calls a user's function, and returns its first two results. If that ends in
+--- a tail call, this frame tells user_line.caller that user code has made it.
+---@param fn function
+---@return any, any
+function user_line.call(fn, ...)
+  local first, second = fn(...)
+  return first, second
+end
+
 --- Returns the line that has called the running function, if that is user code.
 ---@param fallback string if a tail call has left no caller on the stack
 ---@return string? place
 function user_line.caller(fallback)
   for level = 3, LEVELS do
-    local info = getinfo(level, "Sl")
-    if not info then
-      return fallback
+    local info = getinfo(level, "Slf")
+    if not info or info.func == user_line.call then
+      return user_line.place() or fallback
     elseif info.currentline > 0 then
       return not is_ours(info)
         and ("%s:%d: "):format(info.short_src, info.currentline) or nil
