@@ -64,7 +64,7 @@ script("links", {}, function(cluster, write, leader, follower, client)
   cluster:join(leader, follower) -- idle_undo
   cluster:slow_link(leader, follower, false) -- idle_undo
   cluster:cut(leader, leader) -- idle_step
-  cluster:reset(leader, "clients")
+  cluster:reset("clients", leader)
   cluster:reset(leader, follower)
   write()
   cluster:slow_link(leader, follower, "20ms")
@@ -76,6 +76,11 @@ script("links", {}, function(cluster, write, leader, follower, client)
   cluster:mend(leader, follower)
   cluster:mend(leader, follower)
   cluster:mend(leader, follower) -- idle_undo
+  cluster:cut("clients", leader)
+  cluster:cut("clients", leader)
+  cluster:client(leader, { only = true, timeout = "500ms" }):try("query", {})
+  cluster:heal()
+  cluster:mend("clients", leader) -- idle_undo
   cluster:partition(follower, cluster:others(follower))
   client:propose { "set", "y", 1 }
   cluster:sleep "500ms"
@@ -154,14 +159,18 @@ function(cluster, write, leader, follower, client)
 end)
 
 script("losses", { sim_options = { set_back = 1 } },
-function(cluster, write, leader, follower)
+function(cluster, write, leader, follower, client)
   assert(cluster:wait_until(function() return cluster:wipe(follower) end))
   assert(not cluster:wipe(leader)) -- refused_step
   assert(not cluster:rot(leader)) -- refused_step
   assert(not cluster:set_back(leader)) -- refused_step
+  cluster:disk(follower, { full = "0KiB" }) -- idle_step
   cluster:disk(leader, { full = true })
   assert(not cluster:client():try("propose", { "set", "x", 0 }))
   cluster:disk(leader, { full = false })
+  assert(cluster:wait_until(function() -- the leader notices that a little later
+    return client:try("propose", { "set", "x", 0 })
+  end))
   write()
 end)
 

@@ -125,6 +125,8 @@ describe("a step without an effect", function()
     local result = run(idle, { defaults = "1.8" })
     assert.is_true(result.ok)
     assert.matches("^idle_step cluster:kill", texts_of(result))
+    assert.equal("", texts_of(run(function(cluster) cluster:start(1) end,
+      { defaults = "1.8" })))
   end)
 
   it("is only a remark if it undoes nothing", function()
@@ -302,6 +304,21 @@ describe("a request to the leader", function()
       end).unknown)
   end)
 
+  it("is not repeated if it is invalid", function()
+    assert.matches("set_members was refused: ids are never used again",
+      run(function(cluster)
+        assert.is_true(remove_follower(cluster))
+        cluster:set_members(cluster:members())
+      end).unknown)
+  end)
+
+  it("waits with earlier defaults too, if it has options", function()
+    assert.equal("", texts_of(run(function(cluster)
+      assert.is_true(remove_follower(cluster, { wait = true }))
+      assert.equal(2, #cluster:status(cluster:leader()).voters)
+    end, { defaults = "1.8" })))
+  end)
+
   it("is sent once with earlier defaults, and gets a remark", function()
     local function remarks(script)
       local result = run(function(cluster)
@@ -328,6 +345,31 @@ describe("a request to the leader", function()
       raft.nemesis.membership { kind = "replace" }:once(cluster)
       assert.equal(began, cluster:now())
     end, { sim_options = { spares = 1 } }).orders)
+  end)
+end)
+
+describe("a snapshot that the script does not wait for", function()
+  it("is named if its member never catches up", function()
+    local function remarks(is_cut_off)
+      return texts_of(run(function(cluster)
+        if is_cut_off then
+          cluster:partition(1, { 2, 3 })
+        end
+        cluster:snapshot(1, { wait = false })
+        cluster:sleep "11s"
+      end))
+    end
+    assert.equal("", remarks(false))
+    assert.matches("^refused_step cluster:snapshot was dropped", remarks(true))
+  end)
+
+  it("is what a built-in nemesis takes", function()
+    run(function(cluster)
+      cluster:client():propose { "set", "x", 1 }
+      local began = cluster:now()
+      raft.nemesis.snapshot {}:once(cluster)
+      assert.equal(began, cluster:now())
+    end)
   end)
 end)
 
