@@ -35,7 +35,7 @@ local REFUSED = " refused" -- no other call dispels a doubt with such a key
 --- the steps whose effect may still come
 ---@field missed Doubt[] in the order of their first calls
 ---@field refused table<string, Doubt> by line and arguments
----@field waiting table<string, Step> the calls that have not returned, by line
+---@field begun table<string, Step> the steps that may wait, by line
 ---@field struck table<string, true> the keys of the lines that had an effect
 ---@field counts table<string, integer> effective steps, by label
 ---@field current Step? see steps.take
@@ -43,7 +43,7 @@ local REFUSED = " refused" -- no other call dispels a doubt with such a key
 ---@return ScriptSteps
 function steps.new()
   return { on = {}, pending = {}, missed = {}, refused = {}, struck = {},
-    counts = {}, waiting = {} }
+    counts = {}, begun = {} }
 end
 
 -- ---- outcomes --------------------------------------------------------------
@@ -268,7 +268,6 @@ end
 local function judge(cluster, step, row, ...)
   local effect = row.effect
   if effect.result then
-    cluster.steps.waiting[(step.place or "") .. step.name] = nil
     of_results(cluster, step, row, ...)
   elseif effect.ends then
     steps.end_all(cluster, effect.ends, step)
@@ -299,7 +298,7 @@ function steps.take(cluster, step, verb, method, ...)
   elseif step.place and row.effect.process then
     step.processes = processes_of(cluster)
   elseif step.place and row.effect.result then
-    cluster.steps.waiting[step.place .. step.name] = step
+    cluster.steps.begun[step.place .. step.name] = step
   end
   cluster.steps.current = step
   return judge(cluster, step, row, method(cluster, ...))
@@ -327,7 +326,7 @@ end
 ---@param has_workload boolean
 function steps.examine(cluster, has_workload)
   local own, list, is_named = cluster.steps, {}, {}
-  for _, step in ordered.pairs(own.waiting) do
+  for _, step in ordered.pairs(own.begun) do -- any other outcome prevails
     steps.miss(cluster, step, "refused_step", "has never returned")
   end
   for _, doubt in ordered.pairs(has_workload and {} or own.refused) do

@@ -373,6 +373,17 @@ describe("a snapshot that the script does not wait for", function()
   end)
 end)
 
+describe("the counts of steps", function()
+  it("leave out a fault that the simulator counts itself", function()
+    local result = run(function(cluster)
+      cluster:network { duplicate = "50%" }
+      cluster:client():propose { "set", "x", 1 }
+    end)
+    assert.is_true(result.duplicated > 0)
+    assert.same({}, result.step_counts)
+  end)
+end)
+
 describe("luaraft sim", function()
   it("lists each fault that struck, and doubts over all workers", function()
     local command = sim_command.open()

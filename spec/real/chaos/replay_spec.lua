@@ -43,6 +43,16 @@ return raft.scenario { members = 1, duration = "1s", concurrency = 1,
     assert.equal("", (runs:left()))
   end)
 
+  it("saves a request for which the nemesis has waited", function()
+    local code, said = runs:run(runs:scenario("moved", [[
+return raft.scenario { defaults = "1.9", duration = "20s",
+  workload = raft.workload.register {},
+  nemesis = { run = function(_, cluster) assert(not cluster:transfer()) end } }
+]]))
+    assert.equal(1, code, said)
+    assert.matches('"transfer" }', runs:read "moved-1-chaos/replay.lua")
+  end)
+
   it("reports a failure whose shrinking is interrupted", function()
     local pid = runs:start(runs:scenario("fails", [[
 return raft.scenario { members = 1, duration = "100ms",
