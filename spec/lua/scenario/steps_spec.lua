@@ -17,6 +17,13 @@ local function run(script, options, seed)
   return result
 end
 
+local function run_beside_workload(fault)
+  fault.name, fault.every = "own", "1s"
+  return raft.scenario { defaults = "1.9", duration = "3s",
+    workload = raft.workload.register {}, nemesis = raft.nemesis.custom(fault),
+  }:run()
+end
+
 local function texts_of(doubted)
   local texts = {}
   for i, doubt in ipairs(doubts.list(doubted)) do
@@ -118,6 +125,8 @@ describe("a step without an effect", function()
     local result = run(idle, { defaults = "1.8" })
     assert.is_true(result.ok)
     assert.matches("^idle_step cluster:kill", texts_of(result))
+    assert.equal("", texts_of(run(function(cluster) cluster:start(1) end,
+      { defaults = "1.8" })))
   end)
 
   it("is only a remark if it undoes nothing", function()
@@ -163,6 +172,31 @@ describe("a step without an effect", function()
     end)))
   end)
 
+  it("is not forgiven by a later fault that replaces it", function()
+    assert.matches("^idle_step cluster:disk [^\n]*$", texts_of(run(function(c)
+      local leader = c:await_leader()
+      c:disk(leader, { slow = "1s" })
+      c:disk(leader, { slow = "1ms" })
+      c:client():propose { "set", "x", 1 }
+    end)))
+  end)
+
+  it("is found in a tail call", function()
+    assert.matches("^refused_step cluster:snapshot", texts_of(run(function(c)
+      c:kill(1)
+      c:wait_until(function() return c:snapshot(1) end, "10ms")
+    end)))
+    assert.matches("^idle_step cluster:restart.*\nidle_undo cluster:resume",
+      texts_of(run_beside_workload {
+        act = function(cluster, id) return cluster:restart(id) end,
+        heal = function(cluster, id) return cluster:resume(id) end }))
+  end)
+
+  it("is found if it still waits when the workload ends", function()
+    assert.matches("cluster:transfer has never returned",
+      run_beside_workload { act = transfer_to_dead }.unknown)
+  end)
+
   it("is found in a schedule that a user has written", function()
     local result = raft.scenario { defaults = "1.9", duration = "2s",
       workload = raft.workload.register {}, nemesis = raft.nemesis.schedule {
@@ -200,15 +234,28 @@ describe("a refused step", function()
       snapshots(1, 2))
   end)
 
+  it("is not forgiven by a change to other voters", function()
+    local function changes(...)
+      local lists = { ... }
+      return texts_of(run(function(cluster)
+        cluster:kill(cluster:members())
+        for _, voters in ipairs(lists) do
+          cluster:set_members(voters, nil, { timeout = "5s" })
+          cluster:heal_all()
+        end
+      end))
+    end
+    assert.equal("", changes({ 1, 2 }, { 2, 1 }))
+    assert.matches("^refused_step cluster:set_m", changes({ 1, 3 }, { 1, 2 }))
+  end)
+
   it("is forgiven by any success beside a workload", function()
-    local result = raft.scenario { defaults = "1.9", duration = "3s",
-      workload = raft.workload.register {}, nemesis = raft.nemesis.custom {
-        name = "both", every = "1s", act = function(cluster)
-          cluster:kill(1)
-          for id = 1, 2 do
-            cluster:snapshot(id)
-          end
-        end } }:run()
+    local result = run_beside_workload { act = function(cluster)
+      cluster:kill(1)
+      for id = 1, 2 do
+        cluster:snapshot(id)
+      end
+    end }
     assert.is_true(result.ok, tostring(result))
   end)
 end)
@@ -257,6 +304,21 @@ describe("a request to the leader", function()
       end).unknown)
   end)
 
+  it("is not repeated if it is invalid", function()
+    assert.matches("set_members was refused: ids are never used again",
+      run(function(cluster)
+        assert.is_true(remove_follower(cluster))
+        cluster:set_members(cluster:members())
+      end).unknown)
+  end)
+
+  it("waits with earlier defaults too, if it has options", function()
+    assert.equal("", texts_of(run(function(cluster)
+      assert.is_true(remove_follower(cluster, { wait = true }))
+      assert.equal(2, #cluster:status(cluster:leader()).voters)
+    end, { defaults = "1.8" })))
+  end)
+
   it("is sent once with earlier defaults, and gets a remark", function()
     local function remarks(script)
       local result = run(function(cluster)
@@ -283,6 +345,42 @@ describe("a request to the leader", function()
       raft.nemesis.membership { kind = "replace" }:once(cluster)
       assert.equal(began, cluster:now())
     end, { sim_options = { spares = 1 } }).orders)
+  end)
+end)
+
+describe("a snapshot that the script does not wait for", function()
+  it("is named if its member never catches up", function()
+    local function remarks(is_cut_off)
+      return texts_of(run(function(cluster)
+        if is_cut_off then
+          cluster:partition(1, { 2, 3 })
+        end
+        cluster:snapshot(1, { wait = false })
+        cluster:sleep "11s"
+      end))
+    end
+    assert.equal("", remarks(false))
+    assert.matches("^refused_step cluster:snapshot was dropped", remarks(true))
+  end)
+
+  it("is what a built-in nemesis takes", function()
+    run(function(cluster)
+      cluster:client():propose { "set", "x", 1 }
+      local began = cluster:now()
+      raft.nemesis.snapshot {}:once(cluster)
+      assert.equal(began, cluster:now())
+    end)
+  end)
+end)
+
+describe("the counts of steps", function()
+  it("leave out a fault that the simulator counts itself", function()
+    local result = run(function(cluster)
+      cluster:network { duplicate = "50%" }
+      cluster:client():propose { "set", "x", 1 }
+    end)
+    assert.is_true(result.duplicated > 0)
+    assert.same({}, result.step_counts)
   end)
 end)
 
