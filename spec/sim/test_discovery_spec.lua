@@ -55,6 +55,26 @@ describe("luaraft test #once", function()
     assert.same({ ["test/a_spec.lua"] = "skipped" }, (select(2, test "specs")))
   end)
 
+  it("lists a broken link to a spec, and still passes", function()
+    project:shell "mkdir tests; ln -s gone tests/a_spec.lua"
+    local code, _, err = test "specs"
+    assert.equal(0, code, err)
+    assert.matches("not tested: tests/a_spec.lua %(a broken link%)", err)
+  end)
+
+  it("counts no module, no link to what ran, and no file twice", function()
+    project:write(".busted", "return {}")
+    project:write("scenarios/common.lua", "return {}")
+    project:write("scenarios/b_spec.lua", 'pending "b"')
+    project:shell "mkdir lib; ln -s ../scenarios/ok.lua lib"
+    local code, _, err = test("specs", "--junit out.xml")
+    assert.equal(0, code, err)
+    assert.matches("not tested: scenarios/b_spec.lua .*; 1 not tested", err)
+    assert.not_matches("not tested", project:read "out.xml")
+    assert.matches("not tested: scenarios/b_spec.lua",
+      (select(3, test("specs", "scenarios"))))
+  end)
+
   it("says that a kept failure has only guessed calls", function()
     local tally = require("raft.support.input").read "docs/examples/tally.lua"
     project:write("t.lua", (tally:gsub("function Tally.commands[^\n]*", "")))

@@ -299,6 +299,15 @@ describe("luaraft test #once", function()
     check { { "src/a.lua", 'local _ = "a\n' .. SERVICE, "error" } }
   end)
 
+  it("knows a machine by loading it, if no word shows it", function()
+    check { { "src/made.lua", [[
+local M = {}
+for name in ("new apply query commands"):gmatch "%a+" do
+  M[name] = function() return M end
+end
+return M]], "machines" } }
+  end)
+
   it("tests a machine whose text equals that of a part", function()
     check {
       { "shop.lua", with "lib.part", "machines" },
@@ -314,6 +323,14 @@ describe("luaraft test #once", function()
         .. " self.n = options.n end end" },
       { "src/shop.lua", SERVICE:gsub("return S", 'require "part" (S) %0') .. "",
         "untested" } }
+  end)
+
+  it("knows a parameter that is used, despite its underscore", function()
+    local function with_init(body)
+      return (SERVICE:gsub("init%(%)", "init(_o) " .. body))
+    end
+    check { { "src/a.lua", with_init "assert(_o and _o.n)", "untested" },
+      { "src/b.lua", with_init "typo()", "error" } }
   end)
 
   it("loads no large data, but a large machine", function()

@@ -49,7 +49,8 @@ local function list_lua(folder, depth, paths, above)
     local path = folder .. name
     local what, target = core.file_look(path)
     local top = path:match "^[^/]*"
-    local is_lost = not what and top == "scenarios" -- sim reports a dead link
+    local is_lost = not what -- a broken link to a test is reported
+      and (top == "scenarios" or name:find "_spec%.lua$")
     if (what == "file" or is_lost) and name:find "^[^.].*%.lua$" then
       table.insert(paths, path)
     elseif what == "directory" and name:find "^[^.]" and depth > 0
@@ -165,6 +166,8 @@ local function add_tests(found, paths)
     local top = path:match "^(.-)/"
     if not path:find "_spec[-%d]*%.lua$" then
       table.insert(rest, path)
+    elseif top ~= "scenarios" and not core.file_look(path) then
+      table.insert(found.untested, untested.entry(path, "a broken link"))
     elseif top == "spec" or top == "scenarios"
        or path:find "_spec%.lua$" and (not top or FOR_TESTS[top]) then
       add_test(found, path)

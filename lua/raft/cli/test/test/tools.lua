@@ -31,6 +31,7 @@ local tools = {}
 ---@field failures { file: string?, name: string, text: string }[]? of busted
 ---@field matches_none boolean? busted finds no spec, although it excludes none
 ---@field files string[]? the specs of which a test ran
+---@field idle string[]? those that busted has loaded, without running a test
 ---@field command string? would test a file that was skipped
 ---@field is_no_test boolean? the file is a script or a module
 ---@field worth raft.cli.test.Worth? of a search that has passed
@@ -90,19 +91,22 @@ end
 
 -- Reads the records of busted/handler.lua. Without a count, busted has died.
 local function read_records(out)
-  local failures, passed, ran = {}, nil, {}
+  local failures, passed, ran, idle = {}, nil, {}, {}
   for kind, file, name, text in out:gmatch(RECORD) do
     if kind == "passed" then
       passed = tonumber(text)
       for path in file:gmatch "[^\1]+" do
         table.insert(ran, path)
       end
+      for path in name:gmatch "[^\1]+" do
+        table.insert(idle, path)
+      end
     else
       table.insert(failures, { kind = kind, name = name, text = text,
         file = file ~= "" and file or nil })
     end
   end
-  return failures, passed, ran
+  return failures, passed, ran, idle
 end
 
 -- Passes the paths to busted/config.lua, in a file if there are many.
@@ -131,7 +135,7 @@ function tools.busted(paths, roots)
     return { verdict = "inconclusive", text = "expected busted on the PATH" }
   end
   local code, out, err = execute_busted(roots or paths, not roots)
-  local failures, passed, ran = read_records(out)
+  local failures, passed, ran, idle = read_records(out)
   -- A wrong path is one more error, beside the one that no file matches.
   if passed == 0 and #failures == 1 and failures[1].kind ~= "failed" then
     return { verdict = "skipped", text = "busted selects no file",
@@ -146,7 +150,7 @@ function tools.busted(paths, roots)
   end
   local case = case_of(failures[1] and 1 or code,
     failures[1] or code == 0 and passed, table.concat(texts) .. err)
-  case.files = ran[1] and ran
+  case.files, case.idle = ran[1] and ran, idle
   if case.verdict == "passed" and passed == 0 then
     case.verdict = "skipped"
   elseif failures[1] then

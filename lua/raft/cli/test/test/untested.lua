@@ -44,6 +44,11 @@ function untested.list(found, cases)
       is_told[identity(case.file)] = true
     end
   end
+  for _, case in ipairs(cases) do
+    for _, path in ipairs(case.idle or {}) do
+      add(untested.entry(path, "no test, or only pending or excluded ones"))
+    end
+  end
   for _, entry in ipairs(found.untested or {}) do
     add(entry)
   end

@@ -71,15 +71,24 @@ function words.is_data(text)
   return not (code:find "function%f[^%w_]" or code:find "require%f[^%w_]")
 end
 
-local function new_has_parameter(code)
-  for name in code:gmatch "[.{,;] ?new ?= ?([%w_]+)" do -- perhaps of a local
-    if code:find("function " .. name .. " ?%( ?%a")
-       or code:find(" " .. name .. " ?= ?function ?%( ?%a") then
+-- A leading underscore marks a parameter as unused, unless its name recurs.
+local function has_parameter(code, head)
+  for name, after in code:gmatch(head .. " ?%( ?(_?%a[%w_]*)()") do
+    if name:find "^%a" or code:find("[^%w_]" .. name .. "[^%w_]", after) then
       return true
     end
   end
-  return code:find "function [%w_.]+[.:]new ?%( ?%a"
-    or code:find "[.{,;] ?new ?= ?function ?%( ?%a"
+end
+
+local function new_has_parameter(code)
+  for name in code:gmatch "[.{,;] ?new ?= ?([%w_]+)" do -- perhaps of a local
+    if has_parameter(code, "function " .. name)
+       or has_parameter(code, " " .. name .. " ?= ?function") then
+      return true
+    end
+  end
+  return has_parameter(code, "function [%w_.]+[.:]new")
+    or has_parameter(code, "[.{,;] ?new ?= ?function")
 end
 
 ---@class raft.cli.test.Hints
@@ -109,7 +118,7 @@ function words.hints(text)
       or code:find "function [%w_]+%.command[.:]",
     plain = defines "new" and defines "apply", commands = defines "commands",
     apply = code:find "function [%w_]+[.:]apply%(",
-    options = code:find ":init ?%( ?%a" or new_has_parameter(code),
+    options = has_parameter(code, ":init") or new_has_parameter(code),
     scenario = code:find '"raft[."]' and code:find "%. ?scenario%f[^%w_]" }
 end
 

@@ -2,7 +2,8 @@
 --
 -- handler.lua - an output handler for busted. It writes to descriptor 3, where
 -- no spec prints. A record is a kind, a file, a name and a text. A NUL ends
--- each of them. The last record lists the files of which a test has run.
+-- each of them. The last record lists the files of which a test has run, and
+-- in place of a name the other files that busted has loaded.
 
 return function(options)
   local busted = require "busted"
@@ -37,6 +38,10 @@ return function(options)
       tostring(message))
   end
 
+  busted.subscribe({ "file", "start" }, function(element)
+    has_run[element.name] = has_run[element.name] or false
+    return nil, true
+  end)
   busted.subscribe({ "test", "end" }, function(element, _, status)
     if status == "success" then
       has_run[file_of(element)] = true
@@ -46,12 +51,13 @@ return function(options)
   busted.subscribe({ "failure" }, on_failure)
   busted.subscribe({ "error" }, on_failure)
   busted.subscribe({ "exit" }, function()
-    local top, files = os.getenv "LUARAFT_BUSTED_TOP", {}
-    for file in pairs(has_run) do
-      table.insert(files, path.relpath(path.join(folder, file), top))
+    local top, files, idle = os.getenv "LUARAFT_BUSTED_TOP", {}, {}
+    for file, ran in pairs(has_run) do
+      table.insert(ran and files or idle,
+        path.relpath(path.join(folder, file), top))
     end
     table.sort(files)
-    return write("passed", table.concat(files, "\1"), "",
+    return write("passed", table.concat(files, "\1"), table.concat(idle, "\1"),
       handler.successesCount)
   end)
   return handler
