@@ -99,6 +99,17 @@ describe("a search that tries edges #slow", function()
       true).ended)
   end)
 
+  it("ends early although an edge has made the state large", function()
+    local restore = constants.lower("raft.fuzz.search", "WORK", 400000, 8500000)
+    finally(restore)
+    local report = run([[
+      function S.command:fill(n)
+        self.all = {}
+        for i = 1, n == 300 and 90000 or 0 do self.all[i] = false end
+      end]], true)
+    assert.same({ "stale", true }, { report.ended, report.is_too_large })
+  end)
+
   it("repeats no call of a generator", function()
     assert.equal("stale", run([[
       function S.commands(random) return { "add", random(1e9) } end

@@ -22,6 +22,7 @@ local work = require "raft.fuzz.run.work"
 ---@field names_at integer? the same when new names were first drawn
 ---@field edges raft.fuzz.Edges? once the search tries those
 ---@field edges_end number? the work at which those have had their chance
+---@field was_guided boolean? it could read the states, until edges began
 ---@field is_stale boolean? it has long found no new feature
 local Guided = {}
 Guided.__index = Guided
@@ -104,10 +105,13 @@ local function note_progress(self, calls)
   parameters.may_rename = self.names_at ~= nil
     and (calls - self.names_at) % NAMES_PERIOD < NAMES_STEPS
   self.is_stale = self.is_stale and not parameters.may_rename
+  if not self.edges then -- a state that only edges make large prolongs nothing
+    self.was_guided = is_guided
+  end
   if runner.options.tries_edges and note_edges(self, has_news) then
     self.is_stale = false
   elseif self.edges then
-    return is_guided
+    return self.was_guided
   end
   return self.is_stale
 end
