@@ -68,7 +68,7 @@ end
 
 --- Lists the calls such as self:refuse("sold_out") in a source.
 ---@param text string
----@return { code: string, line: integer }[]
+---@return { code: string, line: integer, file: string? }[]
 function literals.refusals(text)
   local list, found = tokens.read(text), {}
   for at = 2, #list - 3 do
