@@ -7,7 +7,8 @@ local probe = require "raft.probe"
 local raft = require "raft"
 
 local function check(bug, name, run)
-  local scenario = raft.scenario { defaults = "1.9", run = run }
+  local scenario = raft.scenario { defaults = "1.9", run = run,
+    accept = { "idle_step" } } -- the wiped member may have stopped by itself
   assert.is_true(scenario:run().ok)
   if probe.bugs then
     assert.equal(name, scenario:run { bug = bug }.violation.name)
