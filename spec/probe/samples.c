@@ -63,7 +63,8 @@ static int wrap_request (struct raft_buffer *out, const char *method,
 }
 
 static int propose_params (struct raft_buffer *out) {
-  struct wire_propose propose = { command_view, 7, 9, 8, 0, { NULL, 0 } };
+  struct wire_propose propose = { .command = command_view, .session = 7,
+                                  .sequence = 9, .first_unacknowledged = 8 };
   propose.checksum = raft_checksum (command, sizeof command, 0);
   return wire_propose_encode (out, &propose);
 }

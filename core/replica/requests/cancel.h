@@ -15,14 +15,6 @@ struct cancelled {
   size_t count;
 };
 
-/* The latest keys that "cancel_keys" has named. A command may arrive after its
-** cancellation, which takes another connection. */
-struct cancelled_keys {
-  uint64_t names[WIRE_CANCEL_MAX]; /* a ring; 0: free */
-  size_t next;
-  raft_time until; /* then all are forgotten */
-};
-
 void replica_read_cancelled (struct replica *replica,
                              const struct replica_connection *connection,
                              struct wire_view params,
@@ -34,14 +26,6 @@ bool replica_is_cancelled (const struct cancelled *cancelled,
 void replica_cancel (struct replica *replica,
                      const struct replica_connection *connection,
                      struct wire_view params);
-/* Returns a hash of a client's idempotency key, which is never 0. */
-uint64_t replica_name_of_key (struct wire_view client, struct wire_view key);
-/* Cancels the command whose key has this name, on any connection. */
-void replica_cancel_key (struct replica *replica, uint64_t name);
-/* Returns true if the key of this new command was cancelled, but only once: the
-** command may be a repetition that its client wants. */
-bool replica_take_cancelled_key (struct replica *replica,
-                                 const struct wire_entry *entry);
 /* Cancels the waiting commands of the connection 'number' at the time 'at'. */
 void replica_cancel_commands_at (struct replica *replica, uint64_t number,
                                  raft_time at);

@@ -15,6 +15,10 @@
 
 /* Further answers are refused. Only a single query is deferred (unsent.h). */
 #define QUERY_ANSWERS_BYTES RAFT_MIB
+/* Such a result costs less than the request that would fetch it. */
+#define SMALL_RESULT_BYTES RAFT_KIB
+
+_Static_assert (HTTP_BATCH_MOST <= 64, "'keyed' has a bit for each call");
 
 static struct wire_rpc failure_of (int error, const char *text) {
   struct wire_view message = { (const uint8_t *)text, strlen (text) };
@@ -28,6 +32,9 @@ static bool write_answer (struct raft_buffer *out, unsigned index,
   char status[24];
   if (!http_put (out, index == 0 ? "[" : ",\n")) {
     return false;
+  }
+  if (rpc->error == RAFT_OK && rpc->result.size == 0) { /* it is left out */
+    return http_put (out, "{\"status\":303}");
   }
   if (rpc->error == RAFT_OK) {
     return http_put (out, "{\"status\":200,\"result\":")
@@ -77,6 +84,18 @@ static void add_answer (struct http_connection *connection, unsigned index,
   http_buffer_clear (text);
 }
 
+/* Returns whether the client shall fetch this result by repeating its command
+** alone. That needs a client that has asked for it, and a stored result. */
+static bool is_left_out (const struct http_request *request, unsigned index,
+                         const struct http_message *answer,
+                         const struct wire_rpc *rpc) {
+  const struct http_batch *batch = &request->batch;
+  return batch->bytes_most > 0 && rpc->error == RAFT_OK
+         && (batch->keyed >> index & 1) != 0 && answer->stores_results
+         && rpc->result.size > SMALL_RESULT_BYTES
+         && request->bytes.size + rpc->result.size > batch->bytes_most;
+}
+
 void http_batch_on_answer (struct http_connection *connection,
                            const struct http_message *answer,
                            const struct wire_rpc *rpc) {
@@ -100,6 +119,8 @@ void http_batch_on_answer (struct http_connection *connection,
     add_answer (connection, index,
                 failure_of (RAFT_ETOO_LARGE, "the batch has no room for this "
                             "answer: send the query alone"));
+  } else if (is_left_out (request, index, answer, rpc)) {
+    add_answer (connection, index, (struct wire_rpc){ .error = RAFT_OK });
   } else {
     add_answer (connection, index, *rpc);
   }
@@ -126,7 +147,11 @@ static int send_call (struct http_connection *connection, unsigned index,
   query.question = call->value;
   status = request->is_query
              ? wire_query_encode (params, &query)
-             : http_encode_command (params, call->key, call->value);
+             : http_encode_command (params, call->key, request->mark,
+                                    call->value);
+  if (call->key.size > 0) {
+    request->batch.keyed |= (uint64_t)1 << index;
+  }
   bytes->size = 0; /* 'call' has pointed into it */
   if (status != RAFT_OK
       || wire_rpc_request (bytes, connection->call + index,
@@ -159,13 +184,27 @@ static void start_call (struct http_connection *connection, unsigned index,
   }
 }
 
+/* Returns the number of the first blank line, or 0. */
+static unsigned find_blank (const struct wire_view *lines, unsigned count) {
+  for (unsigned i = 0; i < count; i++) {
+    if (http_is_blank (lines[i])) {
+      return i + 1;
+    }
+  }
+  return 0;
+}
+
 void http_batch_start (struct http_connection *connection, bool is_query) {
   struct http_request *request = &connection->request;
   struct raft_buffer body = request->bytes;
   struct wire_view lines[HTTP_BATCH_MOST + 1];
   unsigned count = http_split_lines ((struct wire_view){ body.data, body.size },
                                      lines, HTTP_BATCH_MOST + 1);
-  if (count == 0 || count > HTTP_BATCH_MOST) {
+  if (count > HTTP_BATCH_MOST && find_blank (lines, count) > 0) {
+    (void)http_refuse (connection, 0, RAFT_ETOO_LARGE, "expected a batch of 1 "
+                       "to %d lines, got more: line %u is blank, and counts",
+                       HTTP_BATCH_MOST, find_blank (lines, count));
+  } else if (count == 0 || count > HTTP_BATCH_MOST) {
     (void)http_refuse (connection, 0,
                        count == 0 ? RAFT_EMALFORMED : RAFT_ETOO_LARGE,
                        "expected a batch of 1 to %d lines, got %s",

@@ -4,6 +4,7 @@
 
 #include "uv/http/server/field.h"
 
+#include <stdlib.h>
 #include <strings.h>
 
 #define DECIMAL_DIGITS "0123456789"
@@ -75,6 +76,14 @@ bool http_read_number (const char *text, uint64_t *number) {
     *number = *number * 10 + (uint64_t)(*text - '0');
   }
   return true;
+}
+
+bool http_read_mark (const char *text, struct wire_mark *mark) {
+  if (strspn (text, DECIMAL_DIGITS "abcdef") != 16 || text[16] != '.') {
+    return false;
+  }
+  mark->sender = strtoull (text, NULL, 16);
+  return http_read_number (text + 17, &mark->number) && mark->number > 0;
 }
 
 /* Has the forms of lua/raft/service/units.lua, except for days, which are

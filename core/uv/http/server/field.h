@@ -25,6 +25,8 @@ struct wire_view http_key_of (const char *value);
 
 /* Reads a whole number of at most 15 digits. */
 bool http_read_number (const char *text, uint64_t *number);
+/* Reads the value of Luaraft-Sender, such as "9f3a61c07be2d415.42". */
+bool http_read_mark (const char *text, struct wire_mark *mark);
 /* Reads a duration such as "200ms" or "1.5s", from 1 us to 1 h. */
 bool http_read_duration (const char *text, raft_time *us);
 

@@ -30,7 +30,8 @@ static const struct {
   KNOWN ("Transfer-Encoding", transfer), KNOWN ("Content-Type", type),
   KNOWN ("Content-Encoding", encoding), KNOWN ("Last-Event-ID", last_event),
   KNOWN ("Luaraft-Cluster", cluster), KNOWN ("Luaraft-Forward", forward),
-  KNOWN ("Luaraft-Cancellable", cancellable)
+  KNOWN ("Luaraft-Cancellable", cancellable), KNOWN ("Luaraft-Sender", sender),
+  KNOWN ("Luaraft-Batch-Bytes", batch_bytes)
 };
 
 struct header_survey {
@@ -106,6 +107,22 @@ static bool check_framing (struct http_connection *connection) {
                          headers->transfer);
 }
 
+static bool read_own_headers (struct http_connection *connection) {
+  struct http_request *request = &connection->request;
+  const char *sender = request->headers.sender;
+  const char *bytes = request->headers.batch_bytes;
+  if (sender != NULL && !http_read_mark (sender, &request->mark)) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "Luaraft-Sender: "
+                        "expected 16 hex digits, a dot and a number from 1");
+  }
+  if (bytes != NULL && (!http_read_number (bytes, &request->batch.bytes_most)
+                        || request->batch.bytes_most == 0)) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "Luaraft-Batch-Bytes: "
+                        "expected a number from 1");
+  }
+  return true;
+}
+
 bool http_read_headers (struct http_connection *connection,
                         const char *version) {
   struct header_survey survey = {
@@ -137,5 +154,5 @@ bool http_read_headers (struct http_connection *connection,
   ** understanding them, so what follows is no request (RFC 9112, 6.1). */
   connection->request.is_last = survey.headers->transfer != NULL
                                 && strcmp (version, MHD_HTTP_VERSION_1_0) == 0;
-  return check_framing (connection);
+  return check_framing (connection) && read_own_headers (connection);
 }

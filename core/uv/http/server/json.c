@@ -36,6 +36,14 @@ int http_json_read (struct wire_view text, struct raft_buffer *out,
   return status;
 }
 
+bool http_is_blank (struct wire_view line) {
+  size_t at = 0;
+  while (at < line.size && memchr (" \t\r\n", line.data[at], 4) != NULL) {
+    at++;
+  }
+  return at == line.size;
+}
+
 int http_json_read_call (struct wire_view line, bool is_query,
                          struct raft_buffer *out, struct http_json_call *call,
                          struct raft_detail *why) {
@@ -43,6 +51,10 @@ int http_json_read_call (struct wire_view line, bool is_query,
   struct wire_view map = { out->data, out->size }, key;
   struct wire_cursor cursor = { map.data, map.size, 0 };
   uint32_t count;
+  if (http_is_blank (line)) {
+    return raft_fail (why, RAFT_EMALFORMED, "expected a call in each line of a "
+                      "batch, got a blank line");
+  }
   if (status != RAFT_OK) {
     return status;
   }

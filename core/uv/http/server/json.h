@@ -26,6 +26,8 @@ int http_json_read (struct wire_view text, struct raft_buffer *out,
 int http_json_read_call (struct wire_view line, bool is_query,
                          struct raft_buffer *out, struct http_json_call *call,
                          struct raft_detail *why);
+/* Returns whether 'line' holds only white space. */
+bool http_is_blank (struct wire_view line);
 /* Finds the first 'most' lines of 'text', and returns their number. */
 unsigned http_split_lines (struct wire_view text, struct wire_view *lines,
                            unsigned most);
