@@ -26,8 +26,13 @@ paths:
         - $ref: "#/components/parameters/timeout"
         - name: Luaraft-Cancellable
           in: header
-          description: The request is refused if a /cancel of its key has overtaken it.
+          description: Without Luaraft-Sender, the first request that a /cancel of its key has overtaken is refused.
           schema: {type: integer, enum: [1]}
+        - $ref: "#/components/parameters/sender"
+        - name: Luaraft-Batch-Bytes
+          in: header
+          description: In a batch, a stored result that would take the response beyond this size is replaced by the status 303.
+          schema: {type: integer, format: int64, minimum: 1}
       requestBody:
         required: true
         content:
@@ -72,8 +77,9 @@ paths:
     post:
       operationId: cancel
       summary: Give up the commands with these idempotency keys
-      description: Each is then applied before all later commands, or never.
+      description: A late write is then rare, but still possible. To be sure, repeat the command with its key until you know its outcome.
       parameters:
+        - $ref: "#/components/parameters/sender"
         - $ref: "#/components/parameters/forward"
         - $ref: "#/components/parameters/timeout"
       requestBody:
@@ -329,6 +335,11 @@ components:
       in: header
       description: With 1, a follower serves the request in the leader's place. With 0, it redirects. By default, serve --forward decides.
       schema: {type: integer, enum: [0, 1]}
+    sender:
+      name: Luaraft-Sender
+      in: header
+      description: A random id of the client, and a number that rises with each request. A /cancel refuses all attempts with its id and a lower number.
+      schema: {type: string, pattern: '^[0-9a-f]{16}\.[0-9]{1,15}$'}
   responses:
     result:
       description: What the machine returned.
@@ -402,6 +413,7 @@ components:
           status: {type: integer, description: The status that the call would get alone.}
         oneOf:
           - {required: [result], properties: {result: {description: "Any value, also null."}}}
+          - {properties: {status: {enum: [303], description: The command has succeeded. Repeat it alone with its key to get the result.}}}
           - $ref: "#/components/schemas/error"
     members:
       type: array

@@ -1,13 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- overload.lua [SECONDS [luaraft|etcd|CHECKOUT]] - more calls than are served.
+-- overload.lua [SECONDS [luaraft|etcd|CHECKOUT|clients]] - too many calls.
 --
 -- Each overload lasts SECONDS (default 8), and so does the time to recover.
 -- CHECKOUT is another checkout of luaraft, built alike. Each row has a new
 -- cluster, so that no backlog is left from the row before.
+-- "clients" measures our Python and JavaScript clients instead, and further
+-- words select among those rows (lib/impatient.lua).
 
 local Cluster = require "cluster"
 local arguments = require "lib.arguments"
+local impatient = require "lib.impatient"
 local input = require "raft.support.input"
 local load = require "lib.load"
 local peers = require "lib.peers"
@@ -32,6 +35,9 @@ local ETCD_CALLS = { queries = { "/v3/kv/range", RANGE:format(ALL) },
 
 local seconds = arguments.count(arg[2] or 8, "seconds")
 local generator = arg[1] .. "/open_load"
+if arg[3] == "clients" then
+  return impatient.run(arg[1], seconds, table.move(arg, 4, #arg, 1, {}))
+end
 
 -- Returns the URL of the leader.
 local function start_luaraft(dir, command)
@@ -96,7 +102,7 @@ elseif arg[3] and input.read(arg[3] .. "/scripts/luaraft") then
   luaraft.command = { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH",
     "RAFT_BUILD=" .. build, "lua5.4", arg[3] .. "/scripts/luaraft" }
 elseif arg[3] then
-  arguments.refuse("luaraft, etcd or a checkout", arg[3])
+  arguments.refuse("luaraft, etcd, clients or a checkout", arg[3])
 end
 
 assert(shell.run("/usr/bin/go build -o %s scripts/bench.d/lib/open_load.go",

@@ -92,3 +92,17 @@ describe("scripts/bench overload #once #full", function ()
     end
   end)
 end)
+
+describe("scripts/bench overload with clients #once #full", function ()
+  it("prints the rows that its words select", function ()
+    local code, out = Cluster.sh(
+      "scripts/bench overload 1 clients batch ten cancel 1.5x")
+    assert.equal(0, code, out)
+    local rows, row = {}, "\n(%a+) +batch +ten +cancel +1%.5x +[1-9]%d* +%d+,"
+    for name in out:gmatch(row) do
+      rows[#rows + 1] = name
+    end
+    assert.same({ "javascript", "asyncio" }, rows)
+    assert.equal(2, (Cluster.sh "scripts/bench overload 1 clients eleven"))
+  end)
+end)

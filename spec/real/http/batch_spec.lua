@@ -33,7 +33,7 @@ describe("a batch over HTTP #once #all", function ()
     local _, answers = assert(json.decode(response.body))
     for i, answer in ipairs(answers) do
       answers[i] = answer.status == 200 and answer.result
-        or ("%d %s"):format(answer.status, answer.error)
+        or ("%d %s"):format(answer.status, answer.error or "left out")
     end
     return answers, response
   end
@@ -54,7 +54,8 @@ describe("a batch over HTTP #once #all", function ()
       end
       cert(("member %d --host %s"):format(id, made.host))
       return { tls = tls,
-        limits = { http_unread_bytes = id == 2 and 100000 or nil } }
+        limits = { http_unread_bytes = id == 2 and 100000 or nil,
+          key_bytes = 2 ^ 20 } }
     end)
     cert "client ann --role write"
     cert "client bob --role write"
@@ -124,6 +125,84 @@ describe("a batch over HTTP #once #all", function ()
     local lines = { add("h", "h1"), add("h", "h2") }
     web.post(leader .. "/cancel?timeout=1min", '["h1"]', as "ann")
     assert.same({ "504 unknown", 1 }, (send(leader .. "/propose", lines)))
+  end)
+
+  it("refuses late attempts of a marked sender, also at a follower", function ()
+    local function mark(number)
+      return { "-H", "Luaraft-Sender: ffa361c07be2d415." .. number, FORWARD }
+    end
+    for i, base in ipairs { leader, follower } do
+      local key, url = "i" .. i, base .. "/propose?timeout=1min"
+      web.post(base .. "/cancel?timeout=1min", json.encode { key }, as "ann",
+        mark(5))
+      for number = 1, 2 do
+        assert.same({ "504 unknown" },
+          (send(url, { add(key, key) }, "ann", mark(number))))
+      end
+      assert.equal("504 unknown", web.outcome(web.post(url, '["size"]',
+        "-H", "Idempotency-Key: " .. key, as "ann", mark(3))))
+      assert.same({ 1 }, (send(url, { add(key, key) }, "ann", mark(6))))
+    end
+  end)
+
+  it("is refused for a malformed header", function ()
+    for _, header in ipairs { "Sender: 7.1", "Sender: ffa361c07be2d415",
+        "Sender: ffa361c07be2d415.0", "Sender: ffa361c07be2d415.1x",
+        "Batch-Bytes: 0", "Batch-Bytes: 1MiB" } do
+      assert.equal("400 malformed", (send(leader .. "/propose", { add "j" },
+        "ann", { "-H", "Luaraft-" .. header })))
+    end
+  end)
+
+  it("names a blank line", function ()
+    local url = leader .. "/propose"
+    local answers, response = send(url, { add "k", " \r", add "k" })
+    assert.same({ 1, "400 malformed", 2 }, answers)
+    assert.matches("got a blank line", response.body)
+    answers, response = send(url, { copies(add "k", 64)[1] .. "\n" })
+    assert.equal("413 too_large", answers)
+    assert.matches("line 65 is blank", response.body)
+  end)
+
+  it("leaves out only results that can be fetched again", function ()
+    local value, OUT = ("v"):rep(30000), "303 left out"
+    local BOUND = { "-H", "Luaraft-Batch-Bytes: 40000", FORWARD }
+    local function get(key)
+      return json.encode { command = { "get", "l" }, key = key }
+    end
+    local function sizes(base, lines, options)
+      local answers = send(base .. "/propose", lines, "ann", options)
+      for i, answer in ipairs(answers) do
+        answers[i] = answer == value and #value or answer
+      end
+      return answers
+    end
+    send(leader .. "/propose",
+      { json.encode { command = { "set", "l", value } } })
+    assert.same({ 30000, OUT, 30000, 1, "422 apply_failed" }, sizes(leader,
+      { get "l1", get "l2", get(), add("m", "l3"),
+        '{"command":["unknown"],"key":"l4"}' }, BOUND))
+    assert.same({ 30000 }, sizes(leader, { get "l2" }, BOUND))
+    assert.same({ 30000, 30000 }, sizes(leader, { get "l1", get "l2" }))
+    assert.same({ 30000, 30000 }, sizes(follower, { get "l1", get "l2" }, BOUND))
+
+    -- These results would take more than twice key_bytes, so not all are kept.
+    value = ("v"):rep(400000)
+    send(leader .. "/propose",
+      { json.encode { command = { "set", "l", value } } })
+    local lines = {}
+    for i = 1, 8 do
+      lines[i] = get("full" .. i)
+    end
+    finally(function ()
+      for i = 1, 8 do
+        web.post(leader .. "/forget", "{}", "-H", "Idempotency-Key: full" .. i,
+          as "ann")
+      end
+      send(leader .. "/propose", { add "m" })
+    end)
+    assert.equal(400000, sizes(leader, lines, BOUND)[8])
+    assert.same({ "410 result_lost" }, sizes(leader, { lines[8] }))
   end)
 
   it("limits the answers of queries, also by http_unread_bytes", function ()

@@ -110,3 +110,110 @@ describe("replica: cancel_keys", function ()
     assert.same({ "logged", "kept" }, applied())
   end)
 end)
+
+describe("replica: cancel_keys with a mark", function ()
+  local MARKS = 16384 -- the feature (core/wire/version.h)
+  local cluster, ann
+
+  local function start(features)
+    cluster = Forwarding.new(nil, { tls = true, features = features })
+    ann = cluster:direct(cluster.leader, "ann")
+  end
+
+  local function ask(client, method, params)
+    client:send(method, params)
+    return cluster:outcomes(client, 20000)[1]
+  end
+
+  local function propose(key, mark, client)
+    return ask(client or ann, "propose", { key, { key = key }, mark })
+  end
+
+  local function cancel(keys, mark, client)
+    assert.equal("ok", ask(client or ann, "cancel_keys", { keys, mark }))
+  end
+
+  before_each(function ()
+    start(MARKS)
+  end)
+
+  it("refuses each earlier attempt, and no repetition", function ()
+    cancel({ "own", "other" }, { 7, 5 })
+    cancel({ "own" }, { 7, 3 })
+    for _, number in ipairs { 1, 4, 4 } do
+      assert.equal("unknown", propose("own", { 7, number }))
+    end
+    assert.equal("ok", propose("own", { 7, 6 }))
+    assert.equal("ok", propose("other", { 8, 1 }))
+    assert.equal("ok", propose("own", { 7, 2 }))
+    assert.same({ "own", "other" }, cluster:applied())
+  end)
+
+  it("refuses once if one of the requests has no mark", function ()
+    cancel({ "marked" }, { 7, 5 })
+    cancel { "unmarked" }
+    assert.equal("unknown", propose "marked")
+    assert.equal("unknown", propose("marked", { 7, 1 }))
+    assert.equal("ok", propose "marked")
+    assert.equal("unknown", propose("unmarked", { 7, 1 }))
+    assert.equal("ok", propose("unmarked", { 7, 1 }))
+  end)
+
+  it("passes a follower, which drops it for an older leader", function ()
+    for features, again in pairs { [MARKS] = "unknown", [0] = "ok" } do
+      start(features)
+      local client = cluster:connect "ann"
+      cancel({ "first" }, { 7, 5 }, client)
+      cancel({ "second" }, { 7, 5 })
+      assert.same({ "unknown", again, "unknown", again }, {
+        propose("first", { 7, 1 }), propose("first", { 7, 2 }),
+        propose("second", { 7, 1 }, client),
+        propose("second", { 7, 2 }, client) })
+    end
+  end)
+
+  it("keeps 65,536 keys, and evicts from the largest sender", function ()
+    cancel({ "few" }, { 7, 5 })
+    for round = 0, 255 do
+      local keys = {}
+      for i = 1, 256 do
+        keys[i] = "k" .. round * 256 + i
+      end
+      cancel(keys, { 8, 5 })
+    end
+    cancel({ "more" }, { 7, 6 })
+    assert.same({ "unknown", "unknown", "ok", "unknown" }, {
+      propose("few", { 7, 1 }), propose("more", { 7, 1 }),
+      propose("k2", { 8, 1 }), propose("k3", { 8, 1 }) })
+  end)
+
+  it("keeps 1,024 senders, and forgets the longest silent one", function ()
+    for sender = 1, 1024 do
+      cancel({ "k" .. sender }, { sender, 5 })
+    end
+    cancel({ "again" }, { 1, 6 })
+    cancel({ "last" }, { 1025, 5 })
+    assert.same({ "unknown", "ok", "unknown", "unknown" }, {
+      propose("k1", { 1, 1 }), propose("k2", { 2, 1 }),
+      propose("k3", { 3, 1 }), propose("last", { 1025, 1 }) })
+  end)
+
+  it("fails if memory runs out, and can be repeated", function ()
+    for nth = 1, 3 do
+      start(MARKS)
+      ask(ann, "status", {})
+      cluster.made:fail_memory(cluster.leader, nth, 1)
+      assert.not_equal("ok", ask(ann, "cancel_keys", { { "a", "b" }, { 7, 5 } }))
+      cancel({ "a", "b" }, { 7, 6 })
+      assert.equal("unknown", propose("b", { 7, 1 }))
+    end
+  end)
+
+  it("is refused if the mark is malformed", function ()
+    for _, mark in ipairs { 7, { 7 }, { 7, 0 }, { "7", 1 }, { 7, 1, 1 } } do
+      assert.equal("malformed", propose("key", mark))
+      assert.equal("malformed", ask(ann, "cancel_keys", { { "key" }, mark }))
+    end
+    assert.equal("ok", propose "key")
+  end)
+end)

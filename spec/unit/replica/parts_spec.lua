@@ -134,6 +134,23 @@ describe("replica: large results", function ()
     assert.equal(5, #harness.answers(made))
   end)
 
+  it("are expected until the first result is known", function ()
+    local made = harness.new {}
+    local client, counts = harness.client(made, 1), {}
+    made:hold_machine(1, true)
+    made:hold_disk(1, true)
+    for _ = 1, 20 do
+      client:propose "small"
+    end
+    made:settle()
+    made:hold_disk(1, false)
+    made:settle()
+    while made:step_machine(1) do
+      counts[#counts + 1] = #harness.applied(made, 1)
+    end
+    assert.same({ 16, 20 }, counts)
+  end)
+
   it("are sent as they are kept, not copied", function ()
     local made = harness.new {}
     local client = harness.client(made, 1)
