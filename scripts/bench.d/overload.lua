@@ -36,7 +36,7 @@ local ETCD_CALLS = { queries = { "/v3/kv/range", RANGE:format(ALL) },
 local seconds = arguments.count(arg[2] or 8, "seconds")
 local generator = arg[1] .. "/open_load"
 if arg[3] == "clients" then
-  return impatient.run(arg[1], seconds, table.move(arg, 4, #arg, 1, {}))
+  return impatient.run(arg[1], seconds, { select(4, ...) })
 end
 
 -- Returns the URL of the leader.

@@ -11,6 +11,8 @@ local arguments = require("lib.arguments")
 local raft = require("raft")
 local shell = require("raft.support.shell")
 
+local unpack = rawget(table, "unpack")
+
 local impatient = {}
 
 -- Each row takes one word of each column.
@@ -52,10 +54,12 @@ local function start_member(dir)
   local cluster = Cluster.new { dir = dir, count = 1, flags = { "--tls", tls },
     machine = "scripts/bench.d/lib/busy.lua" }
   local address = cluster.addresses[1]
-  for _, words in ipairs { { "authority" }, { "client", "app", "--role",
-      "write" }, { "member", "1", "--host", address:match("(.*):") } } do
-    assert(shell.finish("%s cert %s --tls %s", cluster.command, words, tls))
+  local function cert(...)
+    assert(shell.finish("%s cert %s --tls %s", cluster.command, { ... }, tls))
   end
+  cert("authority", "--name", "demo")
+  cert("client", "app", "--role", "write")
+  cert("member", "1", "--host", address:match("(.*):"))
   cluster:start(1)
   cluster.watcher:close()
   cluster.watcher = assert(raft.client { tls = tls, address })
@@ -65,7 +69,7 @@ local function start_member(dir)
 end
 
 local function measure(dir, seconds, row)
-  local client, sends, count, ends, factor = table.unpack(row)
+  local client, sends, count, ends, factor = unpack(row)
   local address, tls = start_member(dir)
   io.write(ROW:format(client, sends, count, ends, factor)):flush()
   local ok, text = shell.finish("%s", { GENERATORS[client], address, tls,

@@ -184,7 +184,8 @@ describe("a batch over HTTP #once #all", function ()
         '{"command":["unknown"],"key":"l4"}' }, BOUND))
     assert.same({ 30000 }, sizes(leader, { get "l2" }, BOUND))
     assert.same({ 30000, 30000 }, sizes(leader, { get "l1", get "l2" }))
-    assert.same({ 30000, 30000 }, sizes(follower, { get "l1", get "l2" }, BOUND))
+    assert.same({ 30000, 30000 },
+      sizes(follower, { get "l1", get "l2" }, BOUND))
 
     -- These results would take more than twice key_bytes, so not all are kept.
     value = ("v"):rep(400000)

@@ -203,7 +203,8 @@ describe("replica: cancel_keys with a mark", function ()
       start(MARKS)
       ask(ann, "status", {})
       cluster.made:fail_memory(cluster.leader, nth, 1)
-      assert.not_equal("ok", ask(ann, "cancel_keys", { { "a", "b" }, { 7, 5 } }))
+      assert.not_equal("ok",
+        ask(ann, "cancel_keys", { { "a", "b" }, { 7, 5 } }))
       cancel({ "a", "b" }, { 7, 6 })
       assert.equal("unknown", propose("b", { 7, 1 }))
     end
