@@ -158,6 +158,7 @@ describe("replica: calls", function ()
   it("of one loop iteration share a batch, a sync and an apply job", function ()
     local made = harness.new { traces = true, limits = { backlog_us = 1e7 } }
     local client = harness.client(made, 1)
+    client:apply "first" -- the first batch is short
     local before = made:status(1)
     made:traces()
     for i = 1, 300 do
