@@ -217,4 +217,16 @@ function sim_options.of_schedule(given, more)
   }, more)
 end
 
+--- Returns the initial value of every simulator option, so that
+--- cluster:heal_all can restore the network options.
+---@param flat table options of the simulator
+---@return table<string, integer> initial
+function sim_options.initial(flat)
+  local initial = {}
+  for _, row in ipairs(core.sim_options()) do
+    initial[row.name] = flat[row.name] or row.value
+  end
+  return initial
+end
+
 return sim_options
