@@ -43,6 +43,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
         if (isOverloaded) response.setHeader("Luaraft-Overloaded", "1");
         request.fail(status, error);
       },
+      socket: incoming.socket,
       drop: () => incoming.socket.destroy() };
     if (incoming.url.startsWith("/cancel")) return request.answer(true);
     seen.push(request);
@@ -154,6 +155,13 @@ const cases = {
     await client.propose(["add"]);
     assert.equal(error.key, seen[0].key);
     assert.notEqual(stemOf(seen[1]), stemOf(error));
+  },
+
+  async reset() {
+    const stop = new AbortController();
+    const client = await connect(() => stop.abort());
+    await errorOf(client.propose(["lost"], stop));
+    await assert.rejects(once(seen[0].socket, "close"), { code: "ECONNRESET" });
   },
 
   async again() {

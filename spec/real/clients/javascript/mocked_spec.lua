@@ -14,6 +14,7 @@ local CASES = {
   { "text", "sends a user's key in UTF-8" },
   { "traced", "works while a tracing library copies its headers" },
   { "abandon", "abandons a series after an unknown outcome" },
+  { "reset", "resets the connection of a command that it has given up" },
   { "again", "takes a new key after a failure, and frees no result in doubt" },
   { "ticket", "repeats a waiting command from the attempt in doubt" },
   { "forget", "frees large results, and loses nothing if that fails" },
