@@ -147,6 +147,13 @@ const cases = {
     assert.equal(await client.propose(["add"], { key: "k" }), "k");
   },
 
+  async fake_timers() {
+    const port = await serve(({ answer }) => answer(1));
+    const client = new Client(`127.0.0.1:${port}`, { batch: true });
+    globalThis.setImmediate = () => {};
+    await times(2, () => client.propose(["add"]));
+  },
+
   async abandon() {
     const stop = new AbortController();
     const client = await connect(({ verb, answer }) =>

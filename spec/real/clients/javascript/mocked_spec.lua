@@ -13,6 +13,7 @@ local CASES = {
   { "clock", "numbers keys by the clock, which tells its clones apart" },
   { "text", "sends a user's key in UTF-8" },
   { "traced", "works while a tracing library copies its headers" },
+  { "fake_timers", "sends batches while a test fakes the timers" },
   { "abandon", "abandons a series after an unknown outcome" },
   { "reset", "resets the connection of a command that it has given up" },
   { "again", "takes a new key after a failure, and frees no result in doubt" },
