@@ -29,6 +29,9 @@ def as_of_old(text):
 
 
 class Relay(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        pass  # a client only wants to keep its connection
+
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         is_late = b'"late"' in body

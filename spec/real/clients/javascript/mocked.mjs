@@ -431,6 +431,22 @@ const cases = {
     await until(() => seen.length === 128);
   },
 
+  async crowd() {
+    Object.defineProperty(performance, "now",
+      { value: () => 1, configurable: true });
+    let stop, end;
+    const client = await connect(({ socket }) => {
+      end = once(socket, "close");
+      skip(2000);
+      stop.abort();
+    });
+    await errorOf(client.query(["get"], stop = new AbortController()));
+    await until(() => client._members.lingering.size === 0);
+    globalThis.setTimeout = () => ({ unref() {} }); // no lingering would end
+    await errorOf(client.query(["get"], stop = new AbortController()));
+    await end;
+  },
+
   async addresses() {
     const port = await serve(({ drop }) => drop());
     await serve(({ fail }) => fail(503, "not_leader"), "127.0.0.2", port);
