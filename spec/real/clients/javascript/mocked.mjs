@@ -431,6 +431,32 @@ const cases = {
     await until(() => seen.length === 128);
   },
 
+  async patient() {
+    Object.defineProperty(performance, "now",
+      { value: () => 1, configurable: true });
+    const stop = new AbortController(), order = [];
+    const client = await connect(({ verb, answer }) => {
+      if (verb === "late" && all("late").length === 8) {
+        skip(400);
+        stop.abort();
+      } else if (verb !== "late") {
+        order.push(verb);
+        if (verb !== "stuck") answer(1);
+      }
+    });
+    await times(8, () => errorOf(client.query(["late"], stop)));
+    client._members.queues.get("linear").window.resize(1, HOUR);
+    client.query(["stuck"]);
+    await until(() => order.length === 1);
+    const patient = client.query(["patient"]);
+    skip(900);
+    const others = times(40, (_, i) => client.query([i]));
+    all("stuck")[0].answer(1);
+    await Promise.all([patient, others]);
+    assert.ok(order[1] > 30, order.join());
+    assert.ok(order.indexOf("patient") < 20, order.join());
+  },
+
   async crowd() {
     Object.defineProperty(performance, "now",
       { value: () => 1, configurable: true });
