@@ -43,6 +43,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
         if (isOverloaded) response.setHeader("Luaraft-Overloaded", "1");
         request.fail(status, error);
       },
+      socket: incoming.socket,
       drop: () => incoming.socket.destroy() };
     if (incoming.url.startsWith("/cancel")) return request.answer(true);
     seen.push(request);
@@ -146,6 +147,13 @@ const cases = {
     assert.equal(await client.propose(["add"], { key: "k" }), "k");
   },
 
+  async fake_timers() {
+    const port = await serve(({ answer }) => answer(1));
+    const client = new Client(`127.0.0.1:${port}`, { batch: true });
+    globalThis.setImmediate = () => {};
+    await times(2, () => client.propose(["add"]));
+  },
+
   async abandon() {
     const stop = new AbortController();
     const client = await connect(({ verb, answer }) =>
@@ -154,6 +162,13 @@ const cases = {
     await client.propose(["add"]);
     assert.equal(error.key, seen[0].key);
     assert.notEqual(stemOf(seen[1]), stemOf(error));
+  },
+
+  async reset() {
+    const stop = new AbortController();
+    const client = await connect(() => stop.abort());
+    await errorOf(client.propose(["lost"], stop));
+    await assert.rejects(once(seen[0].socket, "close"), { code: "ECONNRESET" });
   },
 
   async again() {
@@ -414,6 +429,48 @@ const cases = {
     assert.deepEqual(getEventListeners(stop.signal, "abort"), []);
     times(200, () => client.query(["get"]));
     await until(() => seen.length === 128);
+  },
+
+  async patient() {
+    Object.defineProperty(performance, "now",
+      { value: () => 1, configurable: true });
+    const stop = new AbortController(), order = [];
+    const client = await connect(({ verb, answer }) => {
+      if (verb === "late" && all("late").length === 8) {
+        skip(400);
+        stop.abort();
+      } else if (verb !== "late") {
+        order.push(verb);
+        if (verb !== "stuck") answer(1);
+      }
+    });
+    await times(8, () => errorOf(client.query(["late"], stop)));
+    client._members.queues.get("linear").window.resize(1, HOUR);
+    client.query(["stuck"]);
+    await until(() => order.length === 1);
+    const patient = client.query(["patient"]);
+    skip(900);
+    const others = times(40, (_, i) => client.query([i]));
+    all("stuck")[0].answer(1);
+    await Promise.all([patient, others]);
+    assert.ok(order[1] > 30, order.join());
+    assert.ok(order.indexOf("patient") < 20, order.join());
+  },
+
+  async crowd() {
+    Object.defineProperty(performance, "now",
+      { value: () => 1, configurable: true });
+    let stop, end;
+    const client = await connect(({ socket }) => {
+      end = once(socket, "close");
+      skip(2000);
+      stop.abort();
+    });
+    await errorOf(client.query(["get"], stop = new AbortController()));
+    await until(() => client._members.lingering.size === 0);
+    globalThis.setTimeout = () => ({ unref() {} }); // no lingering would end
+    await errorOf(client.query(["get"], stop = new AbortController()));
+    await end;
   },
 
   async addresses() {
