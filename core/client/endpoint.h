@@ -38,11 +38,12 @@ struct client_endpoint {
   raft_time connect_us;  /* how long connecting took: about one round trip */
   raft_time last_received; /* when the connection last showed activity */
   raft_time asked_at;    /* when the first request since then was sent */
-  /* A string constant or 'refusal', which describes why the last request to
-  ** this endpoint failed. NULL if that request succeeded, or if no request was
-  ** sent yet. */
+  /* A string constant, 'refusal' or 'redirect', which describes why the last
+  ** request to this endpoint failed. NULL if that request succeeded, or if no
+  ** request was sent yet. */
   const char *reason;
   char refusal[128];      /* the member's text of 'overloaded' or 'denied' */
+  char redirect[128];     /* likewise of 'not_leader' */
   const char *denial;     /* equals 'reason' if a certificate was refused */
   /* True if 'reason' describes a failed connection attempt. */
   bool failed_to_connect;

@@ -44,6 +44,21 @@ void replica_waiting_on_greeting (struct replica *replica,
   memcpy (waiting->greeter, greeting->address, sizeof waiting->greeter);
 }
 
+const char *replica_waiting_refusal (const struct replica *replica,
+                                     struct raft_detail *why) {
+  const struct raft_slice *shown = &replica->members->waiting.shown;
+  struct wire_cursor cursor = { shown->data, shown->size, 0 };
+  struct wire_view reason = { (const uint8_t *)"", 0 };
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) == RAFT_OK) {
+    (void)wire_cursor_string (&cursor, &reason);
+  }
+  (void)raft_fail (why, RAFT_OK, "this host has no log yet, and waits for its "
+                   "peers%s%.*s", reason.size > 0 ? ": " : "", (int)reason.size,
+                   (const char *)reason.data);
+  return why->text;
+}
+
 void replica_waiting_map (const struct replica *replica,
                           struct status_map *map) {
   static const char *const keys[] = { "waiting_for", "founding" };

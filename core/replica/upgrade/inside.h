@@ -152,6 +152,8 @@ struct replica_upgrade {
   struct upgrade_preflight preflight;
   /* forward.c: the ids of the latest forwarded requests, the newest first. */
   uint64_t received[16];
+  /* status.c: the version that was active when the file was found to be new. */
+  uint64_t new_file_at;
 };
 
 /* ---- reports.c -------------------------------------------------------- */

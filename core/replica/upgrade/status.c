@@ -7,7 +7,11 @@
 ** VM and session limits, and a list of earlier versions. More fields say
 ** what an upgrade may use: 'semantics' is the newest version of the sandbox
 ** rules that all members support, and 'code_max' is the maximum size of the
-** code in bytes. Up to 'library_max' bytes of luaraft's files do not count. */
+** code in bytes. Up to 'library_max' bytes of luaraft's files do not count.
+**
+** With 'note_file', the member's program (lua/raft/upgrade/watch.lua) says that
+** no version up to the given one had its file. The status shows that until the
+** next upgrade. */
 
 #include <string.h>
 
@@ -187,6 +191,21 @@ static void map_trouble (const struct replica *replica,
   }
 }
 
+void replica_admin_note_file (struct replica *replica,
+                              const struct replica_caller *caller,
+                              struct wire_view params) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 1
+      || wire_cursor_whole (&cursor, RAFT_INDEX_MAX,
+                            &replica->upgrade->new_file_at) != RAFT_OK) {
+    replica_answer_error (replica, caller, RAFT_EMALFORMED,
+                          "note_file: expected [version]");
+    return;
+  }
+  replica_answer_number (replica, caller, 0);
+}
+
 void replica_upgrade_map (const struct replica *replica,
                           struct status_map *map) {
   const struct machine_versions *versions = replica_versions (replica);
@@ -205,6 +224,9 @@ void replica_upgrade_map (const struct replica *replica,
       map_boolean (map, "ticks_blocked", true);
     }
     return;
+  }
+  if (replica->upgrade->new_file_at == current->number) {
+    map_boolean (map, "machine_file_is_new", true);
   }
   map_hash (map, "machine_version_hash", current->code.hash);
   map_number (map, "machine_version_index", versions->value.index);

@@ -70,6 +70,9 @@ void replica_admin_upgrade (struct replica *replica,
 void replica_admin_version (struct replica *replica,
                             const struct replica_caller *caller,
                             struct wire_view params);
+void replica_admin_note_file (struct replica *replica,
+                              const struct replica_caller *caller,
+                              struct wire_view params);
 void replica_upgrade_get_status (const struct replica *replica,
                                  struct replica_status *status);
 void replica_upgrade_map (const struct replica *replica,

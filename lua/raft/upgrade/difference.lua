@@ -69,6 +69,21 @@ local function is_kv_outdated(old, new)
   return kv_of(old) ~= nil and kv_of(new) ~= nil and kv_of(old) ~= kv_of(new)
 end
 
+--- Returns whether the file or one of the user's modules has another text.
+---@param code string the file's encoded code
+---@param now raft.upgrade.InForce
+---@return boolean
+function difference.has_other_text(code, now)
+  local old, new = version.decode(now.code), version.decode(code)
+  for name, text in pairs(new.sources) do
+    if old.sandbox == new.sandbox and old.sources[name] ~= text
+       and title_of(new, name) ~= LIBRARY then
+      return true
+    end
+  end
+  return false
+end
+
 --- Returns a sentence such as "shop.lua differs from version 2 (…) in its
 --- options".
 ---@param machine string the file, as the user has named it

@@ -97,6 +97,9 @@ local function compare(self, ask, now)
         .. " this file with another service library"):format(text, doubtful)
     end
     return text
+  elseif given.repair ~= now.number
+     and difference.has_other_text(code, now) then
+    ask("note_file", { now.number }, ANSWER_US)
   end
   return text .. ": " .. difference.command(given, code, now)
 end

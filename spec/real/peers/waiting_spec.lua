@@ -79,10 +79,20 @@ describe("a host that waits", function ()
     assert.equal(503, health.status)
     assert.matches("has no log yet", health.body)
     assert.is_nil(health.body:find(site.host, 1, true))
+    assert.is_nil(web.get(site:at(1) .. "/health?linear").body
+      :find(site.host, 1, true))
     for _, method in ipairs { "propose", "first_entry", "set_self" } do
       assert.matches("no log yet", (select(2, site:ask(nil, method, { 1 }))))
     end
     assert.equal("denied", select(3, site:ask(nil, "show", { "x", {} })))
+  end)
+
+  it("says for whom to a client", function ()
+    assert(site:run(1))
+    site:waits(1, site:at(2))
+    local code, out = luaraft("query --to %s --timeout 1s 1", site:at(1))
+    assert.equal(1, code, out)
+    assert.matches("waits for its peers: .*" .. site:at(2), out)
   end)
 
   it("names a list that differs", function ()

@@ -74,9 +74,8 @@ describe("client: failure", function ()
           kind == "query" and "linear" or nil)
         local done = all_refuse(runtime, "not_leader", core.map {})
         assert.equal("not_leader", done.code)
-        assert.equal("no leader is known, nothing was applied: a:1: this member"
-          .. " is not the leader; b:1: this member is not the leader",
-          done.detail)
+        assert.equal("no leader is known, nothing was applied: a:1: refused;"
+          .. " b:1: refused", done.detail) -- the members' own texts
       end
     end)
 
@@ -201,7 +200,7 @@ describe("client: failure", function ()
     runtime:refuse(0, request.id, "not_leader", core.map {})
     runtime.client:advance(1e5)
     _, request = runtime:did_one "send"
-    silence "a:1: this member is not the leader"
+    silence "a:1: refused"
     runtime:answer(0, request.id, "well")
     runtime:completed()
     silence "a:1: no response"
