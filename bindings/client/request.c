@@ -529,6 +529,20 @@ static int connection_is_lost (lua_State *L) {
   return 1;
 }
 
+/* is_loopback (address) returns whether "host:port" resolves to a loopback
+** address first. It blocks meanwhile. */
+static int is_loopback (lua_State *L) {
+  struct sockaddr_storage where;
+  struct real_address address;
+  struct raft_detail why;
+  uint32_t count;
+  lua_pushboolean (
+    L, real_address_parse (luaL_checkstring (L, 1), &address, &why) == RAFT_OK
+         && real_address_find (&address, 0, &count, &where, &why) == RAFT_OK
+         && real_address_is_loopback (&where));
+  return 1;
+}
+
 void binding_request_open (lua_State *L) {
   static const luaL_Reg methods[] = { { "close", connection_close },
                                       { "is_lost", connection_is_lost },
@@ -536,4 +550,5 @@ void binding_request_open (lua_State *L) {
   binding_define_class (L, CONNECTION, methods, connection_close);
   field_set_function (L, "connection", connection_new);
   field_set_function (L, "ask", ask);
+  field_set_function (L, "is_loopback", is_loopback);
 }

@@ -32,7 +32,8 @@ int tls_read_key (BIO *in, EVP_PKEY **key, struct raft_detail *why);
 ** and returns 'text'. */
 const char *tls_name_text (const X509_NAME *name, char text[TLS_SUBJECT_MAX]);
 
-/* Returns the end of validity, in seconds since 1970. */
+/* These return the start and the end of validity, in seconds since 1970. */
+uint64_t tls_certificate_starts (const X509 *certificate);
 uint64_t tls_certificate_expires (const X509 *certificate);
 
 /* Returns when a renewal is overdue: that many days before the expiry, but not

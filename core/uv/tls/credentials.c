@@ -10,6 +10,8 @@
 
 #include <openssl/err.h>
 
+#include "base/checksum.h"
+
 /* The most bytes of authorities' names that a member sends to its clients. TLS
 ** allows 64 KiB, and some libraries accept no message above 32 KiB. */
 #define NAMES_BYTES (16 * 1024)
@@ -191,6 +193,13 @@ const X509 *tls_credentials_weakest (const struct tls_credentials *set) {
     }
   }
   return weakest;
+}
+
+uint64_t tls_credentials_issuer (const struct tls_credentials *set) {
+  const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr (
+    sk_X509_value (set->chain, sk_X509_num (set->chain) > 1 ? 1 : 0));
+  return raft_checksum (ASN1_STRING_get0_data (key),
+                        (size_t)ASN1_STRING_length (key), 0);
 }
 
 void tls_credentials_free (struct tls_credentials *set) {

@@ -39,6 +39,9 @@ int tls_credentials_try (struct tls_credentials *set, bool is_member,
 ** the chain has no other. */
 const X509 *tls_credentials_weakest (const struct tls_credentials *set);
 
+/* Returns a checksum of the public key that has signed our certificate. */
+uint64_t tls_credentials_issuer (const struct tls_credentials *set);
+
 void tls_credentials_free (struct tls_credentials *set);
 
 #endif

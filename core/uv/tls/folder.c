@@ -129,6 +129,8 @@ static int load_credentials (struct tls_folder *folder,
     tls_credentials_free (&set);
     return status;
   }
+  facts.starts = tls_certificate_starts (sk_X509_value (set.chain, 0));
+  facts.issuer = tls_credentials_issuer (&set);
   facts.expires = tls_certificate_expires (sk_X509_value (set.chain, 0));
   facts.authority_expires
     = tls_certificate_expires (tls_credentials_weakest (&set));

@@ -20,7 +20,8 @@ struct x509_st;       /* X509 */
 /* Facts about our own certificate. Times are in seconds since 1970. */
 struct tls_facts {
   struct tls_identity identity;
-  uint64_t expires;
+  uint64_t starts, expires;
+  uint64_t issuer; /* a checksum of the public key that has signed it */
   /* earliest expiry among the issuers in its chain */
   uint64_t authority_expires;
   uint64_t renew_by, authority_renew_by; /* see tls_certificate_renew_by */

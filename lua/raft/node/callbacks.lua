@@ -12,13 +12,21 @@ local LEVELS = {
 
 local callbacks = { LEVELS = LEVELS }
 
---- Queues a warning for on_log.
+--- Queues a record for on_log.
+---@param self raft.Node
+---@param level string
+---@param kind string
+---@param text string
+function callbacks.log(self, level, kind, text)
+  local status = self.handle:status() or { id = 0, term = 0 }
+  table.insert(self.warnings, log_record.new(level, status, kind, text))
+end
+
 ---@param self raft.Node
 ---@param kind string
 ---@param text string
 function callbacks.warn(self, kind, text)
-  local status = self.handle:status() or { id = 0, term = 0 }
-  table.insert(self.warnings, log_record.warning(status, kind, text))
+  callbacks.log(self, "warn", kind, text)
 end
 
 --- Passes all queued log records to on_log.

@@ -67,8 +67,10 @@ function opening.open(node)
   }
   bug.set(nil)
   if code == "not_initialised" then
-    if o.join then
-      message = ("%s; to join, give an empty directory"):format(message)
+    local stray = o.join and join.find_file(o.dir)
+    if stray then
+      message = ("%s; to join, give an empty directory: this one has %s")
+        :format(message, stray)
     end
     return missing_dir.failure(o.dir, message, code)
   elseif not handle then

@@ -27,18 +27,37 @@ local function split_address(text)
   return text:match("^([%w_.-]+):(%d+)$")
 end
 
+local INVISIBLE = { ["\239\187\191"] = "a byte order mark",
+  ["\194\160"] = "a no-break space" }
+
+-- Returns what the quotation of a wrong address would not show.
+local function hidden_fault(text)
+  local other = text:match "[\128-\255][\128-\191]?[\128-\191]?[\128-\191]?"
+  if other then
+    return (", which has %s (%s)"):format(
+      INVISIBLE[other] or "a character that is not ASCII",
+      (other:gsub(".", function (byte)
+        return ("\\x%02X"):format(byte:byte())
+      end)))
+  elseif #text > address.BYTES_MAX then
+    return (", which is longer than %d bytes"):format(address.BYTES_MAX)
+  end
+  return ""
+end
+
 --- Parses an address: "127.0.0.1:7101" -> { host = "127.0.0.1", port = 7101 }.
 -- An IPv6 address is written in brackets: "[::1]:7101".
 ---@param value any
 ---@return { host: string, port: integer }?
 ---@return string? message
 function address.parse(value)
-  if type(value) ~= "string" or #value > address.BYTES_MAX then
+  if type(value) ~= "string" then
     return expected('an address "host:port"', value)
   end
   local host, port = split_address(value)
-  if not host then
-    return expected('an address "host:port"', value)
+  if not host or #value > address.BYTES_MAX then
+    return nil, select(2, expected('an address "host:port"', value))
+      .. hidden_fault(value)
   end
   local number = assert(tonumber(port))
   if #port > 5 or number < 1 or number > 65535 then
@@ -46,6 +65,12 @@ function address.parse(value)
       value)
   end
   return { host = host, port = math.floor(number) }
+end
+
+---@param host string as from address.parse
+---@return boolean
+function address.is_ip(host)
+  return (host:find "^[%d.]+$" or host:find ":") ~= nil
 end
 
 --- Returns whether an address stands for all interfaces. The resolver also
@@ -189,12 +214,8 @@ function address.wanted_members(value)
   return lists.read(value, WANTED, wanted_member)
 end
 
---- Parses the addresses for a client.
----@param value any "host:port,host:port" or { "host:port", "host:port" }. The
---- only item of a table may be a text of the first form.
----@return string[]?
----@return string? message
-function address.list(value)
+-- Parses a list of at most 'most' addresses.
+local function read_list(value, most)
   if type(value) ~= "string" and type(value) ~= "table" then
     return expected('addresses such as "host:port,host:port"', value)
   end
@@ -207,13 +228,29 @@ function address.list(value)
     local ok, why = address.parse(item)
     return ok and item or nil, why
   end)
-  if list and #list > address.LIST_MAX then
-    return nil, ("expected at most %d addresses, got %d"):format(
-      address.LIST_MAX, #list)
+  if list and #list > most then
+    return nil, ("expected at most %d addresses, got %d"):format(most, #list)
   elseif list and #list == 0 then
     return nil, 'expected addresses such as "host:port,host:port", got none'
   end
   return list, message
+end
+
+--- Parses the addresses for a client.
+---@param value any "host:port,host:port" or { "host:port", "host:port" }. The
+--- only item of a table may be a text of the first form.
+---@return string[]?
+---@return string? message
+function address.list(value)
+  return read_list(value, address.LIST_MAX)
+end
+
+--- Parses the option 'peers', which leaves one place for a joiner.
+---@param value any as for address.list
+---@return string[]?
+---@return string? message
+function address.peers(value)
+  return read_list(value, address.MEMBERS_MAX - 1)
 end
 
 return address

@@ -96,6 +96,7 @@ local TYPES = {
   ["function"] = is("function", "a function"),
   id = address.id,
   lease = change.lease,
+  peers = address.peers,
   list = function (value)
     if type(value) ~= "string" and type(value) ~= "table" then
       return expected("a string or a table", value)

@@ -5,6 +5,7 @@
 
 local core = require "raft.core"
 local drop = require "raft.node.peers.drop"
+local listening = require "raft.node.peers.listening"
 local options = require "raft.node.peers.options"
 local raft = require "raft"
 local tables = require "raft.support.tables"
@@ -21,6 +22,15 @@ describe("the option peers", function ()
       ["excludes the option join"] = { peers = NAMES, join = "a:1" },
       ["excludes the option id"] = { peers = NAMES, id = 1 },
       ["excludes the option witness"] = { peers = NAMES, witness = true },
+      ["excludes the option upgrade"] = { peers = NAMES, upgrade = true,
+        machine = "raft.kv" },
+      ["excludes the option voters"] = { peers = NAMES, voters = 3,
+        drop_after = "1s" },
+      ["at most 14 addresses, got 140"] = { peers = ("a:1 "):rep(140) },
+      ["byte order mark (\\xEF\\xBB\\xBF)"] = { peers = "\239\187\191a:1" },
+      ["no-break space"] = { peers = "a:1,\194\160b:1" },
+      ["not ASCII (\\xC3\\xA4)"] = { peers = "\195\164:1" },
+      ["longer than 127 bytes"] = { peers = ("a"):rep(126) .. ":1" },
       ["dropping members needs"] = { drop_after = "1s" },
       ["forbidding a founding needs"] = { founding = false },
       ["for any id needs the option tls"] = { accept_any_id = true },
@@ -37,13 +47,19 @@ describe("a host's address", function ()
   local IPS = { "192.0.2.1:7101", "127.0.0.1:7101", "192.0.2.3:7101" }
   local PORTS = { "127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103" }
 
-  after_each(function () core.posix.gethostname = gethostname end)
+  local is_loopback = core.is_loopback
+
+  before_each(function () core.is_loopback = function () return false end end)
+
+  after_each(function ()
+    core.posix.gethostname, core.is_loopback = gethostname, is_loopback
+  end)
 
   local function address(hostname, list, listen, logged)
     local o = { peers = list, listen = listen }
     core.posix.gethostname = function () return hostname end
     local ok, message = options.complete(o, function () return logged end)
-    return ok and o.advertise or message
+    return ok and o.advertise .. (o.is_guessed and "?" or "") or message
   end
 
   it("is the peer with its name, in any domain and letter case", function ()
@@ -66,10 +82,66 @@ describe("a host's address", function ()
   end)
 
   it("is otherwise that of a further host", function ()
-    assert.equal("db-4.test:7101", address("db-4", NAMES))
-    assert.equal("db-1.test:7104", address("db-1", NAMES, "0.0.0.0:7104"))
+    assert.equal("db-4.test:7101?", address("db-4", NAMES))
+    assert.equal("db-1.test:7104?", address("db-1", NAMES, "0.0.0.0:7104"))
     assert.equal("127.0.0.4:7101", address("x", IPS, "127.0.0.4:7101"))
     assert.matches("give it advertise", address("x", IPS, "0.0.0.0:7104"))
+  end)
+end)
+
+describe("a host listens", function ()
+  local is_loopback, socket_listen = core.is_loopback, core.socket_listen
+  local loopback, unusable
+
+  before_each(function ()
+    loopback, unusable = { [NAMES[1]] = true }, {}
+    core.is_loopback = function (at) return loopback[at] == true end
+    core.socket_listen = function (host)
+      return not unusable[host] and { close = function () end } or nil
+    end
+  end)
+
+  after_each(function ()
+    core.is_loopback, core.socket_listen = is_loopback, socket_listen
+  end)
+
+  local function choose(given)
+    return listening.choose(tables.copy({ peers = NAMES, advertise = NAMES[1],
+      tls = "tls" }, given))
+  end
+
+  it("everywhere with TLS, if only its own name is loopback", function ()
+    assert.same({ "[::]:7101" }, { choose {} })
+    assert.same({ NAMES[2] }, { choose { advertise = NAMES[2] } })
+    assert.same({ NAMES[1] }, { choose { listen = NAMES[1] } })
+    loopback[NAMES[3]] = true
+    assert.same({ NAMES[1] }, { choose {} })
+    assert.is_true(is_loopback "localhost:1")
+    assert.is_false(is_loopback "192.0.2.1:1")
+  end)
+
+  it("at a loopback address that was meant as one", function ()
+    for _, at in ipairs { "127.0.0.1:7101", "localhost:7101" } do
+      loopback = { [at] = true }
+      assert.same({ at }, { choose { advertise = at } })
+    end
+  end)
+
+  it("no wider without TLS or a free port, but names --listen", function ()
+    for _, given in ipairs { { tls = false, insecure = true },
+      { tls_allow_plain = true }, {} } do
+      unusable["0.0.0.0"] = not next(given)
+      local listen, warning = choose(given)
+      assert.equal(NAMES[1], listen)
+      assert.matches("loopback.*%-%-listen", warning)
+    end
+  end)
+
+  it("at the IPv4 wildcard if the kernel lacks IPv6", function ()
+    assert.equal("[::]:7102", choose { listen = "[::]:7102" })
+    unusable["::"] = true
+    assert.equal("0.0.0.0:7102", choose { listen = "[::]:7102" })
+    assert.equal("0.0.0.0:7101", choose {})
   end)
 end)
 

@@ -26,7 +26,7 @@ start_pods() {
     local line=${arguments//=\/data/=$top/volume-$n}
     line=${line//=\/tls/=$top/secret}
     unshare -u sh -c "hostname luaraft-$n
-      exec luaraft ${line//0.0.0.0/127.0.1.$n}" 2>> "$top/log" &
+      exec luaraft ${line//\[::\]/127.0.1.$n}" 2>> "$top/log" &
     pids[n]=$!
   done
 }

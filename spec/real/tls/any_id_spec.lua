@@ -83,7 +83,8 @@ describe("a certificate for any id", function ()
     for _, hosts in ipairs { false, "a.test" } do
       assert(raft.cert.member { tls = site.tls, id = 9, renew = true,
         hosts = hosts or nil })
-      assert.same({ "spec", true }, { raft.core.cert_look(marked) })
+      local cluster, is_marked = raft.core.cert_look(marked)
+      assert.same({ "spec", true }, { cluster, is_marked })
     end
     assert.matches("a renewal keeps the ids", (select(2, raft.cert.member {
       tls = site.tls, id = 1, renew = true, any_id = true })))

@@ -76,7 +76,7 @@ spec:
             - serve
             - raft.kv
             - --dir=/data/member
-            - --listen=0.0.0.0:7101
+            - --listen=[::]:7101 # IPv4 too
             - --tls=/tls
             - --peers=luaraft-1.$(DOMAIN):7101,luaraft-2.$(DOMAIN):7101,luaraft-3.$(DOMAIN):7101
             - --drop-after=1min

@@ -9,9 +9,7 @@ local tables = require "raft.support.tables"
 
 local identity = {}
 
-local function is_ip(host)
-  return host:find "^[%d.]+$" or host:find ":"
-end
+local is_ip = address.is_ip
 
 local function first_label(host)
   return host:lower():match "^[^.]*"
@@ -56,6 +54,7 @@ end
 --- else its name in the domain of the first peer.
 ---@param o table the options of raft.node
 ---@return string? address
+---@return boolean? is_guessed see membership/proof.lua
 function identity.of_further_host(o)
   local first = assert(address.parse(o.peers[1]))
   if o.listen and not address.is_wildcard(o.listen) then
@@ -65,29 +64,45 @@ function identity.of_further_host(o)
   end
   return ("%s%s:%d"):format(first_label(core.posix.gethostname()),
     first.host:match "^[^.]*(.*)",
-    o.listen and address.parse(o.listen).port or first.port)
+    o.listen and address.parse(o.listen).port or first.port), true
 end
 
---- Finds a certificate for any id.
+local function is_successor(new, old)
+  return new.cluster == old.cluster and new.issuer == old.issuer
+    and (new.starts > old.starts
+      or new.starts == old.starts and new.expires > old.expires)
+end
+
+--- Finds a certificate for any id: of those with the cluster and issuer of the
+--- first usable one, the newest. The operator is about to revoke the others.
 ---@param path string a directory of certificates, or one certificate
 ---@return string? file
 ---@return string cluster its name; on failure: the error message
 function identity.certificate(path)
   local names = core.file_list(path)
-  local paths, problem = names and {} or { path }, nil
+  local paths, problem, best = names and {} or { path }, nil, nil
   for _, name in ipairs(names or {}) do
     if name == "tls.crt" or name:find "^member%-%d+%.crt$" then
       paths[#paths + 1] = path .. "/" .. name
     end
   end
+  if not paths[1] then
+    return nil, path .. ": expected a certificate for any id in a file named"
+      .. " tls.crt or member-N.crt, got no such file: see luaraft cert --help"
+  end
   table.sort(paths)
   for _, file in ipairs(paths) do
-    local cluster, result = core.cert_look(file)
+    local cluster, result, issuer, starts, expires = core.cert_look(file)
+    local found = { file = file, cluster = cluster, issuer = issuer,
+      starts = starts, expires = expires }
     if not cluster then
       problem = problem or result
-    elseif result then
-      return file, cluster
+    elseif result and (not best or is_successor(found, best)) then
+      best = found
     end
+  end
+  if best then
+    return best.file, best.cluster
   end
   return nil, problem or path .. ": expected a certificate for any id: use"
     .. " luaraft cert member 1 --any-id, or add the URI urn:luaraft-id:any"

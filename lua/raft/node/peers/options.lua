@@ -4,11 +4,12 @@
 
 local address = require "raft.support.address"
 local identity = require "raft.node.peers.identity"
+local listening = require "raft.node.peers.listening"
 local tables = require "raft.support.tables"
 
 local options = {}
 
-local EXCLUDED = { "create", "join", "id", "voters", "witness", "upgrade" }
+local EXCLUDED = { "create", "join", "id", "witness", "upgrade" }
 
 --- Returns what is wrong with the options.
 ---@param o table options of raft.node, or flags of luaraft serve
@@ -25,6 +26,9 @@ function options.problem(o, prefix)
   elseif #o.peers < 3 or #o.peers >= address.MEMBERS_MAX then
     return ("%speers needs 3 to %d addresses, got %d"):format(prefix,
       address.MEMBERS_MAX - 1, #o.peers)
+  elseif o.voters and o.drop_after then
+    return ("dropping members excludes %svoters, with which a silent member is"
+      .. " replaced instead"):format(prefix)
   end
   for seat, at in ipairs(o.peers) do
     if tables.index(o.peers, at) ~= seat then
@@ -51,7 +55,9 @@ function options.complete(o, logged_address)
   if not o.advertise then
     local listed, is_ambiguous = identity.among_peers(o)
     o.advertise = listed or logged_address()
-      or not is_ambiguous and identity.of_further_host(o) or nil
+    if not (o.advertise or is_ambiguous) then
+      o.advertise, o.is_guessed = identity.of_further_host(o)
+    end
   end
   if not o.advertise then
     return nil, "cannot tell which address is this host's: give it advertise",
@@ -66,7 +72,8 @@ function options.complete(o, logged_address)
     end
     o.tls, o.name = file, cluster
   end
-  o.listen, o.format = o.listen or o.advertise, o.format or 2
+  o.listen, o.listen_warning = listening.choose(o)
+  o.format = o.format or 2
   o.join, o.admit, o.accept_any_id = o.peers, true, true
   return true
 end
