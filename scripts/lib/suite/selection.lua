@@ -44,6 +44,7 @@ selection.DEFAULT_FILES = {
   "spec/real/manual/embedding_spec.lua",
   "spec/real/membership/join_spec.lua",
   "spec/real/node/node_spec.lua",
+  "spec/real/peers/serve_spec.lua",
   "spec/real/snapshot/backup_spec.lua",
   "spec/real/snapshot/snapshot_spec.lua",
   "spec/real/tls/roles_spec.lua",
