@@ -404,7 +404,8 @@ def patched_socket():
     client.propose(["set", NAME, 1])
     socket.socket = type("Patched", (socket.socket,), {})
     client.propose(["set", NAME, 2])
-    assert [type(link.sock) for link in client._members.idle] == [socket.socket]
+    idle = client._members.pool.idle
+    assert [type(link.sock) for link in idle] == [socket.socket]
 
 
 def patched_ssl():
@@ -487,7 +488,7 @@ async def moving_up(other):
     luaraft_client._WAITING_MAX, luaraft_client._TURN_PAUSE = 1, 3600
     tasks = [asyncio.create_task(other.take(NAME)) for _ in range(3)]
     await asyncio.to_thread(
-        until, lambda: len(other._client._members.naps) == 2)
+        until, lambda: len(other._client._members.waiters.naps) == 2)
     await other.propose(["put_many", NAME, [1, 2, 3]])
     for task in tasks:
         assert await (await task).done()
@@ -551,7 +552,7 @@ async def late_task(other):
     task = asyncio.create_task(other.lock(NAME, ttl=3600))
     await asyncio.sleep(0)
     # The loop is blocked, so the task does not learn that it has the lock.
-    until(lambda: rows() == 1 and not other._client._members.in_line)
+    until(lambda: rows() == 1 and not other._client._members.waiters.in_line)
     await cancelled(task)
     assert rows() == 0
 
