@@ -143,6 +143,17 @@ def cancel_at_once():
     assert paths[:2] == ["/propose", "/cancel"], paths
 
 
+def reset():
+    """After a plain close, the kernel would go on sending the command."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        other, cancel = Client("%s:%d" % server.getsockname()), Cancel()
+        start(other.propose, 1, cancel=cancel)
+        with server.accept()[0] as stream:
+            stream.recv(1)
+            cancel.set()
+            until(lambda: stream.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
+
+
 def old_tls():
     luaraft_client.ssl.HAS_TLSv1_3 = False
     try:
@@ -307,6 +318,21 @@ def late_import():
     program = f"import atexit, threading; atexit.register(lambda: {last})"
     subprocess.run([sys.executable, "-c", program], cwd=sys.path[0])
     assert client.query(["counts", NAME])["free"] == 1
+
+
+def late_loop():
+    async def put():
+        for other in early, AsyncClient(), AsyncClient(batch=True):
+            await other.propose(["put", NAME, 1])
+            await (await other.take(NAME)).done()
+
+    def serve():
+        threading.main_thread().join()
+        asyncio.run(put())
+
+    early = AsyncClient()
+    if sys.version_info[:2] != (3, 12):  # it starts no thread by then
+        threading.Thread(target=serve).start()
 
 
 # ---- fork ------------------------------------------------------------------

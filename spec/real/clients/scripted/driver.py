@@ -37,11 +37,13 @@ async def run(method, arguments, options, cancel):
 
 async def main():
     started = []
-    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(64))
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(400))
     while line := await asyncio.to_thread(sys.stdin.readline):
         for order in json.loads(line):
-            if isinstance(order, int):
+            if isinstance(order, int) and is_async:
                 started[order][0].cancel()
+            elif isinstance(order, int):
+                started[order][1].set()
             elif order != "cancel":
                 cancel = Cancel()
                 task = asyncio.create_task(run(*order, cancel))
