@@ -43,6 +43,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
         if (isOverloaded) response.setHeader("Luaraft-Overloaded", "1");
         request.fail(status, error);
       },
+      socket: incoming.socket,
       drop: () => incoming.socket.destroy() };
     if (incoming.url.startsWith("/cancel")) return request.answer(true);
     seen.push(request);
@@ -146,6 +147,13 @@ const cases = {
     assert.equal(await client.propose(["add"], { key: "k" }), "k");
   },
 
+  async fake_timers() {
+    const port = await serve(({ answer }) => answer(1));
+    const client = new Client(`127.0.0.1:${port}`, { batch: true });
+    globalThis.setImmediate = () => {};
+    await times(2, () => client.propose(["add"]));
+  },
+
   async abandon() {
     const stop = new AbortController();
     const client = await connect(({ verb, answer }) =>
@@ -154,6 +162,13 @@ const cases = {
     await client.propose(["add"]);
     assert.equal(error.key, seen[0].key);
     assert.notEqual(stemOf(seen[1]), stemOf(error));
+  },
+
+  async reset() {
+    const stop = new AbortController();
+    const client = await connect(() => stop.abort());
+    await errorOf(client.propose(["lost"], stop));
+    await assert.rejects(once(seen[0].socket, "close"), { code: "ECONNRESET" });
   },
 
   async again() {
