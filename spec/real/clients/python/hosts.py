@@ -143,6 +143,17 @@ def cancel_at_once():
     assert paths[:2] == ["/propose", "/cancel"], paths
 
 
+def answered_first():
+    def send_and_cancel(link, data):
+        send(link, data)
+        link.is_ready(False, 60)
+        cancel.set()
+
+    cancel, send = Cancel(), luaraft_client._Link.send
+    luaraft_client._Link.send = send_and_cancel
+    assert client.propose(["put", NAME, 1], cancel=cancel)
+
+
 def reset():
     """After a plain close, the kernel would go on sending the command."""
     with socket.create_server(("127.0.0.1", 0)) as server:

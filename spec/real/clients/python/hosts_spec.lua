@@ -17,6 +17,7 @@ local CASES = {
   { "failed_forget", "loses no job while it frees the result" },
   { "cloned_series", "gives clones of a process different keys" },
   { "subclass", "serves a subclass that was written for 1.0.0" },
+  { "answered_first", "takes an answer that came before the cancellation" },
   { "reset", "resets the connection of a command that it gives up" },
   { "late_import", "can be imported while the interpreter exits" },
   { "late_loop", "serves an event loop after the main thread has ended" },
