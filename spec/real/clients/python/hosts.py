@@ -143,6 +143,28 @@ def cancel_at_once():
     assert paths[:2] == ["/propose", "/cancel"], paths
 
 
+def answered_first():
+    def send_and_cancel(link, data):
+        send(link, data)
+        link.is_ready(False, 60)
+        cancel.set()
+
+    cancel, send = Cancel(), luaraft_client._Link.send
+    luaraft_client._Link.send = send_and_cancel
+    assert client.propose(["put", NAME, 1], cancel=cancel)
+
+
+def reset():
+    """After a plain close, the kernel would go on sending the command."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        other, cancel = Client("%s:%d" % server.getsockname()), Cancel()
+        start(other.propose, 1, cancel=cancel)
+        with server.accept()[0] as stream:
+            stream.recv(1)
+            cancel.set()
+            until(lambda: stream.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
+
+
 def old_tls():
     luaraft_client.ssl.HAS_TLSv1_3 = False
     try:
@@ -309,6 +331,21 @@ def late_import():
     assert client.query(["counts", NAME])["free"] == 1
 
 
+def late_loop():
+    async def put():
+        for other in early, AsyncClient(), AsyncClient(batch=True):
+            await other.propose(["put", NAME, 1])
+            await (await other.take(NAME)).done()
+
+    def serve():
+        threading.main_thread().join()
+        asyncio.run(put())
+
+    early = AsyncClient()
+    if sys.version_info[:2] != (3, 12):  # it starts no thread by then
+        threading.Thread(target=serve).start()
+
+
 # ---- fork ------------------------------------------------------------------
 
 def own_series():
@@ -404,7 +441,8 @@ def patched_socket():
     client.propose(["set", NAME, 1])
     socket.socket = type("Patched", (socket.socket,), {})
     client.propose(["set", NAME, 2])
-    assert [type(link.sock) for link in client._members.idle] == [socket.socket]
+    idle = client._members.pool.idle
+    assert [type(link.sock) for link in idle] == [socket.socket]
 
 
 def patched_ssl():
@@ -487,7 +525,7 @@ async def moving_up(other):
     luaraft_client._WAITING_MAX, luaraft_client._TURN_PAUSE = 1, 3600
     tasks = [asyncio.create_task(other.take(NAME)) for _ in range(3)]
     await asyncio.to_thread(
-        until, lambda: len(other._client._members.naps) == 2)
+        until, lambda: len(other._client._members.waiters.naps) == 2)
     await other.propose(["put_many", NAME, [1, 2, 3]])
     for task in tasks:
         assert await (await task).done()
@@ -551,7 +589,7 @@ async def late_task(other):
     task = asyncio.create_task(other.lock(NAME, ttl=3600))
     await asyncio.sleep(0)
     # The loop is blocked, so the task does not learn that it has the lock.
-    until(lambda: rows() == 1 and not other._client._members.in_line)
+    until(lambda: rows() == 1 and not other._client._members.waiters.in_line)
     await cancelled(task)
     assert rows() == 0
 
