@@ -4,8 +4,17 @@
 ** no log yet, so that the host answers status and /health. It runs on a scratch
 ** directory. Its program (lua/raft/node/peers) decides what the status shows:
 **
-**   show  [reason, founding]   the keys waiting_for and founding
+**   show   [reason, founding]   the keys waiting_for and founding
+**   greet  ["host:port"]        counts as a greeting of the member at that
+**                               address, and is answered like 'status'
 **
+** A member with the option 'has_peers' serves both too. It ignores the address,
+** and shows what its program has found out about the list:
+**
+**   show   [other_cluster, list_mismatch, list_mismatch_us]   false: absent
+**
+** Rule: only a caller that could be a member may greet, because a greeting
+**       prevents a bootstrap, and makes the host look at the sender's cluster.
 ** Rule: it connects to no member, and drops each greeting without a refusal.
 **       Refusals by two empty hosts would stop the only survivor (is_shut_out).
 ** Rule: a status that is made after the answer to 'show' has the new values. */
@@ -23,7 +32,7 @@ void replica_admin_show (struct replica *replica,
   struct replica_waiting *waiting = &replica->members->waiting;
   struct raft_slice shown;
   int status = RAFT_ENO_METHOD;
-  if (replica->options.is_waiting) {
+  if (replica->options.is_waiting || replica->options.has_peers) {
     status = raft_slice_copy (replica->memory, params.data, params.size,
                               &shown);
   }
@@ -44,20 +53,65 @@ void replica_waiting_on_greeting (struct replica *replica,
   memcpy (waiting->greeter, greeting->address, sizeof waiting->greeter);
 }
 
-void replica_waiting_map (const struct replica *replica,
-                          struct status_map *map) {
-  static const char *const keys[] = { "waiting_for", "founding" };
+int replica_waiting_on_greet (struct replica *replica,
+                              const struct raft_client *client,
+                              struct wire_view params,
+                              struct raft_detail *why) {
+  struct replica_waiting *waiting = &replica->members->waiting;
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  struct wire_member sender;
+  struct wire_view address;
+  uint32_t count;
+  int status;
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 1
+      || wire_cursor_string (&cursor, &address) != RAFT_OK) {
+    return raft_fail (why, RAFT_EMALFORMED, "greet: expected [\"host:port\"]");
+  }
+  if (client->access != RAFT_ACCESS_OPEN && !client->has_any_id) {
+    (void)raft_fail (why, RAFT_EDENIED, "greet: expected a member's "
+                     "certificate for any id");
+    replica_trace_denial (replica, why->text);
+    return RAFT_EDENIED;
+  }
+  raft_zero (&sender, sizeof sender);
+  status = replica_admin_copy_address (address, &sender, why);
+  if (status == RAFT_OK && replica->options.is_waiting) {
+    waiting->greetings++;
+    memcpy (waiting->greeter, sender.address, sizeof waiting->greeter);
+  }
+  return status;
+}
+
+/* Adds the params of the latest 'show' under 'keys', which ends with NULL. */
+static void map_shown (const struct replica *replica, struct status_map *map,
+                       const char *const *keys) {
+  static const uint8_t absent = 0xc2; /* false in MessagePack */
   const struct replica_waiting *waiting = &replica->members->waiting;
   struct wire_cursor cursor = { waiting->shown.data, waiting->shown.size, 0 };
   struct wire_view value;
   uint32_t count = 0;
-  raft_assert (replica->members->dialled.count == 0);
   (void)wire_cursor_array (&cursor, &count);
-  for (uint32_t i = 0; i < count && i < sizeof keys / sizeof keys[0]
+  for (uint32_t i = 0; i < count && keys[i] != NULL
                        && wire_cursor_value (&cursor, &value) == RAFT_OK; i++) {
-    map_add (map, keys[i],
-             raft_buffer_append (&map->values, value.data, value.size));
+    if (value.data[0] != absent) {
+      map_add (map, keys[i],
+               raft_buffer_append (&map->values, value.data, value.size));
+    }
   }
+}
+
+void replica_list_map (const struct replica *replica, struct status_map *map) {
+  static const char *const keys[]
+    = { "other_cluster", "list_mismatch", "list_mismatch_us", NULL };
+  map_shown (replica, map, keys);
+}
+
+void replica_waiting_map (const struct replica *replica,
+                          struct status_map *map) {
+  static const char *const keys[] = { "waiting_for", "founding", NULL };
+  const struct replica_waiting *waiting = &replica->members->waiting;
+  raft_assert (replica->members->dialled.count == 0);
+  map_shown (replica, map, keys);
   map_number (map, "greetings_dropped", waiting->greetings);
   map_text (map, "greeted_by", waiting->greeter);
   map_add (map, "members", wire_value_array (&map->values, 0));

@@ -50,6 +50,10 @@ end
 ---@param message string
 ---@param code string
 function ending.end_jobs(self, message, code)
+  if self.asking then
+    self.asking:close()
+    self.asking = nil
+  end
   while self.jobs[1] do
     self.jobs[1]:finish(nil, message, code)
   end

@@ -14,6 +14,9 @@ local function check(expected, module, case)
   return states
 end
 
+local MOVING_LOG = { wipes = 1, greeted = 1, restored = 3,
+  never_crashes = true, abstains = "was told so" }
+
 describe("the founding #once", function ()
   it("ends in one cluster after any crashes and a lost disk #all", function ()
     assert.is_true(check("ok", founding, { wipes = 1 }) > 1000)
@@ -41,6 +44,21 @@ describe("the founding #once", function ()
     check("ok", founding, { wipes = 1, hosts = 4 })
   end)
 
+  it("lets an unlisted member capture no host of a cluster #all", function ()
+    check("ok", founding, { wipes = 0, greeted = 1, restored = 3 })
+    check("ok", founding,
+      { wipes = 0, greeted = 1, restored = 3, is_leaderless = true })
+    check("ok", founding, MOVING_LOG)
+  end)
+
+  it("either joins an unlisted member, or bootstraps #all", function ()
+    check("ok", founding, { wipes = 0, greeted = 1, never_crashes = true })
+  end)
+
+  it("is safe beside an unlisted member, with a lost disk #full", function ()
+    check("ok", founding, { wipes = 1, greeted = 1, never_crashes = true })
+  end)
+
   -- Each row has the missing rule, the change that removes it from the source,
   -- the case, and what goes wrong then.
   local CONTROLS = {
@@ -60,6 +78,18 @@ describe("the founding #once", function ()
       { wipes = 0, restored = 3, has_stale_names = true }, "two" },
     { "no offer is forgotten #all", "table.insert(state.offers, round.offer)",
       "state.offers = { round.offer }", { wipes = 1 }, "stuck" },
+    { "only the first peer joins a greeter #all", "host.seat == 1 and not tab",
+      "not tab", { wipes = 0, greeted = 2, never_crashes = true }, "two" },
+    { "all peers answer before that join #all", "answers[seat] or {}",
+      "answers[seat] or { opening = 1 }",
+      { wipes = 0, greeted = 1, restored = 3 }, "two" },
+    { "no peer is in another cluster #all", "answer.cluster == round.invited",
+      "answer.cluster",
+      { wipes = 0, greeted = 1, restored = 3, is_leaderless = true }, "two" },
+    { "a closed room is not empty #all", "{ opening = shown.opening }",
+      "{ opening = shown.opening or 0 }", MOVING_LOG, "two" },
+    { "two rounds before that join #all", "tables.equal(before, answers)",
+      "true", MOVING_LOG, "two" },
   }
 
   for _, row in ipairs(CONTROLS) do
@@ -141,6 +171,43 @@ describe("the first peer", function ()
   it("does not found with another name, and names both", function ()
     assert.equal("belongs to the cluster shop, but this host to raft",
       first_action(function (status) status.cluster_name = "shop" end))
+  end)
+
+  -- Returns the first action while a member greets. 'change' is as for round.
+  local function action_beside(name, leader, change)
+    state = founding.new({}, 0)
+    founding.greeted(host, state, "d:1")
+    for time = 0, 9 do
+      founding.hear_greeter(host, state,
+        { cluster = "x", cluster_name = name, leader = leader })
+      local action = round(time, change)
+      if action then
+        return action
+      end
+    end
+  end
+
+  it("joins a greeter only if that has its name and a leader", function ()
+    assert.equal("join", action_beside("raft", 1))
+    assert.is_nil(action_beside("copy", 1))
+    assert.is_nil(action_beside("raft", 0))
+  end)
+
+  it("joins no greeter while a room is closed, or opens anew", function ()
+    local openings = 0
+    assert.is_nil(action_beside("raft", 1, function (status)
+      status.founding.opening = nil
+    end))
+    assert.is_nil(action_beside("raft", 1, function (status)
+      openings = openings + 1
+      status.founding.opening = openings
+    end))
+  end)
+
+  it("joins no greeter while a peer has another list", function ()
+    assert.is_nil(action_beside("raft", 1, function (status)
+      status.founding.peers = "c:1,e:1,f:1"
+    end))
   end)
 
   it("makes no offer if it abstains", function ()

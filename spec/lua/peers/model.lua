@@ -8,7 +8,10 @@
 -- cluster commits if most of its voters have their logs, and then gives a
 -- joiner an unused id.
 --
---   "two"      logs of two clusters exist at once
+-- A member of an older cluster may run on an unlisted host, the greeter. Its
+-- greetings may arrive at any time, or never, and never delay a bootstrap here.
+--
+--   "two"      logs of two clusters exist at once, apart from the greeter's
 --   "amnesia"  a second directory gets a seat that an earlier one had
 --   "stuck"    a minority of the disks was lost, but no steps without faults
 --              make every host a voter
@@ -19,6 +22,7 @@ local model = {}
 
 local copy, deep_copy = tables.copy, tables.deep_copy
 local DRAWN = 1000 -- numbers from here on are random, so only equality counts
+local GREETER = 4 -- the host, in a case with 'greeted'
 
 -- A world has 'hosts', 'clusters' and the number of 'wipes' that are left. A
 -- host has 'offers' and 'log' on its disk, and 'state' and 'join' in memory. A
@@ -75,7 +79,9 @@ Search.__index = Search
 function Search:status_of(world, h)
   local host, fixed = world.hosts[h], self.fixed[h]
   if host.log then -- a member may name a leader that can no longer commit
-    return { role = "follower", id = 1, leader = 1, cluster_name = "raft",
+    local is_lost = self.case.is_leaderless and h == self.case.restored
+    return { role = "follower", id = 1, leader = is_lost and 0 or 1,
+      cluster_name = "raft",
       cluster = cluster_of(host.log.offer),
       members = { { id = 1, address = fixed.address } } }
   end
@@ -138,6 +144,33 @@ local function join_steps(world, h, step)
   end
 end
 
+-- Adds the step in which 'change' gets the state of host h, if it changes that.
+local function maybe_step(world, h, step, text, change)
+  local host = world.hosts[h]
+  local state = deep_copy(host.state)
+  change(state)
+  if not tables.equal(state, host.state) then
+    step(with_host(world, h, copy(host, { state = state })), text)
+  end
+end
+
+-- A host looks for greetings before it asks. The greeter's answer is constant,
+-- so it may as well come last in a round.
+function Search:greeter_steps(world, status, h, step)
+  local fixed, host = self.fixed[h], world.hosts[h]
+  if host.state.greeter then
+    local state = deep_copy(host.state)
+    self.founding.hear_greeter(fixed, state, status)
+    local after, action = self:decide(
+      with_host(world, h, copy(host, { state = state })), h)
+    step(after, "hears the greeter, " .. action)
+  elseif not next(host.state.round.marks) then
+    maybe_step(world, h, step, "is greeted", function (state)
+      self.founding.greeted(fixed, state, self.fixed[GREETER].address)
+    end)
+  end
+end
+
 function Search:steps(world, statuses, h, step)
   local host = world.hosts[h]
   if host.log then
@@ -152,14 +185,14 @@ function Search:steps(world, statuses, h, step)
       for other, status in ipairs(statuses) do
         if other == seat and other ~= h
            or other ~= seat and self.case.has_stale_names then
-          local state = deep_copy(host.state)
-          self.founding.hear(self.fixed[h], state, seat, status)
-          if not tables.equal(state, host.state) then
-            step(with_host(world, h, copy(host, { state = state })),
-              "hears " .. other)
-          end
+          maybe_step(world, h, step, "hears " .. other, function (state)
+            self.founding.hear(self.fixed[h], state, seat, status)
+          end)
         end
       end
+    end
+    if self.case.greeted == h then
+      self:greeter_steps(world, statuses[GREETER], h, step)
     end
     step(self:decide(world, h))
   end
@@ -167,10 +200,11 @@ end
 
 function Search:faults(world, h, step)
   local host = world.hosts[h]
-  if not host.log then
+  if not host.log and not self.case.never_crashes then
     step(with_host(world, h, self:booted(host.offers)), "CRASHES")
   end
-  if world.wipes > 0 and (host.log or host.offers[1]) then
+  local is_greeter = self.case.greeted and h == GREETER
+  if world.wipes > 0 and (host.log or host.offers[1]) and not is_greeter then
     local after = with_host(world, h, self:booted {})
     after.wipes = world.wipes - 1
     step(after, "IS WIPED")
@@ -270,22 +304,30 @@ function Search:first_world()
   for h = 1, 3 do
     self.peers[h] = "host-" .. h
   end
-  for h = 1, self.case.hosts or 3 do
+  for h = 1, self.case.greeted and GREETER or self.case.hosts or 3 do
     world.hosts[h] = self:booted {}
     self.fixed[h] = { peers = self.peers, address = "host-" .. h, name = "raft",
-      seat = self.peers[h] and h, quiet_us = 0, cluster_of = cluster_of }
+      seat = self.peers[h] and h, quiet_us = 0, cluster_of = cluster_of,
+      abstains = self.case.abstains }
   end
   local h = self.case.restored
   if h then
     world.hosts[h] = { log = { offer = DRAWN, id = "new" } }
     world.clusters[1] = { offer = DRAWN, voters = { [h] = "new" }, taken = {} }
   end
+  if self.case.greeted then
+    self.drawn = self.drawn + 1
+    world.hosts[GREETER] = { log = { offer = self.drawn, id = "new" } }
+    table.insert(world.clusters,
+      { offer = self.drawn, voters = { [GREETER] = "new" }, taken = {} })
+  end
   return world
 end
 
-local function has_two_clusters(world)
+function Search:has_two_clusters(world)
   local offer
-  for _, host in ipairs(world.hosts) do
+  for h = 1, self.case.greeted and #self.peers or #world.hosts do
+    local host = world.hosts[h]
     if host.log and host.log.offer ~= (offer or host.log.offer) then
       return true
     end
@@ -334,7 +376,9 @@ end
 -- @param case 'wipes': their number, which may be math.huge; 'hosts': three
 --   peers and further ones; 'restored': a host that begins with a log;
 --   'has_stale_names': any host may answer for any peer; 'is_volatile': offers
---   are not stored
+--   are not stored; 'greeted': the host that a greeter reaches;
+--   'is_leaderless': the restored host names no leader; 'never_crashes': a host
+--   restarts only when it is wiped; 'abstains': why no host bootstraps
 function model.check(founding, case)
   local self = setmetatable({ founding = founding, case = case, peers = {},
     fixed = {}, drawn = DRAWN }, Search)
@@ -349,7 +393,7 @@ function model.check(founding, case)
     for h in ipairs(node.world.hosts) do
       local function add(world, text)
         local new = { parent = node, text = h .. " " .. text, sources = {} }
-        if world == "amnesia" or has_two_clusters(world) then
+        if world == "amnesia" or self:has_two_clusters(world) then
           verdict, bad = world == "amnesia" and world or "two", new
           return new
         end
@@ -369,7 +413,9 @@ function model.check(founding, case)
       return verdict, #nodes, trace_of(bad)
     end
   end
-  bad = case.wipes <= 1 and not case.restored and find_stuck(nodes)
+  -- A cluster that grows from one voter cannot afford to lose a disk.
+  bad = case.wipes <= (case.greeted and 0 or 1) and not case.restored
+    and find_stuck(nodes)
   return bad and "stuck" or "ok", #nodes, bad and trace_of(bad)
 end
 

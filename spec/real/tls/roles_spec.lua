@@ -16,6 +16,7 @@ local ALLOWED = {
   cancel_keys = "write admin",
   erasure = "read write admin member",
   set_self = "read write admin member", -- it checks further by itself
+  greet = "read write admin member", -- likewise
 }
 
 describe("a client with a certificate", function ()

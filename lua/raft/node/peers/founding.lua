@@ -25,10 +25,22 @@
 --         A shared certificate cannot tell hosts apart.
 -- Rule 5: no offer is forgotten, because a late one may follow the one that has
 --         led to a cluster.
+--
+-- A member on an unlisted host greets the rooms (asking.lua). The first peer
+-- then asks that greeter too, and may join it. The others follow, as above.
+--
+-- Rule 6: only the first peer joins a greeter. Any other could do so while its
+--         last answer is on its way to the first peer, which then bootstraps.
+-- Rule 7: every other peer must be in the greeter's cluster or show an open
+--         room, in two rounds with the same openings. So no listed host has the
+--         log of another cluster, or is about to get it.
 
 local tables = require "raft.support.tables"
 
 local founding = {}
+
+local NO_LEADER = "has a log, but no leader: if most disks are lost, use"
+  .. " luaraft recover"
 
 --- What never changes while a host waits.
 ---@class raft.node.peers.Host
@@ -46,6 +58,8 @@ local founding = {}
 ---@field offer integer? the first peer's
 ---@field cluster string? one that has a leader
 ---@field stored integer? a stored offer, whose cluster exists
+---@field answers table<integer, table>? by seat: an 'opening' or a 'cluster'
+---@field invited string? the greeter's cluster, if that has a leader
 
 ---@class raft.node.peers.State
 ---@field offers integer[] as on the disk
@@ -53,6 +67,8 @@ local founding = {}
 ---@field offer integer? the one that the room shows
 ---@field round raft.node.peers.Round
 ---@field first { marks: number[][], ended: number }? the first round of rule 1
+---@field greeter string? the unlisted member that this host asks too
+---@field answers table<integer, table>? those of the first round of rule 7
 
 ---@param offers integer[] those on the disk
 ---@param now number
@@ -79,7 +95,20 @@ local function address_of(status)
   return status.founding and status.founding.address
 end
 
-local function hear_member(host, state, status)
+local function note_answer(host, state, seat, answer)
+  if state.greeter and seat ~= host.seat then
+    state.round.answers = state.round.answers or {}
+    state.round.answers[seat] = answer
+  end
+end
+
+local function other_name(host, status)
+  return ("belongs to the cluster %s, but this host to %s")
+    :format(status.cluster_name, host.name)
+end
+
+local function hear_member(host, state, seat, status)
+  note_answer(host, state, seat, { cluster = status.cluster })
   for _, offer in ipairs(state.offers) do
     if host.cluster_of(offer) == status.cluster then
       state.round.stored = offer
@@ -87,8 +116,7 @@ local function hear_member(host, state, status)
     end
   end
   if status.leader == 0 then
-    return "has a log, but no leader: if most disks are lost, use luaraft"
-      .. " recover"
+    return NO_LEADER
   end
   state.round.cluster = status.cluster
 end
@@ -97,7 +125,9 @@ local function hear_room(host, state, seat, status)
   local shown, peers = status.founding, table.concat(host.peers, ",")
   if shown.peers ~= peers then
     return ("has the peers %s, but this host has %s"):format(shown.peers, peers)
-  elseif shown.abstains then
+  end
+  note_answer(host, state, seat, { opening = shown.opening })
+  if shown.abstains then
     return "is empty, but " .. shown.abstains
   end
   if host.seat == 1 then
@@ -123,12 +153,53 @@ function founding.hear(host, state, seat, status)
   elseif address ~= host.peers[seat] then
     return "answers as " .. address, true
   elseif status.cluster_name ~= host.name then
-    return ("belongs to the cluster %s, but this host to %s")
-      :format(status.cluster_name, host.name), true
+    return other_name(host, status), true
   elseif status.role == "waiting" then
     return hear_room(host, state, seat, status)
   end
-  return hear_member(host, state, status)
+  return hear_member(host, state, seat, status)
+end
+
+--- Takes in which member greets this host's room. Sets state.greeter.
+---@param host raft.node.peers.Host
+---@param state raft.node.peers.State
+---@param address string? nil: none does any more
+function founding.greeted(host, state, address)
+  state.greeter = nil
+  if host.seat == 1 and not tables.contains(host.peers, address) then
+    state.greeter = address
+  end
+end
+
+--- Takes in the answer of state.greeter.
+---@param host raft.node.peers.Host
+---@param state raft.node.peers.State
+---@param status table
+---@return string? obstacle as from founding.hear
+function founding.hear_greeter(host, state, status)
+  if status.cluster_name ~= host.name then
+    return other_name(host, status)
+  elseif status.leader == 0 then
+    return NO_LEADER
+  end
+  state.round.invited = status.cluster
+end
+
+local function may_join_greeter(host, state, round)
+  local before, answers = state.answers, round.answers or {}
+  state.answers = nil
+  if not round.invited then
+    return false
+  end
+  for seat in ipairs(host.peers) do
+    local answer = answers[seat] or {}
+    if seat ~= host.seat
+       and not (answer.opening or answer.cluster == round.invited) then
+      return false
+    end
+  end
+  state.answers = answers
+  return tables.equal(before, answers)
 end
 
 -- A room's mark also changes if a member greets it. That protects the logs of
@@ -163,6 +234,9 @@ end
 function founding.decide(host, state, now, fresh)
   local round = state.round
   state.round = { began = now, marks = {} }
+  if may_join_greeter(host, state, round) then
+    round.cluster = round.invited
+  end
   if state.opening and (round.stored or round.cluster) then
     state.opening, state.offer, state.first = nil, nil, nil
   elseif round.stored then
@@ -174,6 +248,8 @@ function founding.decide(host, state, now, fresh)
     if host.seat == 1 and not host.abstains then
       state.offer = fresh
     end
+  elseif round.invited then
+    state.first = nil
   elseif may_found(host, state, round, now) then
     return "found", state.offer
   elseif round.offer then
