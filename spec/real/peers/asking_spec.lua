@@ -134,6 +134,40 @@ describe("a member with the option peers", function ()
     end)
   end)
 
+  it("reports a host of release 1.8.0 too, and only once #all", function ()
+    site.options = { tls = false }
+    local counting = Job.ask
+    function Job:ask(at, method, ...)
+      if method == "greet" then
+        asked[at] = (asked[at] or 0) + 1
+        method = "unknown"
+      end
+      return counting(self, at, method, ...)
+    end
+    run_alone(1)
+    run_alone(2)
+    site:wait("a trouble", function ()
+      return trouble_of(1, "other_cluster")
+    end)
+    local wanted = asked[site:at(2)] + 3
+    site:wait("more requests", function ()
+      return asked[site:at(2)] >= wanted
+    end)
+    assert.equal(1, select(2, site.logs[1]:gsub("member%.other_cluster", "")))
+  end)
+
+  it("asks without other events, and disconnects at its end #all", function ()
+    run_alone(4)
+    local node = site.nodes[4]
+    site:wait("the end of its start", function () return not node.jobs[1] end)
+    local job = node.asking.jobs[site:at(1)]
+    site:wait("a client", function () return next(job.clients) end)
+    job.due = 0
+    assert.equal(0, node:timeout())
+    site:stop(4)
+    assert.same({}, job.clients)
+  end)
+
   it("shows a mismatch at once, and warns after ten minutes #all", function ()
     site.options = { tls = false }
     site:found()

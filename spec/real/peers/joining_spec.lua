@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Job = require "raft.node.membership.job"
 local Site = require "spec.real.peers.site"
+local core = require "raft.core"
 local identity = require "raft.node.peers.identity"
 local opening = require "raft.node.opening"
 local web = require "spec.real.http.web"
@@ -83,8 +84,16 @@ describe("a joining host #all", function ()
   it("is not refused by itself at its predecessor's address", function ()
     site:found()
     site:wipe(3)
+    local node_join = core.node_join
+    finally(function () core.node_join = node_join end)
+    function core.node_join(given) -- so that it stays in configuration 1
+      site:stop(1)
+      site:stop(2)
+      return node_join(given)
+    end
     assert(site:run(3))
-    site:await "1 2 4"
+    site:wait("its log", function () return site:has_log(3) end)
+    site:run_for(1)
     assert.is_nil(site.logs[3]:match "[^\n]*of member 4 [^\n]*")
   end)
 
@@ -134,6 +143,17 @@ describe("a joining host #all", function ()
     site.addresses[1] = site:at(1)
     assert(site:run(4))
     site:await "1 2 3 5"
+  end)
+
+  it("is a spare again in the place of a spare", function ()
+    site.options = { tls = false, voters = 3 }
+    site:found()
+    assert(site:run(4))
+    site:await "1 2 3 (4)"
+    site:wipe(4)
+    assert(site:run(4))
+    site:await "1 2 3 (5)"
+    assert.is_true(site:status(site:leader()).members[4].spare)
   end)
 
   it("is ready as a spare, and replaces a dead voter", function ()
