@@ -156,6 +156,20 @@ describe("a member with the option peers", function ()
     assert.equal(1, select(2, site.logs[1]:gsub("member%.other_cluster", "")))
   end)
 
+  it("keeps asking a host that refuses it, and says so once #all", function ()
+    local other = site.tls .. "-other"
+    assert(raft.cert.authority { tls = other, name = "spec" })
+    assert(raft.cert.member { tls = other, id = 1, any_id = true })
+    assert(site:run(1, { tls = other }))
+    run_alone(4)
+    site:traced(4, site:at(1), "member.cannot_ask")
+    local wanted = asked[site:at(1)] + 3
+    site:wait("more requests", function ()
+      return asked[site:at(1)] >= wanted
+    end)
+    assert.is_nil(site.logs[4]:find "member%.cannot_ask") -- after the first one
+  end)
+
   it("asks without other events, and disconnects at its end #all", function ()
     run_alone(4)
     local node = site.nodes[4]

@@ -7,6 +7,8 @@
 -- Rule: an answer changes only the status and the log output of this member.
 -- Rule: nothing is sent to a host of the configuration, which Raft greets.
 -- Rule: each host has a job of its own, so a silent one delays no other.
+-- Rule: a refusal delays nothing, because the host may restart with the right
+--       certificates at any time, and would then bootstrap.
 
 local Job = require "raft.node.membership.job"
 local callbacks = require "raft.node.callbacks"
@@ -14,7 +16,6 @@ local core = require "raft.core"
 local tables = require "raft.support.tables"
 
 local ASK_US = 500 * 1000 -- well below quiet_us of founding.lua
-local DENIED_US = 60 * 1000 * 1000 -- the other host logs each refused handshake
 local LOOK_US = 1000 * 1000 -- between two looks at the configuration
 local POLL_US = 25 * 1000 -- a silent host is awaited all the time
 local SHOW_US = 2 * 1000 * 1000
@@ -69,7 +70,7 @@ function Asking.mismatch(o, status)
 end
 
 local function ask_forever(self, job, at)
-  local own, logged = self.node.options.advertise, nil
+  local own, logged, was_denied = self.node.options.advertise, nil, false
   while true do
     local ok, status, code = job:ask(at, "greet", { own })
     if code == "no_method" then -- release 1.8.0, or an earlier one
@@ -82,9 +83,13 @@ local function ask_forever(self, job, at)
       callbacks.warn(self.node, "member.other_cluster", ("the listed host %s is"
         .. " in cluster %s, but this member in %s"):format(at, logged,
         self.cluster))
+    elseif code == "denied" and not was_denied then
+      callbacks.warn(self.node, "member.cannot_ask",
+        ("cannot ask the listed host %s: %s"):format(at, status))
     end
+    was_denied = not ok and (was_denied or code == "denied")
     job:retry_afresh(at, ok, code == "denied")
-    job:sleep(code == "denied" and DENIED_US or ASK_US)
+    job:sleep(ASK_US)
   end
 end
 
