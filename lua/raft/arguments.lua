@@ -277,7 +277,7 @@ function arguments.check(wanted, value, name)
 end
 
 --- Declares what a handler returns, as the last argument of args.command or
---- args.question. Tests check the answers, and members do not.
+--- args.query. Tests check the answers, and members do not.
 ---@param wanted raft.arguments.Type the type of the answer
 ---@return table
 function arguments.answer(wanted)
@@ -319,7 +319,16 @@ function arguments.command(part, name, ...)
   declare("command", part, name, ...)
 end
 
---- Declares the arguments of a question.
+--- Declares the arguments of a query.
+---@param part raft.Service
+---@param name string
+---@param ... table<string, raft.arguments.Type> one { name = type } for each
+--- argument. args.answer may follow them.
+function arguments.query(part, name, ...)
+  declare("question", part, name, ...)
+end
+
+--- Is the same as args.query.
 ---@param part raft.Service
 ---@param name string
 ---@param ... table<string, raft.arguments.Type> one { name = type } for each

@@ -99,9 +99,12 @@ local function handler_named(class, key)
     return "question", key
   elseif command > 0 then
     fail(key, "a command and a query have this name; write command." .. key
-      .. " or question." .. key)
+      .. " or query." .. key)
   end
   local noun, name = tostring(key):match "^(%l+)%.(.+)$"
+  if noun == "query" then
+    noun = "question"
+  end
   if not rows.OF_LINES[noun] or rank_of(class, noun, name) == 0 then
     fail(key, "expected the name of a command or a query")
   end

@@ -10,6 +10,7 @@ local values = require "raft.service.values"
 
 ---@class raft.service.Methods raft/editor/types.lua makes raft.Service of it
 ---@field command table<string, fun(...): ...>
+---@field query table<string, fun(...): ...> with defaults = "1.9"
 ---@field question table<string, fun(...): ...>
 ---@field ready table<string, fun(...): ...>
 ---@field timer table<string, fun(...): ...>

@@ -156,7 +156,7 @@ function methods.of(description, scope, keywords)
       .. " callers.allow, got none" }
   elseif not list[1] then
     error { message = "expected a service that declares handlers with"
-      .. " args.command or args.question, got no declaration" }
+      .. " args.command or args.query, got no declaration" }
   end
   for i, name in ipairs(claim_all(scope, texts, prefixes)) do
     list[i].name = name

@@ -50,7 +50,7 @@ describe("a first service", function()
   end)
 
   it("gets a hint if it defines a query in S.query", function()
-    assert.matches("s.lua:4: .*; define a query as S.question:NAME",
+    assert.matches("s.lua:4: .*; S.query:NAME needs service.new { defaults",
       load_error(write "function S.query:owner() end"))
     assert.not_matches("question", load_error(write "args.query.x = 1"))
     local plain = load_error(dir:write("plain.lua",

@@ -34,7 +34,7 @@ describe("a command that fails", function ()
     ['service.map(self, "m").a = 1'] = "the map m" } do
     it("is a warning after " .. body, function ()
       assert.equal("the command run changed " .. name .. " and then refused;"
-        .. ' the change stays without require "raft.atomic"',
+        .. ' the change stays without service.new { defaults = "1.9" }',
         after_command(body))
     end)
   end

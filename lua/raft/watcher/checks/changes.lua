@@ -27,12 +27,14 @@ end
 
 local function warn_of_command(watcher, call, names)
   local origin = watcher.host.origin(call.raised)
+  local advice = watcher.class and ' without service.new { defaults = "1.9" }'
+    or ' without require "raft.defaults_1_9"'
   watcher:warn { kind = "changed", file = origin.file, line = origin.line,
     traceback = origin.traceback, subject = call.name,
     text = format("%s changed %s and then %s; the change stays%s",
       call.name and "the command " .. call.name or "a command", names,
       call.is_refused and "refused" or "raised an error",
-      watcher.host.is_sandboxed and ' without require "raft.atomic"' or "") }
+      watcher.host.is_sandboxed and advice or "") }
 end
 
 local function warn_of_question(watcher, call, names)

@@ -49,7 +49,6 @@ keys.]],
   ["selection:count"] = [[
 Counts the records. That takes logarithmic time, unless the index is
 computed.]],
-  ["args.question"] = "Declares the arguments of a query.",
   ["args.string"] = "Accepts a string, by default of up to 1000 bytes.",
   ["args.integer"] = "Accepts an integer, by default from 0 to 2^53 - 1.",
   ["args.enum"] = "Accepts one of the given strings or numbers.",

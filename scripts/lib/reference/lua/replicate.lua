@@ -42,6 +42,9 @@ local raft = {
 
 The following modules have no functions. A machine requires one for its effect.
 
+- `raft.defaults_1_9` gives a plain machine what
+  [service.new](docs/reference/lua/service.md#servicenew) gives a service with
+  the defaults of 1.9.
 - `raft.compact_migrate` lets 'migrate' get
   [compact maps](docs/reference/upgrades.md#large-compact-maps) in place of
   plain tables.
@@ -230,7 +233,8 @@ A service defines some of these functions:
 - S:init(options) makes the first state. It gets only the first machine options,
   or nil. service.option returns the active options.
 - S.command:NAME(…) changes the state, and returns the answer.
-- S.question:NAME(…) defines a query. It only reads, and returns the answer.
+- S.query:NAME(…) defines a query. It only reads, and returns the answer.
+  S.question:NAME(…) is the same, and works without the option defaults too.
 - S.ready:NAME(…) is the [guard](docs/services.md#commands-that-wait) of a
   command. It returns whether the command can run, and a topic to wait for.
 - S.timer:KIND(key) runs when a timer is due.
@@ -278,14 +282,14 @@ local arguments = {
 Below, 'args' is `require "raft.arguments"`. For an introduction, see
 docs/records.md#declare-the-arguments.]],
   { "arguments", "arguments.", as = "args.",
-    only = "command question answer check" },
+    only = "command query question answer check" },
   object("Types of arguments", "raft.arguments.Type", [[
 Each of the following functions returns a type. A call whose argument does not
 have its declared type is refused as 'invalid'.]]),
   { heading = "Options of a type", class = "raft.arguments.Options", level = 3,
     is_options = true },
   { "arguments", "arguments.", as = "args.",
-    without = "command question answer check" },
+    without = "command query question answer check" },
 }
 
 local callers = {

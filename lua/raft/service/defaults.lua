@@ -1,0 +1,49 @@
+-- SPDX-License-Identifier: MIT
+--
+-- defaults.lua - what service.new { defaults = "1.9" } does.
+
+local dispatch = require "raft.service.dispatch"
+
+local defaults = {}
+
+-- Makes S.query another name of S.question. A member demands a function as the
+-- instance's 'query', so the instance finds that method before it asks S.
+--
+-- The new name is no field of S, because snapshots name a constant by its
+-- shortest path, which must not depend on how a file spells its queries.
+local function name_queries(class)
+  local methods = setmetatable({ query = dispatch.query }, { __index = class })
+  class.query, class.__index = nil, methods
+  setmetatable(class.question, {
+    __call = function(_, ...) return dispatch.query(...) end,
+  })
+  setmetatable(class, {
+    __index = { query = class.question },
+    __newindex = function(_, name, value)
+      rawset(class, name, value)
+      if name == "query" then -- the service replaces the whole method
+        methods.query = value
+      end
+    end,
+  })
+end
+
+--- Applies the options of service.new to the service that it has made.
+---@param class table
+---@param options table
+function defaults.apply(class, options)
+  for name in pairs(options) do
+    if name ~= "defaults" then
+      error("service.new: expected only the option defaults, got "
+        .. tostring(name), 3)
+    end
+  end
+  if options.defaults ~= "1.9" then
+    error('service.new: expected the string "1.9" as defaults, got the '
+      .. type(options.defaults) .. " " .. tostring(options.defaults), 3)
+  end
+  require "raft.defaults_1_9"
+  name_queries(class)
+end
+
+return defaults

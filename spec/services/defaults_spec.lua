@@ -1,0 +1,142 @@
+-- SPDX-License-Identifier: MIT
+--
+-- service.new { defaults = "1.9" }, and raft.defaults_1_9 for plain machines.
+
+local Rig = require "spec.services.rig"
+local raft = require "raft"
+local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
+
+local NEW = 'S = service.new { defaults = "1.9" }\n'
+local BODY = [[
+  function S:init() self.n = 0 end
+  function S.command:add() self.n = self.n + 1 end
+  function S.command:spoil() self.n = 99 self:refuse "no" end
+  function S.command:grow() return #("x"):rep(2 ^ 26 + 1) end
+  function S.question:n() return self.n end
+]]
+
+local function rig_of(source) return assert(Rig.new(source)) end
+
+describe("a service with the defaults of 1.9", function()
+  it("rolls back a command that fails, unlike one without", function()
+    for head, n in pairs { [NEW] = 0, [""] = 99 } do
+      local rig = rig_of(head .. BODY)
+      assert.same({ nil, "no" }, { rig:run "spoil" })
+      assert.equal(n, rig:ask "n")
+    end
+  end)
+
+  it("limits strings", function()
+    local rig = rig_of(NEW .. BODY)
+    assert.matches("resulting string too large", select(2, rig:run "grow"))
+  end)
+
+  it("asks for the eighth sandbox", function()
+    local path = workshop.write(Rig.file_of(NEW .. BODY))
+    finally(function() os.remove(path) end)
+    assert.matches("needs semantics 8",
+      select(2, version.collect({ machine = path }, { semantics = 7 })))
+  end)
+
+  it("defines and declares a query under both names", function()
+    local rig = rig_of(NEW .. BODY .. [[
+      local args = require "raft.arguments"
+      args.query(S, "plus", { by = args.integer() })
+      function S.query:plus(by) return S.query.n(self) + by end
+      function S.question:twice() return 2 * self.question.plus(self, 3) end]])
+    assert.equal(2, rig:ask("plus", 2))
+    assert.equal(6, rig:ask "twice")
+    assert.same({ nil, "invalid" }, { rig:ask("plus", "x") })
+  end)
+
+  it("rolls back what a query writes", function()
+    local rig = rig_of(NEW .. BODY .. "function S.query:bad() self.n = 5 end")
+    rig:ask "bad"
+    assert.equal(0, rig:ask "n")
+  end)
+
+  it("may replace the method query, and call the library's", function()
+    local rig = rig_of(NEW .. BODY .. [[
+      local inner = S.query
+      function S:query(query, view) return inner(self, query, view) + 7 end]])
+    assert.equal(7, rig:ask "n")
+  end)
+
+  for _, made in ipairs { "service.new(With, Without)",
+    'service.new({ defaults = "1.9" }, Without, With)',
+    'service.new(With, Without, { defaults = "1.9" })' } do
+    it("combines in " .. made, function()
+      local rig = rig_of([[
+        local With, Without = service.new { defaults = "1.9" }, service.new()
+        function With.query.a() return 1 end
+        function Without.question.b() return 2 end
+        S = ]] .. made .. "\n" .. BODY)
+      rig:run "spoil"
+      assert.same({ 1, 2, 0 }, { rig:ask "a", rig:ask "b", (rig:ask "n") })
+    end)
+  end
+
+  it("has rows of raft.callers for query.NAME", function()
+    local rig = rig_of(NEW .. [[
+      function S.command.x() return "command" end
+      function S.query.x() return "query" end
+      require("raft.callers").allow(S, { ["query.x"] = true,
+        ["command.x"] = "ann" })]])
+    assert.equal("query", rig:ask "x")
+    assert.same({ nil, "denied" }, { rig:run "x" })
+  end)
+
+  for options, expected in pairs {
+    ["{ defaults = 1.9 }"] = 'expected the string "1.9" as defaults, got the'
+      .. " number 1.9",
+    ['{ defaults = "2.0" }'] = "got the string 2.0",
+    ['{ defaults = "1.9", x = 1 }'] = "only the option defaults, got x",
+  } do
+    it("refuses " .. options .. " at the user's line", function()
+      local _, message = Rig.new("S = service.new " .. options)
+      assert.matches("^FILE:3: service.new: ", message:match "FILE:.*")
+      assert.matches(expected, message, 1, true)
+    end)
+  end
+
+  it("keeps its state and its constants in an upgrade, and back", function()
+    local function file(head, noun)
+      return workshop.write(Rig.file_of(head .. ([[
+        do
+          local FREE = { "free" }
+          function S.%s:is_free() return self.kind == FREE end
+          function S.command:free() self.kind = FREE end
+        end
+        do -- with two variables of one name, a path names the constant
+          local FREE = {}
+          function S.%s:other() return FREE end
+        end]]):format(noun, noun)))
+    end
+    local old, new = file("", "question"), file(NEW, "query")
+    local unit = raft.unit(old)
+    finally(function() unit:close() os.remove(old) os.remove(new) end)
+    assert(unit:propose { "free" })
+    for _, path in ipairs { new, old } do
+      unit:upgrade(path)
+      unit:restart()
+      assert.same({ true, true }, { unit:query { "is_free" } })
+    end
+  end)
+end)
+
+describe("raft.defaults_1_9", function()
+  it("gives a plain machine rollback and the limit, but no ticks", function()
+    local source = workshop.around([[
+      if command == "read" then return self.held.n end
+      self.held.n = 1
+      return ("x"):rep(2 ^ 26 + 1)]], 'require "raft.defaults_1_9"\n')
+    local rig = Rig.of(assert(workshop.open(source)))
+    assert.matches("too large", select(2, rig:apply { command = "grow" }))
+    assert.is_nil((rig:apply { command = "read" }))
+    local path = workshop.write(source)
+    finally(function() os.remove(path) end)
+    local code = assert(version.collect({ machine = path }, { semantics = 8 }))
+    assert.is_nil(version.decode(code).ticks)
+  end)
+end)
