@@ -37,9 +37,9 @@ function Lease:on_tick(entry)
 end
 
 -- { "owner", known } answers the owner or false, and waits while it is 'known'.
-function Lease:query(question, view)
+function Lease:query(request, view)
   local owner = self.lease.owner or false
-  if owner == question[2] then view.wait "owner" end
+  if owner == request[2] then view.wait "owner" end
   return owner
 end
 

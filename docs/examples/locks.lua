@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 -- A lock with expiry, fencing tokens, and waiters in order of arrival.
-require "raft.atomic"
-local Locks = require("raft.service").new()
+local Locks = require("raft.service").new { defaults = "1.9" }
 function Locks:init() self.held = {} end
 function Locks.ready:acquire(name) return not self.held[name], name end
 function Locks.command:acquire(name, owner, ttl)
@@ -19,7 +18,7 @@ function Locks.command:release(name, token)
   self.timer.free(self, name); return true
 end
 function Locks.timer:free(name) self.held[name] = nil; self:wake(name) end
-function Locks.question:holder(name, known)
+function Locks.query:holder(name, known)
   local lock = self.held[name] or { token = 0 }
   if lock.token == known and known ~= 0 then self:wait(name) end
   return lock

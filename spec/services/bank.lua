@@ -33,10 +33,12 @@ local bank = {
   DIALOGUE = PAGE:match "\n```text\n(.-)```",
 }
 
---- Returns the bank without raft.atomic, and with further code at its end.
+--- Returns the bank without its defaults, so without rollback, and with further
+--- code at its end.
 function bank.with(code)
-  return bank.SOURCE:match '^require "raft.atomic"\n(.*)return Bank'
-    .. code .. "\nreturn Bank\n"
+  local source = bank.SOURCE:gsub(' { defaults = "1%.9" }', "()")
+    :gsub("Bank%.query:", "Bank.question:")
+  return source:match "^(.*)return Bank" .. code .. "\nreturn Bank\n"
 end
 
 return bank

@@ -3,7 +3,7 @@
 -- The query 'depth' and the topic "trades" are public. Events of the topics
 -- "ledger" and "orders" reach only the account's owner and the operator. The
 -- operator is the caller "operator", or the one that the option of that name
--- gives. No handler cleans up before it refuses: raft.atomic rolls back.
+-- gives. No handler cleans up before it refuses, since a refusal rolls back.
 --
 -- Orders and legs are never deleted, so the service is full some day. Sums are
 -- exact while the deposits of each asset stay below 2^53.
@@ -20,12 +20,11 @@ as ann
 place {"account":"ann","market":"BTC-EUR","side":"sell","price":100,"units":5}
 balance ann BTC
 ]]
-require "raft.atomic"
 local args = require "raft.arguments"
 local callers = require "raft.callers"
 local service = require "raft.service"
 local Book, Checks = require "book", require "checks"
-local Exchange = service.new(Book, Checks)
+local Exchange = service.new({ defaults = "1.9" }, Book, Checks)
 Exchange.commands = Checks.commands -- a part's generator is not inherited
 
 local NAME = args.string { max = 32, pattern = "[%w_@-]+", from = "open",
@@ -148,34 +147,34 @@ function Exchange.command:freeze(account, on)
   return true
 end
 
-args.question(Exchange, "balance", { account = NAME }, { asset = ASSET })
-function Exchange.question:balance(account, asset)
+args.query(Exchange, "balance", { account = NAME }, { asset = ASSET })
+function Exchange.query:balance(account, asset)
   own_account(self, account)
   local balance = self:balance(account, asset)
   return { total = balance.total, held = balance.held }
 end
 
-args.question(Exchange, "order", { id = ID })
-function Exchange.question:order(id)
+args.query(Exchange, "order", { id = ID })
+function Exchange.query:order(id)
   local order = own_order(self, id)
   if order.state == "open" then self:wait("order/" .. id) end
   return order
 end
 
-args.question(Exchange, "orders", { account = NAME }, { page = PAGE })
-function Exchange.question:orders(account, page)
+args.query(Exchange, "orders", { account = NAME }, { page = PAGE })
+function Exchange.query:orders(account, page)
   own_account(self, account)
   return self.orders:by("account", account):page(page)
 end
 
-args.question(Exchange, "statement", { account = NAME }, { page = PAGE })
-function Exchange.question:statement(account, page)
+args.query(Exchange, "statement", { account = NAME }, { page = PAGE })
+function Exchange.query:statement(account, page)
   own_account(self, account)
   return self.legs:by("account", account):page(page)
 end
 
-args.question(Exchange, "depth", { market = MARKET }, { side = SIDE })
-function Exchange.question:depth(market, side)
+args.query(Exchange, "depth", { market = MARKET }, { side = SIDE })
+function Exchange.query:depth(market, side)
   local levels = {}
   for order in self.orders:by(side, market):range() do
     if #levels == 0 or levels[#levels].price ~= order.price then

@@ -9,8 +9,8 @@ local function as(caller, command)
   return code or answer
 end
 
-local function ask(caller, question)
-  local _, answer, code = exchange:query(question, { caller = caller })
+local function ask(caller, query)
+  local _, answer, code = exchange:query(query, { caller = caller })
   return code or answer
 end
 
@@ -111,9 +111,9 @@ describe("the exchange's accounting", function()
     } do
       assert.equal("denied", as("eve", command), command[1])
     end
-    for _, question in ipairs { { "order", order.id }, { "orders", "ann" },
+    for _, query in ipairs { { "order", order.id }, { "orders", "ann" },
       { "statement", "ann" }, { "balance", "ann", "EUR" } } do
-      assert.equal("denied", ask("eve", question), question[1])
+      assert.equal("denied", ask("eve", query), query[1])
     end
     assert.equal("denied", ask(nil, { "balance", "@bank", "EUR" }))
     assert.is_true(as("operator", { "freeze", "ann", true }))

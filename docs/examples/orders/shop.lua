@@ -2,10 +2,9 @@
 --
 -- shop.lua - the store of the example: a queue, a lock and a fenced ledger.
 
-require "raft.atomic"
 local service = require "raft.service"
 
-local Shop = service.new(require "raft.services.queue",
+local Shop = service.new({ defaults = "1.9" }, require "raft.services.queue",
   (require "raft.services.lock"))
 
 function Shop:init()

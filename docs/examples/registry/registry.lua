@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 -- registry.lua - the replicated state: a record for each instance of a service.
-require "raft.atomic"
 local args, records = require "raft.arguments", require "raft.records"
-local Registry = require("raft.service").new()
+local Registry = require("raft.service").new { defaults = "1.9" }
 
 local NAME = args.string { min = 1, max = 63, examples = { "web", "db" } }
 local ADDR = args.string { min = 1, max = 63, examples = { "a:80", "b:80" } }

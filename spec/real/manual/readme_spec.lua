@@ -2,13 +2,9 @@
 --
 -- Follows the README: saves its files, and types its commands.
 
-local Cluster = require "spec.real.cluster"
-local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
-
-local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
 describe("the README's first service #once", function()
   local page = assert(input.read "README.md")
@@ -35,20 +31,31 @@ describe("the README's first service #once", function()
     return commands, table.concat(typed), table.concat(shown, "\n")
   end
 
-  local function check_session(section, expected_code, suffix)
+  local function check_session(section, expected_code)
     local commands, typed, shown = session_in(section)
     folder:write("typed", typed)
-    local code, out, err = folder:shell(("cat typed | (%s%s)"):format(
-      table.concat(commands, " && "), suffix or ""))
+    local code, out, err = folder:shell(("cat typed | (%s)"):format(
+      table.concat(commands, " && ")))
     assert.equal(expected_code, code, out .. err)
     assert.matches((typed == "" and "^" or "") .. shown, out)
     return out
   end
 
-  it("runs and passes its test as shown", function()
+  it("runs as shown", function()
     folder:write(page:match "Save this as `(.-)`", SEATS)
-    assert.matches("\nseeds +passed.*\nsearch +passed",
-      check_session(page, 0, helper.full and "" or " --time 200ms"))
+    check_session(page, 0)
+  end)
+
+  it("passes its test without a remark", function()
+    folder:write("seats.lua", SEATS)
+    local out = check_session(page:match "## Catch a bug.*", 0)
+    assert.matches("\nsearch +passed", out)
+    assert.not_matches("remark", out)
+  end)
+
+  it("fails its test as shown, without the check for a taken seat", function()
+    folder:write("seats.lua", SEATS)
+    check_session(page:match "Delete the line.*", 1)
   end)
 
   it("answers alike in a new project", function()
@@ -69,31 +76,12 @@ describe("the README's first service #once", function()
     assert.same({}, seats:state().owners)
   end)
 
-  it("runs in two copies of the program that embeds a member", function()
-    local section = page:match "## Embed a member.*"
-    folder:write("seats.lua", SEATS)
-    folder:write("app.lua", 'io.stdout:setvbuf "line"\n'
-      .. section:match "```lua\n(.-)```":gsub("127%.0%.0%.1", Cluster.host()))
-    local _, out, err = folder:shell(([[
-      lua=%s
-      await() {
-        for i in $(seq 600); do [ -s $1 ] && break; sleep 0.1; done
-      }
-      $lua %s > 1.log 2>&1 & first=$!; await 1.log
-      $lua %s > 2.log 2>&1 & await 2.log
-      kill $first $!; wait; cat 1.log 2.log
-    ]]):format(LUA, section:match "`lua5%.4 (.-)`.-`lua5%.4 (.-)`"))
-    assert.matches("^true\ttrue.*\nnil\t.*A3 is taken", out .. err)
-  end)
-
   it("passes the scenario, simulated and on real processes", function()
     local section = page:match "## A chaos scenario.*"
     folder:write("seats.lua", SEATS)
     folder:write("partition.lua", section:match "```lua\n(.-)```")
-    assert.matches("faults: one%-way cuts", check_session(section, 0))
-  end)
-
-  it("is followed by a failure that shrinks as shown", function()
-    check_session(page:match "## A shrunk failure.*", 1)
+    local out = check_session(section, 0)
+    assert.matches("faults: one%-way cuts", out)
+    assert.not_matches("remark", out)
   end)
 end)

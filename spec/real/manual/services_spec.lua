@@ -71,7 +71,7 @@ describe("the examples of #once", function()
     end
   end)
 
-  it("docs/services.md let a command and a question wait", function()
+  it("docs/services.md let a command and a query wait", function()
     local bakery = raft.unit(bakery_before "Events")
     assert.equal("not_ready", (select(3, bakery:propose { "buy", "cake" })))
     local buy = bakery:send_propose({ "buy", "cake" }, { wait = "1h" })

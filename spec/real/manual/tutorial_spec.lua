@@ -4,7 +4,8 @@
 -- and bash in another. With SPEC_TREE it uses that rock. The page's blocks:
 --
 --   ```lua, ```python  a file, if the text before it ends with "as `NAME`:";
---                      otherwise new lines for seats.lua
+--                      what a file holds, after "in `NAME`:"; otherwise new
+--                      lines for seats.lua
 --   ```diff            an edit of seats.lua
 --   ```sh              commands that must succeed
 --   ```                lines for dev ("> ") or bash ("$ "), each with its whole
@@ -161,8 +162,11 @@ end
 
 function Reader:follow(prose, language, block)
   local name = prose:match "as `([^`]+)`:%s*$"
+  local shown = prose:match "in `([^`]+)`:%s*$"
   if name then
     Runner.save(self.project .. "/" .. name, block)
+  elseif shown then
+    assert.equal(block, input.read(self.project .. "/" .. shown))
   elseif language == "lua" then
     self:edit("return Seats\n", block .. "\nreturn Seats\n")
   elseif language == "diff" then

@@ -51,7 +51,7 @@ describe("the embedded registry", function ()
     assert.matches(glue:gsub("[^\n]+", "    %0"), PAGE, 1, true)
   end)
 
-  it("founds a cluster of peers, as the guide shows #long", function ()
+  it("bootstraps a cluster of peers, as the guide shows #long", function ()
     local guide = Site.read "docs/embed.md":gsub("127%.0%.0%.1", site.host)
     Site.write(site.dir .. "/app.lua", guide:match "```lua\n(.-)```")
     local out = run(guide:match "```sh\n(.-)```"
