@@ -38,6 +38,9 @@ describe("the manual #once #all", function()
       local code, out, err = folder:shell "luaraft test"
       assert.equal(0, code, out .. err)
       assert.matches("specs +passed.*seeds +passed.*\npassed after", out)
+      local shown = whole_file.read(GUIDE)
+        :match "%$ luaraft test counter.lua\n(.-)```"
+      assert.matches(shown:gsub("%p", "%%%0"):gsub("…", ".-") .. "$", out)
     end)
 
     for _, mistake in ipairs {

@@ -9,7 +9,8 @@
 --   ```diff            an edit of seats.lua
 --   ```sh              commands that must succeed
 --   ```                lines for dev ("> ") or bash ("$ "), each with its whole
---                      output, in which "…" stands for any text
+--                      output, in which "…" stands for any text but a remark
+--                      or a warning
 
 local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
@@ -33,9 +34,15 @@ local function terminal(dir, command)
     PROFILE:format(shell.typed(bin), lua) .. "exec " .. command)
 end
 
+local function remarks_in(text)
+  return select(2, text:gsub("remark:", "")) + select(2,
+    text:gsub("warning:", ""))
+end
+
 local function is_as_shown(out, shown)
   local pattern = shown:gsub("%p", "%%%0"):gsub("…", ".-")
   return out:find("^" .. pattern .. "$") ~= nil
+    and remarks_in(out) == remarks_in(shown)
 end
 
 local function check(line, out, shown)
