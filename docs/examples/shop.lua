@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 -- A box office: a seat is held for 15 minutes, and sold if it is paid by then.
-
 local service = require "raft.service"
 local Shop = service.new { defaults = "1.9" }
+local HOLD_TIME = "15min"
 function Shop:init() self.taken, self.orders = {}, {} end
 
 function Shop.command:hold(seat)
   if self.taken[seat] then self:refuse("taken", "the seat is taken") end
   local id = #self.orders + 1
-  self:after("15min", "expire", id)
+  self:after(HOLD_TIME, "expire", id)
   self.orders[id], self.taken[seat] = { seat = seat, state = "held" }, id
   return id
 end
