@@ -67,7 +67,7 @@ describe("the site #once", function ()
   function ()
     local code, out = Cluster.sh("scripts/site " .. dir .. "/site")
     assert.equal(0, code, out)
-    assert.matches("A shrunk failure", input.read(dir .. "/site/index.html"))
+    assert.matches("Catch a bug", input.read(dir .. "/site/index.html"))
     assert.same({}, anchors.lost(function (page)
       local ids = {}
       for id in assert(input.read(dir .. "/site/reference/"

@@ -19,9 +19,10 @@ its run: neither the flag nor the file that `of` names changes them.
 A test with earlier defaults, or with none, has
 [fewer rules](older-releases.md#earlier-defaults).
 
-For a machine, `service.new { defaults = "1.9" }` or `require "raft.defaults_1_9"`
-means [rollback](atomic.md), [a limit on strings](atomic.md#long-strings) and
-semantics 8 of the sandbox, in later releases too.
+For a machine, `service.new { defaults = "1.9" }` or
+`require "raft.defaults_1_9"` means [rollback](atomic.md),
+[a limit on strings](atomic.md#long-strings) and semantics 8 of the sandbox, in
+later releases too.
 
 ## Rules
 
