@@ -49,6 +49,8 @@ defaults.ROWS = {
       .. " only if a process was working on a job." },
   { since = "1.8", rule = "settings", value = 7,
     text = "Simulated members have settings 7, unless you choose others." },
+  { since = "1.9", rule = "settings", value = 8,
+    text = "Simulated members have settings 8, unless you choose others." },
   { since = "1.9", rule = "short_log",
     text = "A snapshot removes all entries before its last, unless you set"
       .. " `sim_options.limits.retained_entries`. So a follower that has missed"
