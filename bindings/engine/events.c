@@ -408,21 +408,18 @@ static void read_limits (const struct field_table *table,
 
 void raft_options_read (lua_State *L, int index, struct raft_options *options,
                         raft_time *now, uint64_t *random) {
+#define X(name, option, value, meaning) #name " "
   struct field_table table = field_open (
     L, index, "options",
-    "id group heartbeat_us election_us election_spread_us check_quorum_us "
-    "limits trace_levels now random ");
+    "id group " RAFT_TIMINGS (X) "limits trace_levels now random ");
+#undef X
   raft_options_default (options);
   options->id = field_required (&table, "id", NUMBER_MAX);
   options->group = field_number (&table, "group", options->group, NUMBER_MAX);
-  options->heartbeat_us = field_number (
-    &table, "heartbeat_us", options->heartbeat_us, RAFT_TIME_MAX);
-  options->election_us = field_number (&table, "election_us",
-                                       options->election_us, RAFT_TIME_MAX);
-  options->election_spread_us = field_number (
-    &table, "election_spread_us", options->election_spread_us, RAFT_TIME_MAX);
-  options->check_quorum_us = field_number (
-    &table, "check_quorum_us", options->check_quorum_us, RAFT_TIME_MAX);
+#define X(name, option, value, meaning)                                        \
+  options->timings.name = field_number (&table, #name, value, RAFT_TIME_MAX);
+  RAFT_TIMINGS (X)
+#undef X
   options->trace_levels = (unsigned)field_number (
     &table, "trace_levels", options->trace_levels, RAFT_TRACE_ALL);
   read_limits (&table, &options->limits);

@@ -100,8 +100,9 @@ static void maybe_pause (struct raft *raft) {
 void raft_idle_send_heartbeat (struct raft *raft) {
   struct raft_idle *idle = &raft->idle;
   bool ends_pause = idle->is_pausing;
-  if (raft->options.idle_after_us == 0 || raft->options.heartbeat_us >= PAUSE_US
-      || raft->now - idle->worked < raft->options.idle_after_us) {
+  if (raft->options.timings.idle_after_us == 0
+      || raft->options.timings.heartbeat_us >= PAUSE_US
+      || raft->now - idle->worked < raft->options.timings.idle_after_us) {
     raft_broadcast_heartbeat (raft);
     return;
   }
@@ -177,7 +178,7 @@ raft_time raft_idle_grace_us (const struct raft *raft) {
 }
 
 void raft_idle_on_announcement (struct raft *raft) {
-  if (raft->options.idle_after_us != 0 && raft->read_count == 0) {
+  if (raft->options.timings.idle_after_us != 0 && raft->read_count == 0) {
     raft->idle.is_idle = true;
     raft->election_deadline = raft_time_after (
       raft, raft->election_deadline - raft->now + raft_idle_grace_us (raft));

@@ -197,7 +197,7 @@ static void read_maybe_request (struct raft *raft) {
 
 void raft_maybe_resend_read (struct raft *raft) {
   if (raft->read_context != 0
-      && raft->now >= raft->read_sent + raft->options.heartbeat_us) {
+      && raft->now >= raft->read_sent + raft->options.timings.heartbeat_us) {
     read_request (raft);
   }
 }

@@ -274,7 +274,8 @@ void raft_slowness_on_time (struct raft *raft) {
     judge (raft);
   }
   slow->due = raft_time_after (raft, SAMPLE_US - late % SAMPLE_US);
-  if (raft->options.idle_after_us == 0 && raft->applied == raft->log.last
+  if (raft->options.timings.idle_after_us == 0
+      && raft->applied == raft->log.last
       && raft->now - slow->worked > SPAN_US) {
     slow->due = 0; /* idle, although the heartbeats never pause */
   }

@@ -67,3 +67,11 @@ uint64_t sim_counter_value (const struct sim_counters *counters, size_t at) {
   raft_assert (at < COUNTER_COUNT);
   return ((const uint64_t *)(const void *)counters)[at];
 }
+
+struct raft_timings sim_options_timings (const struct sim_options *options) {
+  struct raft_timings timings;
+#define X(name, option, value, meaning) timings.name = options->name;
+  RAFT_TIMINGS (X)
+#undef X
+  return timings;
+}

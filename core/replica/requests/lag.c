@@ -33,7 +33,7 @@ void replica_lag_on_append (struct replica *replica, raft_index commit) {
 /* A long election timeout declares that links or disks are slow. */
 static bool is_overdue (const struct replica *replica, raft_time since) {
   return since != 0 && replica->now - since >= PATIENCE_US
-         && replica->now - since >= 2 * replica->options.election_us;
+         && replica->now - since >= 2 * replica->options.timings.election_us;
 }
 
 /* A stall ends only when the member has applied what it lacked. Otherwise

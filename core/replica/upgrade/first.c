@@ -239,7 +239,7 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 /* If the election timeout was set explicitly, clients do not expect to wait for
 ** more than three such timeouts. */
 static raft_time short_wait_end (const struct replica *replica) {
-  raft_time wait = 3 * replica->options.election_us;
+  raft_time wait = 3 * replica->options.timings.election_us;
   return replica->upgrade->first.since
          + (wait != 0 && wait < EXPECT_US ? wait : EXPECT_US);
 }

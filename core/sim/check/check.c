@@ -234,16 +234,8 @@ bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
          && !sim->members[id]->is_wiped && sim_check_has_met (sim, id, other);
 }
 
-void sim_check_times (const struct simulation *sim,
-                      struct raft_options *engine) {
-  const struct sim_options *given = &sim->options;
-  raft_options_default (engine);
-  if (given->heartbeat_us != 0) {
-    engine->heartbeat_us = given->heartbeat_us;
-  }
-  if (given->election_us != 0) {
-    engine->election_us = given->election_us;
-  }
+struct raft_timings sim_check_timings (const struct simulation *sim) {
+  return raft_timings_filled (sim_options_timings (&sim->options));
 }
 
 /* A member that has a working leader grants no vote (Diss. 6.2, 9.6), unless
@@ -253,13 +245,12 @@ static void check_granted (struct simulation *sim,
                            const struct sim_member *member,
                            raft_id candidate) {
   const struct check_member *own = &sim->checks->members[member->id];
-  struct raft_options engine;
-  sim_check_times (sim, &engine);
+  raft_time election_us = sim_check_timings (sim).election_us;
   if (own->is_open
       && (own->role == RAFT_LEADER
           || (own->leader != RAFT_ID_NONE && own->leader != candidate
               && sim_drift_now (&member->drift, sim->now)
-                   < own->leader_heard_at + engine.election_us))) {
+                   < own->leader_heard_at + election_us))) {
     sim_violate (sim, "leader_stays",
                  "member %llu has a leader, but votes for member %llu",
                  (unsigned long long)member->id,

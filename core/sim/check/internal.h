@@ -12,10 +12,8 @@
 void *sim_check_grow (void *array, size_t *capacity, size_t needed,
                       size_t element_size);
 
-/* Fills *engine with the timeouts that the engines of this run use. These are
-** the defaults, except that the run may set heartbeat_us and election_us. */
-void sim_check_times (const struct simulation *sim,
-                      struct raft_options *engine);
+/* Returns the timings of the members, with their defaults filled in. */
+struct raft_timings sim_check_timings (const struct simulation *sim);
 
 /* Returns the record of which member led 'term', creating an empty record if
 ** there is none. */

@@ -44,13 +44,12 @@ static void check_transfer (struct simulation *sim,
   struct check_member *own = &sim->checks->members[member->id];
   raft_time now = sim_drift_now (&member->drift, sim->now);
   raft_time passed = now - own->last_leader_event;
-  struct raft_options engine;
+  raft_time heartbeat_us = sim_check_timings (sim).heartbeat_us;
   own->last_leader_event = now;
   if (status->transferee == RAFT_ID_NONE) {
     own->transferring = 0;
     return;
   }
-  sim_check_times (sim, &engine);
   if (own->transferring == 0) {
     struct raft_timing_status timing;
     raft_get_timing (replica_raft (member->replica), &timing);
@@ -58,9 +57,9 @@ static void check_transfer (struct simulation *sim,
     own->transferring = 1;
   }
   own->transferring
-    += passed < engine.heartbeat_us ? passed : engine.heartbeat_us;
+    += passed < heartbeat_us ? passed : heartbeat_us;
   if (own->transferring
-      > own->transfer_us + HEARTBEATS * engine.heartbeat_us) {
+      > own->transfer_us + HEARTBEATS * heartbeat_us) {
     sim_violate (sim, "transfer_ends",
                  "leader %llu of term %llu transfers leadership to member "
                  "%llu for longer than the vote timeout",

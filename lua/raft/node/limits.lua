@@ -2,7 +2,7 @@
 --
 -- limits.lua - checks the timings and limits among the options of a member.
 --
--- core/raft/raft.h explains the timings, core/base/limit.h the limits. The
+-- core/base/timings.h declares the timings, core/base/limit.h the limits. The
 -- timings must be consistent with each other. For a timing that the user does
 -- not set, the check uses the default from core.timings.
 
@@ -14,15 +14,24 @@ local bounds = {}
 
 local HOUR = quantity.duration "1h"
 local TIMING = { "duration", min = quantity.duration "1ms", max = HOUR }
+local TIMING_OR_NEVER = { "duration", max = HOUR }
 
 --- The timings among the options of raft.node, as a schema for options.check.
-bounds.TIMINGS = {
-  check_quorum = TIMING,
-  election_spread = TIMING,
-  election_timeout = TIMING,
-  heartbeat = TIMING,
-  idle_after = { "duration", max = HOUR },
-}
+bounds.TIMINGS = {}
+for option, row in pairs(core.timings) do
+  bounds.TIMINGS[option] = row.default > 0 and TIMING or TIMING_OR_NEVER
+end
+
+--- Copies the timings from one table of options to another.
+---@param from table
+---@param to table
+---@return table to
+function bounds.copy_timings(from, to)
+  for option in pairs(bounds.TIMINGS) do
+    to[option] = from[option]
+  end
+  return to
+end
 
 local IDLE_AFTER = quantity.duration "5s"
 
@@ -42,9 +51,9 @@ end
 --- caller of the function that calls this one
 function bounds.check_timings(o, level)
   level = level + 3
-  local default = core.timings
-  local heartbeat = o.heartbeat or default.heartbeat
-  local election = o.election_timeout or default.election_timeout
+  local rows = core.timings
+  local heartbeat = o.heartbeat or rows.heartbeat.default
+  local election = o.election_timeout or rows.election_timeout.default
   if heartbeat >= election and o.heartbeat then
     refuse("heartbeat", "less than election_timeout", election, heartbeat,
       level)
@@ -52,12 +61,11 @@ function bounds.check_timings(o, level)
     refuse("election_timeout", "more than heartbeat", heartbeat, election,
       level)
   end
-  if not (o.idle_after or o.heartbeat or o.election_timeout
-          or o.election_spread or o.check_quorum) then
+  if not next(bounds.copy_timings(o, {})) then
     o.idle_after = IDLE_AFTER
   end
   o.check_quorum = o.check_quorum
-    or math.max(default.check_quorum, 2 * election)
+    or math.max(rows.check_quorum.default, 2 * election)
   if o.check_quorum < election then
     refuse("check_quorum", "at least election_timeout", election,
       o.check_quorum, level)

@@ -2,6 +2,7 @@
 --
 -- opening.lua - opens the directory of a node's member, however it was made.
 
+local bounds = require "raft.node.limits"
 local bug = require "raft.support.bug"
 local callbacks = require "raft.node.callbacks"
 local configuration = require "raft.support.member.configuration"
@@ -40,11 +41,9 @@ function opening.open(node)
     return nil, why or problem, "invalid"
   end
   bug.set(o.bug)
-  local handle, message, code = core.node_start {
+  local handle, message, code = core.node_start(bounds.copy_timings(o, {
     addresses = o.addresses, replace_state = o.replace_state,
-    check_quorum = o.check_quorum, idle_after = o.idle_after, dir = o.dir,
-    election_spread = o.election_spread, format = o.format,
-    election_timeout = o.election_timeout, heartbeat = o.heartbeat,
+    dir = o.dir, format = o.format,
     hold_features = o.hold_features, awaits_upgrade = o.awaits_upgrade,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
     tls = o.tls, tls_allow_plain = o.tls_allow_plain,
@@ -64,7 +63,7 @@ function opening.open(node)
       memory = o.memory, instructions = o.instructions, unversioned = true,
       repairs = o.repair,
     },
-  }
+  }))
   bug.set(nil)
   if code == "not_initialised" then
     local stray = o.join and join.find_file(o.dir)

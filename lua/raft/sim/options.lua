@@ -39,16 +39,14 @@ for _, row in ipairs(core.sim_options()) do
 end
 -- Aliases for options, as raft.node and raft.scenario spell them.
 local ALIASES = {
-  check_quorum = { alias = "check_quorum_us" },
   duration = { alias = "duration_us" },
-  election_spread = { alias = "election_spread_us" },
-  election_timeout = { alias = "election_us" },
-  heartbeat = { alias = "heartbeat_us" },
-  idle_after = { alias = "idle_after_us" },
   lease = { alias = "lease_us" },
   nodes = { alias = "members" },
   timeout = { alias = "deadline_us" },
 }
+for option, row in pairs(core.timings) do
+  ALIASES[option] = { alias = row.name }
+end
 
 local GROUPS = { "network", "disk", "machine", "faults", "workload",
                  "checks" }

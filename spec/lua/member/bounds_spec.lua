@@ -72,9 +72,10 @@ describe("raft.node: timings", function ()
     finally(function ()
       core.timings = engine
     end)
-    assert.same({ heartbeat = 50000, election_timeout = 250000,
-      check_quorum = 500000 }, engine)
-    core.timings = { heartbeat = 10, election_timeout = 20, check_quorum = 70 }
+    assert.same({ name = "election_us", default = 250000 },
+      engine.election_timeout)
+    core.timings = { heartbeat = { default = 10 },
+      election_timeout = { default = 20 }, check_quorum = { default = 70 } }
     local o = {}
     bounds.check_timings(o, 1)
     assert.equal(70, o.check_quorum)

@@ -71,6 +71,7 @@ end
 function parts.options(read)
   local titles = {} -- by the first option of each section
   for title, name in read "core/sim/options.h"
+      :gsub("RAFT_TIMINGS %(SIM_TIMING%)", "X(heartbeat_us")
       :gmatch "/%* ([%l ]+) %*/[%s\\]+X%(([%w_]+)" do
     titles[name] = title
   end
