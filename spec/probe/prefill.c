@@ -12,12 +12,13 @@
 
 void raft_probe_prefill (lua_State *L);
 
-/* Empties a file and writes to it, calling real_prefill_on_written after each
-** write. The arguments are the path, the file's reserved size in bytes, and
-** then an offset and a string for each write. */
+/* Writes to a file, calling real_prefill_on_written after each write. The
+** arguments are the path, the file's reserved size in bytes, and then an offset
+** and a string for each write. A file that is not empty counts as reopened. */
 static int write_with_prefill (lua_State *L) {
   struct real_file file = { .reserved = (uint64_t)luaL_checkinteger (L, 2) };
-  file.descriptor = open (luaL_checkstring (L, 1), O_WRONLY | O_TRUNC);
+  file.descriptor = open (luaL_checkstring (L, 1), O_RDWR);
+  file.is_reopened = lseek (file.descriptor, 0, SEEK_END) > 0;
   for (int i = 3; i < lua_gettop (L); i += 2) {
     size_t size;
     const char *bytes = lua_tolstring (L, i + 1, &size);

@@ -12,7 +12,9 @@
 **
 ** Invariant: all bytes after the offset 'written' (struct real_file) are zero.
 ** So writing zeros there ("prefilling") never changes the file's contents,
-** whether the write succeeds, fails or is torn by a crash. */
+** whether the write succeeds, fails or is torn by a crash. In a file that
+** was opened again, the end of the data is unknown, so there the bytes are read
+** first, and replaced only if they are zeros. */
 
 #ifndef RAFT_UV_PREFILL_H
 #define RAFT_UV_PREFILL_H
@@ -24,6 +26,7 @@ struct real_file {
   int descriptor;
   uint64_t written;  /* the end of the written data; initially the file size */
   uint64_t reserved; /* end of the preallocated space; 0: do not prefill */
+  bool is_reopened;  /* data may follow 'written' */
 };
 
 /* Reserves space without fallocate(2): writes zeros after the file's data, up
@@ -31,6 +34,8 @@ struct real_file {
 int real_prefill_extend (const struct real_file *file, uint64_t size);
 /* Call this after preallocating the file up to 'size' bytes. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size);
+/* Call this after opening an existing file, which will not grow. */
+void real_prefill_on_reopened (struct real_file *file);
 /* Call this after writing 'size' bytes at 'offset'. It may write zeros after
 ** those bytes. */
 void real_prefill_on_written (struct real_file *file, uint64_t offset,

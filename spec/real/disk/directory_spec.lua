@@ -4,7 +4,9 @@
 -- computers.
 
 local Cluster = require "spec.real.cluster"
+local needs = require "spec.support.needs"
 local raft = require "raft"
+local shell = require "raft.support.shell"
 
 describe("a data directory #long", function ()
   local folder, dir, address, node, client
@@ -38,6 +40,23 @@ describe("a data directory #long", function ()
     assert.equal("io", code)
     assert.matches("files of this member were removed", message)
   end
+
+  local has_extents = shell.run("/usr/sbin/filefrag -e /tmp > /dev/null 2>&1"
+    .. " && stat -f -c %%T /tmp | grep -qx 'ext2/ext3\\|xfs'")
+  needs.it(has_extents, "filefrag, and ext4 or XFS in /tmp", it, pending)(
+    "has zeros written ahead of its log after a restart too", function ()
+    start()
+    node:close()
+    start()
+    local value = ("x"):rep(30000)
+    for _ = 1, 10 do -- beyond the 64 blocks of zeros from the first start
+      assert(client:propose { "set", "x", value })
+    end
+    local _, blocks = Cluster.sh(("/usr/sbin/filefrag -es -b4096 %s/log-*1 |"
+      .. " awk -F: '/^ *[0-9]+:/ && !/unwritten/ { n += $4 } END { print n }'")
+      :format(dir))
+    assert.is_true(tonumber(blocks) > 2 * 64, blocks)
+  end)
 
   -- Runs a script in a mount namespace. @return what it printed
   local function with_mounts(script)

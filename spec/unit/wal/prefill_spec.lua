@@ -26,6 +26,17 @@ describe("zeros ahead of appends", function ()
     assert.equal("abcd", written(1024 * KIB, 2, "cd", 0, "ab")[1])
   end)
 
+  it("never replace data of a reopened file", function ()
+    local path = os.tmpname()
+    finally(function () os.remove(path) end)
+    for _, gap in ipairs { 0, 4096, 256 * KIB - 1 } do
+      local rest = ("\0"):rep(gap) .. "x" .. ("\0"):rep(512 * KIB)
+      whole_file.write(path, "\0\0" .. rest)
+      probe.prefill(path, #rest, 0, "ab")
+      assert.is_true(whole_file.read(path) == "ab" .. rest)
+    end
+  end)
+
   it("stay within the reserved blocks", function ()
     assert.same({ "ab", 2 }, written(256 * KIB, 0, "ab"))
   end)
