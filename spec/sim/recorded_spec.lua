@@ -13,7 +13,7 @@ local RUNS = {}
 for _, name in ipairs(profile_names) do
   table.insert(RUNS, { name = name, options = sim.profiles[name] })
 end
-for settings = 5, 7 do
+for settings = 5, 8 do
   for _, name in ipairs { "everything", "reads", "idle", "slow", "unfit" } do
     table.insert(RUNS, { name = name .. "_settings_" .. settings,
       options = sim.mix(sim.profiles[name], { settings = settings }) })

@@ -70,6 +70,8 @@ local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
 local function ask(address, method, certificate)
   local answer, message, code = core.ask(address, method, NO_ARGUMENTS,
     ANSWER_TIMEOUT_US, certificate)
+  -- The local system can deny a connection too. A member of any release that
+  -- denies a call without a certificate says so only in its text.
   if code == "denied" and (certificate or message:find "TLS") then
     return nil, message
   elseif certificate and code == "unreachable" then

@@ -41,6 +41,7 @@ end
 ---@param message string with which it has stopped
 ---@return string
 function lost_commits.hint(raft, dir, message)
+  -- The member stores only this text, for its next starts (lost_commits.h).
   local leader = message:match "leader (%d+)"
   local ok, found = raft.recover { dir = dir }
   local others = ok and voters_but(found.best.members, found.best.member)
