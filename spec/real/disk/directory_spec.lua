@@ -6,7 +6,6 @@
 local Cluster = require "spec.real.cluster"
 local needs = require "spec.support.needs"
 local raft = require "raft"
-local shell = require "raft.support.shell"
 
 describe("a data directory #long", function ()
   local folder, dir, address, node, client
@@ -41,9 +40,9 @@ describe("a data directory #long", function ()
     assert.matches("files of this member were removed", message)
   end
 
-  local has_extents = shell.run("/usr/sbin/filefrag -e /tmp > /dev/null 2>&1"
-    .. " && stat -f -c %%T /tmp | grep -qx 'ext2/ext3\\|xfs'")
-  needs.it(has_extents, "filefrag, and ext4 or XFS in /tmp", it, pending)(
+  local has_extents = Cluster.sh("test -x /usr/sbin/filefrag && stat -f -c %T"
+    .. " ${TMPDIR:-/tmp} | grep -qxE 'ext2/ext3|xfs'") == 0
+  needs.it(has_extents, "filefrag, and ext4 or XFS", it, pending)(
     "has zeros written ahead of its log after a restart too", function ()
     start()
     node:close()
