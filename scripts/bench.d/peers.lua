@@ -13,7 +13,7 @@ local shell = require("raft.support.shell")
 
 local SECONDS = 2 -- duration of one measurement
 local SYSTEMS = { "luaraft", "luaraft_kv", "etcd", "redis", "redis_pipelined",
-  "tarantool", "libraft", "relay" }
+  "tarantool", "libraft", "libraft_batched", "relay" }
 local CASES = {
   { title = "transfers", method = "transfer", outstanding = 1 },
   { title = "transfers", method = "transfer", outstanding = 64 },

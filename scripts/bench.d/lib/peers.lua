@@ -201,11 +201,9 @@ function peers.tarantool(place)
   end
 end
 
---- Compiles libraft_member.c. Each measurement starts a new cluster of three
---- processes that run this program.
----@param place bench.Place
----@return bench.Load
-function peers.libraft(place)
+-- Compiles libraft_member.c. Each measurement starts a new cluster of three
+-- processes that run this program.
+local function libraft(place, proposals)
   local program, path = place.dir .. "/member", place.dir .. "/libraft"
   assert(shell.run("gcc -O2 -Wall -Wextra -o %s %s -lraft -luv", program,
     SOURCES .. "libraft_member.c"))
@@ -216,7 +214,7 @@ function peers.libraft(place)
     for id = 1, 3 do
       assert(shell.run("mkdir %s", path .. id))
       start(place, "libraft" .. id, { program, tostring(id), path .. id,
-        host_of(place), tostring(outstanding), tostring(seconds) })
+        host_of(place), tostring(outstanding), tostring(seconds), proposals })
     end
     place.cluster:wait("libraft", function()
       return shell.run("sleep 0.3; grep -q . %s?.log", path)
@@ -225,6 +223,20 @@ function peers.libraft(place)
     shell.run("kill -KILL $(cat %s?.pid) 2> /dev/null; rm -r %s?*", path, path)
     return figures
   end
+end
+
+--- Measures libraft with one call for each put.
+---@param place bench.Place
+---@return bench.Load
+function peers.libraft(place)
+  return libraft(place, "single")
+end
+
+--- Like peers.libraft, but with one call for all puts in flight.
+---@param place bench.Place
+---@return bench.Load
+function peers.libraft_batched(place)
+  return libraft(place, "batch")
 end
 
 --- Compiles relay.c, a baseline whose four processes make only the system calls
