@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 -- A box office: a seat is held for 15 minutes, and sold if it is paid by then.
-require "raft.atomic"
+
 local service = require "raft.service"
-local Shop = service.new()
+local Shop = service.new { defaults = "1.9" }
 function Shop:init() self.taken, self.orders = {}, {} end
 
 function Shop.command:hold(seat)
@@ -28,7 +28,7 @@ function Shop.timer:expire(id)
   if order.state == "held" then order.state = "expired" end
 end
 
-function Shop.question:order(id) return self.orders[id] end
+function Shop.query:order(id) return self.orders[id] end
 
 service.invariant(Shop, "a paid seat stays taken", function(self)
   for id, order in ipairs(self.orders) do

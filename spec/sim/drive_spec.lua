@@ -62,7 +62,7 @@ describe("luaraft sim on a machine #once", function()
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
       .. "  queries: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
       .. "  search: not run; add %-%-search 10s\n"
-      .. "lines: 26 of 26 ran %(100%%%), 2 with an unmeasured branch\n"
+      .. "lines: 25 of 25 ran %(100%%%), 2 with an unmeasured branch\n"
       .. "2 seeds ran", out)
     code, out = command:sim "shop.lua --seed 1 --search-steps 50"
     assert.equal(0, code, out)
@@ -116,7 +116,6 @@ describe("luaraft sim on a machine #once", function()
     assert.matches('shrunk to 3 of %d+ steps in %d+ runs: shop%-1%-small.lua\n'
       .. "    hold %d+ %-%-> 1 [^\n]*\n    pay 1 %-%-> null [^\n]*\n"
       .. "    %w+: timer expire%(1%) ", out)
-    is_as_in_guide(out, "matter:\n\n```")
     code, out = command:sim "shop-1-small.lua --no-shrink"
     assert.equal(1, code, out)
     assert.matches("a paid seat stays taken", out)

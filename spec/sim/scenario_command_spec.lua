@@ -414,9 +414,9 @@ describe("luaraft sim #once", function()
     local page = read("../.." .. command.root .. "/docs/scenarios.md")
     write("majority.lua", page:match("```lua\n(.-)```"))
     local count = 0
-    for words in page:match("```sh\n(.-)```"):gmatch("luaraft sim ([^\n]+)") do
-      local code, out, err = sim(words)
-      assert.same({ 0, "" }, { code, err }, words .. "\n" .. out)
+    for line in page:match("```sh\n(.-)```"):gmatch("[^\n]+") do
+      local code, out, err = command:shell(line)
+      assert.same({ 0, "" }, { code, err }, line .. "\n" .. out)
       count = count + 1
     end
     assert.equal(4, count)

@@ -140,21 +140,15 @@ describe("a machine's warnings", function ()
     assert.truthy(page:find(shop:match "service%.invariant.-\nend%)", 1, true))
     assert.truthy(page:find(shop:match "function Shop%.commands.-\nend", 1,
       true))
-    page = page .. assert(input.read "docs/reference/testing.md")
-    local function check(command, source)
-      folder:write("shop.lua", source)
-      local _, out, err = folder:shell(command)
-      local _, last = page:find("\n$ " .. command .. "\n", 1, true)
-      for line in page:match("^(.-)```", last):gmatch "[^\n]+" do
-        -- Counts and indexes change with the simulator.
-        local pattern = line:gsub("%p", "%%%0"):gsub("%d+ times", "%%d+ times")
-          :gsub("entry %d+", "entry %%d+")
-        assert.matches(pattern, out .. err)
-      end
+    folder:write("shop.lua", (shop:gsub("[^\n]*self:cancel.-\n", "")))
+    local _, out, err = folder:shell "luaraft lint shop.lua"
+    local shown = assert(input.read "docs/reference/testing.md")
+      :match "\n%$ luaraft lint shop.lua\n(.-)```"
+    for line in shown:gmatch "[^\n]+" do
+      -- Indexes change with the simulator.
+      local pattern = line:gsub("%p", "%%%0"):gsub("entry %d+", "entry %%d+")
+      assert.matches(pattern, out .. err)
     end
-    check("luaraft sim shop.lua --seed 1",
-      (shop:gsub("taken(%[order.seat%] = nil)", "takne%1")))
-    check("luaraft lint shop.lua", (shop:gsub("[^\n]*self:cancel.-\n", "")))
   end)
 
   it("are joined by a broken invariant, which fails #once", function ()

@@ -3,6 +3,7 @@
 -- Runs the example of luaraft state in the manual.
 
 local page = require "spec.real.page"
+local whole_file = require "spec.support.whole_file"
 
 describe("the example of luaraft state in docs/debugging.md #once", function ()
   it("shows a lock, its past and its changes", function ()
@@ -15,7 +16,9 @@ describe("the example of luaraft state in docs/debugging.md #once", function ()
     local code, out = page.run(table.concat(commands))
     assert.equal(0, code, out)
     assert.matches('\n{"owner": "bob", "token": %d+}\n', out)
-    assert.matches('"kind":"tick","before":"ann"}\n', out)
+    local changes = whole_file.read "docs/debugging.md"
+      :match '\n(    {"index".-\n)\n':gsub("    ", "")
+    assert.matches((changes:gsub("%p", "%%%0"):gsub("…", "[^\n]-")), out)
     assert.matches('"door": {"clock": "steady", ', out)
   end)
 end)
