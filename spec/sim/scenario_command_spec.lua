@@ -81,7 +81,7 @@ describe("luaraft sim #once", function()
         "%d+ seeds? ran until %-%-time was over; failures: none",
       ["fails.lua tight.lua never.lua fails.lua --no-shrink --seeds 1..500"] =
         "%d+ of 2000 seeds ran; failures: memory 1, scenario 2;"
-        .. " undecided: not applicable 1",
+        .. " not applicable: 1",
     } do
       local _, out = sim(words)
       assert.matches("\n" .. last .. "\n$", out)

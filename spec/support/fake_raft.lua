@@ -51,7 +51,8 @@ local RAFT = {
     return ok and NODE, message, code
   end,
   admin = function ()
-    return { members = method "members", set = method "set" }
+    return { members = method "members", set = method "set",
+      upgrade = method "upgrade" }
   end,
   client = function (addresses)
     answer "client" (addresses)

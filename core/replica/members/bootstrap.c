@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** bootstrap.c - creates the directory of an initial member, or of a member that
-** joins later. Stops a member that has founded a second cluster by mistake.
+** joins later. Stops a member that has created a second cluster by mistake.
 **
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is the
 **       hash of that entry. A member that joins gets entry 1 from the cluster,

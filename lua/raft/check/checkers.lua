@@ -29,7 +29,8 @@ checkers.linearizability = {
     if result.verdict == "not" then
       return false, "not linearizable", result
     elseif result.verdict == "unknown" then
-      return nil, ("undecided after %.0f states"):format(claim.states), result
+      return nil, ("inconclusive after %.0f states"):format(claim.states),
+        result
     end
     return true
   end,
@@ -88,7 +89,7 @@ function checkers.read_verdict(h, ok, message, detail)
   if checkers.PASSES[verdict] == false then
     return false, "the judge has returned a failed check", ok
   elseif verdict == "unknown" then
-    h.odd_verdict = "the judge has returned an undecided check"
+    h.odd_verdict = "the judge has returned an inconclusive check"
   elseif ok and ok ~= true and not checkers.PASSES[verdict] then
     h.odd_verdict = "judge: "
       .. select(2, messages.expected("true, or nil and a message", ok))

@@ -7,6 +7,7 @@
 --
 -- Whatever a service promises, its reads must return only what was written.
 
+local check_report = require "raft.check.report"
 local losses = require "raft.check.promises.losses"
 local messages = require "raft.support.messages"
 local objects = require "raft.check.promises.objects"
@@ -233,8 +234,8 @@ function promises.text(detail)
   local lines = {}
   for i, row in ipairs(promises.rows(detail) or {}) do
     lines[i] = ("  %s%s: %s: %s\n"):format(
-      row.workload and row.workload .. ": " or "", row.promise, row.verdict,
-      row.text)
+      row.workload and row.workload .. ": " or "", row.promise,
+      check_report.verdict(row.verdict), row.text)
   end
   return table.concat(lines)
 end

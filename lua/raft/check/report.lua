@@ -199,4 +199,11 @@ function check_report.text(result)
   return table.concat(lines, "\n")
 end
 
+--- Returns the word for a verdict in a message. JSON and Lua get the code.
+---@param code string such as "kept" or "unknown"
+---@return string
+function check_report.verdict(code)
+  return code == "unknown" and "inconclusive" or code
+end
+
 return check_report

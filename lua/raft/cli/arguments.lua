@@ -61,19 +61,34 @@ local function add_flag(parser, flag, shell)
   }
 end
 
--- The options of argparse whose flags have 'is_old'.
+-- The options of argparse whose flags have 'is_old', and those in a group.
 local is_old = setmetatable({}, { __mode = "k" })
+local is_grouped = setmetatable({}, { __mode = "k" })
 
 -- argparse prints the options without a group last, so all get a group.
 local function group_options(parser)
   local usual, old = {}, {}
   for _, option in ipairs(parser._options) do
-    table.insert(is_old[option] and old or usual, option)
+    if not is_grouped[option] then
+      table.insert(is_old[option] and old or usual, option)
+    end
   end
   if old[1] then
     parser:group("Options", unpack(usual))
       :group(commands.OLD_TITLE, unpack(old))
   end
+end
+
+---@param parser table from argparse
+---@param list table flags, with a title
+---@param by_name table<string, table> the options of argparse
+local function add_titled_group(parser, list, by_name)
+  local options = {}
+  for i, flag in ipairs(list) do
+    options[i] = by_name[commands.split(flag)]
+    is_grouped[options[i]] = true
+  end
+  parser:group(list.title, unpack(options))
 end
 
 ---@param parent table from argparse
@@ -84,6 +99,14 @@ local function add_command(parent, command, shell)
   for _, flag in ipairs(commands.flags(command)) do
     local option = add_flag(parser, flag, shell)
     by_name[commands.split(flag)], is_old[option] = option, flag.is_old
+  end
+  for _, list in ipairs(command.flags or {}) do
+    if list.title then
+      add_titled_group(parser, list, by_name)
+    end
+  end
+  if command.usage then
+    parser:usage(command.usage)
   end
   for _, names in ipairs(command.exclusive or {}) do
     local options = {}

@@ -71,7 +71,7 @@ local function renumber(detail, whole, part)
 end
 
 --- Lets each workload check its part of the history. Returns the first
---- violation, or else the first undecided result, or else true.
+--- violation, or else the first inconclusive result, or else true.
 ---@param whole History
 ---@return boolean? ok nil: it could not be decided within the limits
 ---@return string? message

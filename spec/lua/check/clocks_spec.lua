@@ -201,7 +201,7 @@ describe("times that go back a little", function ()
     local result = ties.decide(history.read(path),
       function () return { verdict = "not" } end, { bytes = 100 })
     assert.equal("unknown", result.verdict)
-    assert.matches("is undecided by its times", result.warning)
+    assert.matches("is inconclusive by its times", result.warning)
   end)
 
   -- On each key, 6 processes enqueue twice within one tick. That is easy in the
@@ -238,7 +238,7 @@ describe("times that go back a little", function ()
         progress = progress + (what == "states" and 1 or 0)
       end }))
     assert.same({ true }, { result.linearizable, result.orders_disagree })
-    assert.matches("is undecided by its times", result.warning)
+    assert.matches("is inconclusive by its times", result.warning)
     assert.is_true(progress < 30, progress)
   end)
 
@@ -267,7 +267,7 @@ describe("times that go back a little", function ()
     assert.same({ true, true }, { result.linearizable, result.orders_disagree })
   end)
 
-  it("fail no correct queue that they leave undecided", function ()
+  it("fail no correct queue that they leave inconclusive", function ()
     for _, h in ipairs { reversed(1), reversed(1, true),
                          reversed(1, false, { 9 }) } do
       local result = h:check { states = 3000 }

@@ -103,7 +103,7 @@ describe("luaraft check", function ()
     local usual = run(path)
     os.remove(path)
     assert.same({ 3, 0 }, { code, usual })
-    assert.truthy(out:find("unknown (register, 2000 ", 1, true), out)
+    assert.truthy(out:find("inconclusive (register, 2000 ", 1, true), out)
   end)
 
   it("keeps to its limit of time with a model in Lua", function ()

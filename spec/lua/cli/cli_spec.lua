@@ -67,14 +67,17 @@ describe("luaraft", function()
         "expected --dir DIR or --to ADDRESSES, got neither" },
       { { "propose", "--to", "a:1" }, "missing argument 'json'" },
       { { "propose", "--to", "a:1", "{" }, "json: invalid JSON: " },
-      { { "propose", "--to", "a:1", "1", "2" }, "too many arguments" },
+      { { "propose", "--to", "a:1", "set", "[1,", "2]" },
+        "words: invalid JSON: " },
+      { { "query", "--to", "a:1", "free" },
+        "a single argument must be JSON: write '[\"free\"]'" },
       { { "propose", "--to", "a:1,", "1" }, "--to: expected an address" },
       { { "propose", "--to", "a:1", "--timeout", "5", "1" },
         '--timeout: expected a duration such as "150ms"' },
       { { "query", "--to", "a:1", "--read", "dirty", "1" },
         "--read: expected one of linear, lease, follower, stale, got dirty" },
       { { "query", "--to", "a:1", "[1" }, "json: invalid JSON: " },
-      { { "propose", "--to", "a:1", "apples" },
+      { { "propose", "--to", "a:1", "set apples" },
         "put JSON between single quotes: '[\"apples\", 3]'" },
       { { "status" }, "expected --dir DIR or --to ADDRESSES, got neither" },
       { { "members", "--listen", "a:1" },
@@ -149,9 +152,8 @@ describe("luaraft", function()
     fake.answers.query = { true, 2 }
     assert.same({ 0, "2\n", "" }, { run("query", "--to", "a:1", "-0.5") })
     assert.equal(-0.5, fake.asked[2][2])
-    assert.same({ 2, "", "luaraft: too many arguments; see luaraft "
-      .. "propose --help\n" },
-      { run("propose", "--to", "a:1", "-5", "-6") })
+    assert.equal(0, (run("propose", "--to", "a:1", "-5", "-6")))
+    assert.same({ -5, -6 }, fake.asked[2][2])
   end)
 
   it("never treats a negative-looking argument as an option", function()

@@ -59,13 +59,51 @@ describe("luaraft", function()
 
   it("serve passes on the flags of --peers", function()
     fake.answers.node = { nil, "no space left", "disk_full" }
-    run("serve", "raft.kv", "--dir", "d", "--peers", "a:1,b:1,c:1",
-      "--no-founding", "--drop-after", "1min")
-    local given = fake.asked[1][2]
-    assert.same({ { "a:1", "b:1", "c:1" }, false, "1min" },
-      { given.peers, given.founding, given.drop_after })
-    assert.equal(2, (run("serve", "raft.kv", "--dir", "d", "--no-founding")))
+    for _, flag in ipairs { "--no-bootstrap", "--no-founding" } do
+      run("serve", "raft.kv", "--dir", "d", "--peers", "a:1,b:1,c:1", flag,
+        "--drop-after", "1min")
+      local given = fake.asked[1][2]
+      assert.same({ { "a:1", "b:1", "c:1" }, false, "1min" },
+        { given.peers, given.bootstrap, given.drop_after })
+      assert.equal(2, (run("serve", "raft.kv", "--dir", "d", flag)))
+    end
   end)
+
+  it("serve --help begins with an example, and groups the flags", function()
+    local _, help = run("serve", "--help")
+    assert.matches("^Example: .- %-%-peers .-\nUsage: ", help)
+    assert.matches("\nSecurity:\n +%-%-tls DIR", help)
+    assert.matches("\nOptions:\n +%-h, %-%-help[^\n]*\n\n", help)
+    assert.equal(1, select(2, help:gsub("\n   %-%-peers ADDRESSES", "")))
+  end)
+
+  it("upgrade says that it has changed the code without a dry run", function()
+    fake.answers.upgrade = { true, { changed = true } }
+    local code, out, err = run("upgrade", "raft.kv", "--dir", "d")
+    assert.same({ 0, '{"changed":true}\n' }, { code, out })
+    assert.matches("^luaraft upgrade: remark: no dry run was made", err)
+    fake.answers.upgrade = { true, { changed = false } }
+    assert.equal("", select(3, run("upgrade", "raft.kv", "--dir", "d")))
+  end)
+
+  for _, name in ipairs { "propose", "query" } do
+    it(name .. " takes words, but a single argument as JSON", function()
+      local function sent(...)
+        assert.equal(0, (run(name, "--to", "a:1", ...)))
+        return fake.asked[2][2]
+      end
+      fake.answers[name] = { true, true }
+      assert.same({ "book", "A3", "Ann Lee" }, sent("book", "A3", "Ann Lee"))
+      assert.same({ "f", 3, -1.5, false, core.null, "007", "3", { a = { 1 } },
+        "-", "" }, sent("f", "3", "-1.5", "false", "--timeout", "1s", "null",
+        "007", '"3"', '{"a": [1]}', "-", ""))
+      assert.same({ "f", "--to" }, sent("--", "f", "--to"))
+      assert.same({ "f", 1 }, sent ' ["f", 1]')
+      assert.equal(-5, sent "-5")
+      assert.equal("f", sent '"f"')
+      assert.is_false(sent "false")
+    end)
+  end
 
   it("serve passes on the log level", function()
     assert.equal(0, (run("serve", "raft.kv", "--dir", "d", "--level", "debug")))

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- model.lua - enumerates all states of hosts that run node/peers/founding.lua.
+-- model.lua - enumerates the states of hosts that run node/peers/bootstrap.lua.
 --
 -- Hearing a peer and ending the round are separate steps, so an answer may be
 -- late without limit. A round may end at any time, which covers silence and
@@ -86,11 +86,11 @@ function Search:status_of(world, h)
       members = { { id = 1, address = fixed.address } } }
   end
   return { role = "waiting", id = 0, members = {}, cluster_name = "raft",
-    greetings_dropped = 0, founding = self.founding.shown(fixed, host.state) }
+    greetings_dropped = 0, founding = self.bootstrap.shown(fixed, host.state) }
 end
 
 function Search:booted(offers)
-  return { offers = offers, state = self.founding.new(copy(offers), 0) }
+  return { offers = offers, state = self.bootstrap.new(copy(offers), 0) }
 end
 
 local function seated(world, h, offer)
@@ -105,11 +105,11 @@ function Search:decide(world, h)
   local host = deep_copy(world.hosts[h])
   self.drawn = self.drawn + 1
   if self.peers[h] then -- its own answer is the same throughout the round
-    self.founding.hear(self.fixed[h], host.state, h, self:status_of(world, h))
+    self.bootstrap.hear(self.fixed[h], host.state, h, self:status_of(world, h))
   end
-  local action, argument = self.founding.decide(self.fixed[h], host.state, 0,
+  local action, argument = self.bootstrap.decide(self.fixed[h], host.state, 0,
     self.drawn)
-  if action == "found" then
+  if action == "create" then
     local cluster = { offer = argument, voters = {}, taken = {} }
     for seat in ipairs(self.peers) do
       cluster.voters[seat] = "seat"
@@ -117,7 +117,7 @@ function Search:decide(world, h)
     world = copy(world, { clusters = copy(world.clusters) })
     table.insert(world.clusters, cluster)
   end
-  if action == "found" or action == "seat" then
+  if action == "create" or action == "seat" then
     return seated(world, h, argument), action
   elseif action == "store" and not self.case.is_volatile then
     host.offers = copy(host.state.offers)
@@ -160,13 +160,13 @@ function Search:greeter_steps(world, status, h, step)
   local fixed, host = self.fixed[h], world.hosts[h]
   if host.state.greeter then
     local state = deep_copy(host.state)
-    self.founding.hear_greeter(fixed, state, status)
+    self.bootstrap.hear_greeter(fixed, state, status)
     local after, action = self:decide(
       with_host(world, h, copy(host, { state = state })), h)
     step(after, "hears the greeter, " .. action)
   elseif not next(host.state.round.marks) then
     maybe_step(world, h, step, "is greeted", function (state)
-      self.founding.greeted(fixed, state, self.fixed[GREETER].address)
+      self.bootstrap.greeted(fixed, state, self.fixed[GREETER].address)
     end)
   end
 end
@@ -186,7 +186,7 @@ function Search:steps(world, statuses, h, step)
         if other == seat and other ~= h
            or other ~= seat and self.case.has_stale_names then
           maybe_step(world, h, step, "hears " .. other, function (state)
-            self.founding.hear(self.fixed[h], state, seat, status)
+            self.bootstrap.hear(self.fixed[h], state, seat, status)
           end)
         end
       end
@@ -372,15 +372,15 @@ end
 
 --- Searches breadth first. Returns the verdict, the number of states, and the
 --- shortest way to a bad one.
--- @param founding the module under test
+-- @param bootstrap the module under test
 -- @param case 'wipes': their number, which may be math.huge; 'hosts': three
 --   peers and further ones; 'restored': a host that begins with a log;
 --   'has_stale_names': any host may answer for any peer; 'is_volatile': offers
 --   are not stored; 'greeted': the host that a greeter reaches;
 --   'is_leaderless': the restored host names no leader; 'never_crashes': a host
 --   restarts only when it is wiped; 'abstains': why no host bootstraps
-function model.check(founding, case)
-  local self = setmetatable({ founding = founding, case = case, peers = {},
+function model.check(bootstrap, case)
+  local self = setmetatable({ bootstrap = bootstrap, case = case, peers = {},
     fixed = {}, drawn = DRAWN }, Search)
   local nodes, seen = { { world = self:first_world(), sources = {} } }, {}
   local verdict, bad

@@ -32,7 +32,8 @@ describe("the option peers", function ()
       ["not ASCII (\\xC3\\xA4)"] = { peers = "\195\164:1" },
       ["longer than 127 bytes"] = { peers = ("a"):rep(126) .. ":1" },
       ["dropping members needs"] = { drop_after = "1s" },
-      ["forbidding a founding needs"] = { founding = false },
+      ["forbidding a bootstrap needs"] = { bootstrap = false },
+      ["a bootstrap needs"] = { founding = false },
       ["for any id needs the option tls"] = { accept_any_id = true },
     } do
       assert.error_matches(function ()

@@ -61,7 +61,8 @@ describe("scenario:check", function()
     end
     local message = error_of(raft.scenario { machine = "raft.machines.lists",
       duration = "1s", workload = undecided }, {})
-    assert.matches("seed 1: unknown: .*history: [^\n]*scenario%-1.edn", message)
+    assert.matches("seed 1: inconclusive: .*history: [^\n]*scenario%-1.edn",
+      message)
     assert.matches("^{:index 0, ", folder:read "new dir/scenario-1.edn")
     assert.matches("not applicable", error_of(raft.scenario { driver = "etcd",
       run = function() end }, {}))

@@ -210,7 +210,7 @@ describe("workload: judges at their limit", function ()
     local ok, message, detail = fake.serve(workload.register { states = 1 },
       { machine = require("raft.kv") })
     assert.is_nil(ok)
-    assert.equal("register: undecided after 1 states", message)
+    assert.equal("register: inconclusive after 1 states", message)
     assert.equal("unknown", detail.verdict)
   end)
 end)

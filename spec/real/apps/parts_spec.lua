@@ -153,7 +153,7 @@ describe("a part of an application #once", function()
       run(3, TEXT:format "", " --defaults 1.6 --keep " .. first))
     runs:scenario("test", HEAD:format(TEXT:format "added = IDLE,"))
     local _, said = runs:run(first .. "/replay.lua --keep " .. second)
-    assert.matches("unknown: the partitions of pay", said)
+    assert.matches("inconclusive: the partitions of pay", said)
     for _, dir in ipairs { first, second } do
       local page = input.read(dir .. "/page.html")
       assert.truthy(page:find '"web from pay"', dir)

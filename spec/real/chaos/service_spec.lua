@@ -317,8 +317,8 @@ return raft.scenario { nodes = 1, duration = "100ms", concurrency = 1,
   end } }
 ]]))
     assert.equal(3, code, said)
-    assert.truthy(said:find("unknown: no write succeeded (1 tried)", 1, true),
-      said)
+    assert.truthy(said:find("inconclusive: no write succeeded (1 tried)", 1,
+      true), said)
   end)
 
   it("is not for the simulator", function ()

@@ -94,10 +94,10 @@ describe("luaraft init and serve", function ()
     end)
 
   it("refuse to serve a directory without a log", function ()
-    refuses(1, folder .. "/none: expected a directory made by init, got none "
-      .. "(not_initialised)", "serve raft.kv --dir", folder .. "/none")
-    refuses(1, folder .. ": expected a log made by init, log-0000000001, got "
-      .. "none (not_initialised)", "serve raft.kv --dir", folder)
+    refuses(1, folder .. "/none: expected a member's log, got none; for a first"
+      .. " start, give --peers", "serve raft.kv --dir", folder .. "/none")
+    refuses(1, "or run luaraft init; if this member has run before, check --dir"
+      .. " (not_initialised)", "serve raft.kv --dir", folder)
     assert.equal("", (select(2, Cluster.sh("ls -A " .. folder))))
   end)
 

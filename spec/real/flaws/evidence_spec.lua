@@ -126,7 +126,7 @@ describe("the evidence for a run of another service #once", function()
   end
 
   it("is missing if no write was followed", function()
-    assert.matches("unknown: the faults of disks have reached nothing",
+    assert.matches("inconclusive: the faults of disks have reached nothing",
       (check(3, { flaw = "writes_elsewhere", members = 1,
         driver = "driver.faults = { disk = true }", run = [[
         client_of(cluster, 1):propose { "set", "x", 1 }
@@ -158,7 +158,7 @@ describe("the evidence for a run of another service #once", function()
     end)
 
     it("is missing if the cuts stop no " .. unit, function()
-      assert.matches("unknown: the partitions have stopped no " .. unit,
+      assert.matches("inconclusive: the partitions have stopped no " .. unit,
         (check(3, { driver = driver, run = CUTS })))
     end)
   end
@@ -199,7 +199,8 @@ describe("the evidence for a run of another service #once", function()
   it("is kept after Ctrl-C, without a verdict", function()
     local code, said = interrupt { members = 1 }
     assert.equal(3, code, said)
-    assert.matches("interrupted; 1 seed ran; failures: none; undecided", said)
+    assert.matches("interrupted; 1 seed ran; failures: none; inconclusive",
+      said)
   end)
 
   it("is judged after Ctrl-C", function()

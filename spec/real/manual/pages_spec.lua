@@ -3,6 +3,7 @@
 -- Runs the commands that the manual shows on its pages about deploying,
 -- members, backups and snapshots. Each page runs in its own directory.
 
+local command_line = require "spec.support.command_line"
 local page = require "spec.real.page"
 
 local function commands_of(path)
@@ -34,6 +35,15 @@ describe("the commands of #once", function ()
     local code, out = page.run(page.blocks "docs/deploy.md"[1])
     assert.equal(0, code, out)
     assert.truthy(out:find("\nnull\n3\n", 1, true), out)
+  end)
+
+  it("luaraft serve --help start a cluster", function ()
+    local _, help = command_line.run { "serve", "--help" }
+    local code, out = page.run(help:match "^Example:[^\n]*\n(.-done\n)"
+      .. "luaraft propose --to $peers --timeout 30s set x 'a b'\n"
+      .. "luaraft query --to $peers get x\n")
+    assert.equal(0, code, out)
+    assert.matches('\n"a b"\n', out)
   end)
 
   it("docs/backup.md keep the last archive if a backup fails", function ()

@@ -134,11 +134,12 @@ describe("a host that waits", function ()
   end)
 
   for reason, options in pairs {
-    ["was told not to found"] = { founding = false },
+    ["was told not to bootstrap"] = { bootstrap = false },
+    ["was told not to"] = { founding = false }, -- the earlier name
     ["was given no machine"] = { machine = false },
     ["has the log of a removed member"] = {},
   } do
-    it("prevents a founding if it " .. reason .. " #all", function ()
+    it("prevents a bootstrap if it " .. reason .. " #all", function ()
       if not next(options) then
         assert(raft.core.file_directory(site:dir_of(3)))
         assert(files.retire(site:dir_of(3)))
@@ -152,10 +153,10 @@ describe("a host that waits", function ()
     end)
   end
 
-  it("joins although it must not found #all", function ()
+  it("joins although it must not bootstrap #all", function ()
     site:found()
     site:wipe(1)
-    assert(site:run(1, { founding = false }))
+    assert(site:run(1, { bootstrap = false }))
     site:await "2 3 4"
   end)
 

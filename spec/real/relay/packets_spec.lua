@@ -129,7 +129,7 @@ return raft.scenario { driver = driver, members = 2, settle = false,
 ]])
     assert.equal(3, code, said) -- the service has no files
     assert.matches("network needs namespaces.*disk needs a supervisor.*"
-      .. "unknown: the faults of disks have reached nothing", said)
+      .. "inconclusive: the faults of disks have reached nothing", said)
   end)
 
   it_here("are part of a mix only if the driver opts in", function()

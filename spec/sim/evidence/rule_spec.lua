@@ -135,12 +135,12 @@ describe("the evidence of a simulated run #once", function()
 
   it("lacks a write between the faults of all seeds", function()
     for jobs = 1, 2 do
-      expect(3, "seeds 1..4: unknown: no write succeeded",
+      expect(3, "seeds 1..4: inconclusive: no write succeeded",
         PAUSED .. "program = failing_writes(1)", "--seeds 1..4 --jobs " .. jobs)
     end
     local scenario = dofile(command.folder .. "/test.lua")
     assert.error_matches(function() scenario:check { seeds = "1..2" } end,
-      "unknown: no write succeeded")
+      "inconclusive: no write succeeded")
   end)
 
   it("needs a write in only one seed", function()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# Three members with TLS, which found their cluster by themselves. It needs
+# Three members with TLS, which bootstrap their own cluster. It needs
 # Kubernetes 1.31 or later: see docs/reference/kubernetes.md.
 
 apiVersion: v1
@@ -80,7 +80,7 @@ spec:
             - --tls=/tls
             - --peers=luaraft-1.$(DOMAIN):7101,luaraft-2.$(DOMAIN):7101,luaraft-3.$(DOMAIN):7101
             - --drop-after=1min
-            # - --no-founding # once the cluster runs
+            # - --no-bootstrap # once the cluster runs
             - --http-hosts=luaraft,luaraft.$(NAMESPACE),luaraft.$(NAMESPACE).svc,luaraft.$(NAMESPACE).svc.cluster.local
             - --forward
             - --log=json

@@ -164,9 +164,9 @@ function summary.text(run, result, head)
   local function add(text)
     lines[#lines + 1] = text
   end
-  local is_undecided = result.tour
+  local is_inconclusive = result.tour
     or type(result.detail) == "table" and result.detail.verdict == "unknown"
-  if is_undecided and result.unknown and not run.violation then
+  if is_inconclusive and result.unknown and not run.violation then
     add(("The run is inconclusive: %s."):format(result.unknown))
   elseif not run.violation then
     add("No failure was found.")

@@ -6,6 +6,7 @@ local flags = require "raft.cli.flags"
 local json = require "raft.support.json"
 local parsers = require "raft.cli.parsers"
 local posix = require("raft.core").posix
+local request = require "raft.cli.client.request"
 local signals = require "raft.cli.signals"
 local target = require "raft.cli.target"
 
@@ -16,7 +17,7 @@ local command = {
   name = "propose", group = "client",
   summary = "Send one command, and print the machine's result.",
   flags = {
-    { "json", "The command. `-` reads it from stdin.", read = parsers.request },
+    request.flags "command",
     flags.CLIENT,
     { "--wait TIME", "How long the command of a service may wait until it is"
       .. " ready. The timeout counts on top.", read = parsers.duration,
@@ -72,7 +73,7 @@ local function report_interrupted(console, given, context, call)
 end
 
 function command.check(given)
-  local mistake = target.check_client(given)
+  local mistake = request.read(given) or target.check_client(given)
   if mistake then
     return mistake
   elseif given.key and given.wait and #given.key > 240 then
@@ -82,8 +83,8 @@ end
 
 ---@type raft.cli.Run
 function command.run(console, given, context)
-  if given.json.too_large then
-    return context:fail(given.json.too_large, "too_large")
+  if given.request.too_large then
+    return context:fail(given.request.too_large, "too_large")
   end
   local options = { timeout = given.timeout, wait = given.wait,
     key = given.key, index = given.index }
@@ -91,10 +92,10 @@ function command.run(console, given, context)
   local code = context:with_client(function(client)
     if not given.wait then
       return report(console, given, context,
-        client:propose(given.json.value, options))
+        client:propose(given.request.value, options))
     end
     local caught = signals.catch(signals.ENDING)
-    local call = client:send_propose(given.json.value, options)
+    local call = client:send_propose(given.request.value, options)
     signal = signals.await(client, call)
     if signal then
       signals.give_up(client, call)

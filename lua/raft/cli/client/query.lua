@@ -4,6 +4,7 @@
 
 local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
+local request = require "raft.cli.client.request"
 local target = require "raft.cli.target"
 
 ---@class raft.cli.command.query: raft.cli.Command
@@ -11,7 +12,7 @@ local command = {
   name = "query", group = "client",
   summary = "Send one query, and print the machine's answer.",
   flags = {
-    { "json", "The query. `-` reads it from stdin.", read = parsers.request },
+    request.flags "query",
     flags.CLIENT,
     { "--read HOW", "Consistency: `linear`, `lease`, `follower` or `stale`.",
       read = parsers.one_of { "linear", "lease", "follower", "stale" },
@@ -27,7 +28,7 @@ local command = {
 }
 
 function command.check(given)
-  local mistake = target.check_client(given)
+  local mistake = request.read(given) or target.check_client(given)
   if mistake then
     return mistake
   elseif given.read ~= "stale" and (given.max_age or given.index) then
@@ -41,16 +42,16 @@ end
 
 ---@type raft.cli.Run
 function command.run(_, given, context)
-  if given.json.too_large then
-    return context:fail(given.json.too_large, "too_large")
+  if given.request.too_large then
+    return context:fail(given.request.too_large, "too_large")
   elseif given.follow then
     return context:print_each("query", function(client, on_contact, on_answer)
-      return client:follow(given.json.value,
+      return client:follow(given.request.value,
         { timeout = given.timeout, on_contact = on_contact }, on_answer)
     end)
   end
   return context:with_client(function(client)
-    local ok, answer, code = client:query(given.json.value,
+    local ok, answer, code = client:query(given.request.value,
       { timeout = given.timeout, read = given.read,
         max_age = given.max_age, index = given.index, wait = given.wait })
     return context:finish(ok, answer, code)

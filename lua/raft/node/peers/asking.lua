@@ -2,7 +2,7 @@
 --
 -- asking.lua - a member compares its list of peers with its configuration, and
 -- asks the listed hosts that are not in it. An empty host takes the request as
--- a greeting, so it does not bootstrap, and may join (founding.lua).
+-- a greeting, so it does not bootstrap, and may join (bootstrap.lua).
 --
 -- Rule: an answer changes only the status and the log output of this member.
 -- Rule: nothing is sent to a host of the configuration, which Raft greets.
@@ -15,7 +15,7 @@ local callbacks = require "raft.node.callbacks"
 local core = require "raft.core"
 local tables = require "raft.support.tables"
 
-local ASK_US = 500 * 1000 -- well below quiet_us of founding.lua
+local ASK_US = 500 * 1000 -- well below quiet_us of bootstrap.lua
 local LOOK_US = 1000 * 1000 -- between two looks at the configuration
 local POLL_US = 25 * 1000 -- a silent host is awaited all the time
 local SHOW_US = 2 * 1000 * 1000

@@ -19,8 +19,8 @@ function options.problem(o, prefix)
   if not o.peers then
     if o.drop_after then
       return ("dropping members needs %speers"):format(prefix)
-    elseif o.founding == false or o.no_founding then
-      return ("forbidding a founding needs %speers"):format(prefix)
+    elseif o.bootstrap == false or o.founding == false or o.no_bootstrap then
+      return ("forbidding a bootstrap needs %speers"):format(prefix)
     end
     return nil
   elseif #o.peers < 3 or #o.peers >= address.MEMBERS_MAX then

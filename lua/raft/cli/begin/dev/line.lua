@@ -43,6 +43,21 @@ local function read_as(word, wanted)
   end
 end
 
+--- Returns what a word without quotes or brackets means.
+---@param word string
+---@return any value
+function line.word(word)
+  if WORDS[word] ~= nil then
+    return WORDS[word]
+  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a string
+    local ok, number = json.decode(word)
+    if ok then
+      return number
+    end
+  end
+  return word
+end
+
 ---@param text string begins with a word
 ---@param wanted raft.arguments.Type?
 ---@return string? rest nil: the word is wrong
@@ -56,17 +71,7 @@ local function take(text, wanted)
   end
   local word, rest = text:match "^(%S+)(.*)$"
   local typed = wanted and read_as(word, wanted)
-  if typed then
-    return rest, typed
-  elseif WORDS[word] ~= nil then
-    return rest, WORDS[word]
-  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a text
-    local ok, number = json.decode(word)
-    if ok then
-      return rest, number
-    end
-  end
-  return rest, word
+  return rest, typed or line.word(word)
 end
 
 --- Returns the list of a line's words. A line that is one JSON value stands for

@@ -2,6 +2,7 @@
 --
 -- promises.lua - luaraft check --promises.
 
+local check_report = require "raft.check.report"
 local list = require "raft.support.list"
 local objects = require "raft.check.promises.objects"
 local promises = require "raft.check.promises"
@@ -56,8 +57,9 @@ end
 ---@param checked Checked
 function cli_promises.text(checked)
   local h, result = checked.history, checked.result
-  local text = ("%s (%s, %d operations)\n%s"):format(result.verdict, h.model,
-    h:count(), promises.text(result))
+  local text = ("%s (%s, %d operations)\n%s"):format(
+    check_report.verdict(result.verdict), h.model, h:count(),
+    promises.text(result))
   for _, row in ipairs(result.promises) do
     if row.explanation then
       text = text .. "\n" .. row.explanation:gsub("[^\n]+", "  %0") .. "\n"

@@ -47,7 +47,7 @@ end
 local function as_text(checked)
   local h, result = checked.history, checked.result
   local verdict = result.verdict == "not" and "not linearizable"
-    or result.verdict
+    or check_report.verdict(result.verdict)
   local initial = h.initial ~= nil and " from " .. json.encode(h.initial) or ""
   local text = ("%s (%s%s, %d operations, %.0f states, %.1f ms, %d KiB)\n")
     :format(verdict, name_of(h.model), initial, h:count(), result.states,
@@ -131,7 +131,7 @@ local function report_unread(io, path, given)
     io.out(json.encode { file = path, verdict = "unknown",
       reason = "memory" } .. "\n")
   else
-    io.out(("%s: unknown\n  %s\n"):format(path, REASONS.memory))
+    io.out(("%s: inconclusive\n  %s\n"):format(path, REASONS.memory))
   end
   return exit_code.UNKNOWN
 end

@@ -12,7 +12,8 @@ local json = require "raft.support.json"
 local result = {}
 
 -- Inconclusive outcomes: the run neither found a violation nor passed.
-local UNDECIDED = { unknown = "unknown", ["not applicable"] = "not_applicable" }
+local INCONCLUSIVE = { unknown = "unknown",
+  ["not applicable"] = "not_applicable" }
 
 -- Copies the counts that are not zero. JSON shows the copy as an object even if
 -- it is empty.
@@ -30,7 +31,7 @@ end
 ---@return string line
 function result.line(failure, more)
   local line = { type = "result", ok = failure == nil,
-    verdict = failure and (UNDECIDED[failure.name] or "failed") or "ok" }
+    verdict = failure and (INCONCLUSIVE[failure.name] or "failed") or "ok" }
   for key, value in pairs(more) do
     line[key] = value
   end

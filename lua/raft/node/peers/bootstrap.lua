@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- founding.lua - decides how a host with an empty directory gets its log. It
+-- bootstrap.lua - decides how a host with an empty directory gets its log. It
 -- does no I/O, so a spec enumerates its states (spec/lua/peers/model.lua).
 --
 -- Hosts A, B and C start empty, and each opens a waiting room. A is first in
@@ -9,12 +9,12 @@
 -- C see this cluster, recognise 42, and take their seats: the ids 2 and 3. If C
 -- later loses its disk, it loses the offer too, so it joins under the new id 4.
 --
--- The caller repeats these steps in order: show founding.shown, ask the peers
--- and call founding.hear, call founding.decide, and do as that says. A room is
--- closed while it shows no opening.
+-- The caller repeats these steps in order: show bootstrap.shown, ask the peers
+-- and call bootstrap.hear, call bootstrap.decide, and do as that says. A room
+-- is closed while it shows no opening.
 --
--- Rule 1: the first peer founds only if every peer has shown its offer in two
---         rounds, from the same opening of its room. Silence never counts.
+-- Rule 1: the first peer bootstraps only if every peer has shown its offer in
+--         two rounds, from the same opening of its room. Silence never counts.
 -- Rule 2: a host acts on news of a cluster only if it had closed its room
 --         before it asked. So between those two rounds no listed host had a
 --         log, and no answer was on its way that could lead to one.
@@ -37,7 +37,7 @@
 
 local tables = require "raft.support.tables"
 
-local founding = {}
+local bootstrap = {}
 
 local NO_LEADER = "has a log, but no leader: if most disks are lost, use"
   .. " luaraft recover"
@@ -48,7 +48,7 @@ local NO_LEADER = "has a log, but no leader: if most disks are lost, use"
 ---@field address string
 ---@field name string of the cluster
 ---@field seat integer? its place among the peers
----@field abstains string? why it takes no part in a founding
+---@field abstains string? why it takes no part in a bootstrap
 ---@field quiet_us number the least time between the two rounds of rule 1
 ---@field cluster_of fun(offer: integer): string the id of that offer's cluster
 
@@ -73,7 +73,7 @@ local NO_LEADER = "has a log, but no leader: if most disks are lost, use"
 ---@param offers integer[] those on the disk
 ---@param now number
 ---@return raft.node.peers.State
-function founding.new(offers, now)
+function bootstrap.new(offers, now)
   return { offers = offers, round = { began = now, marks = {} } }
 end
 
@@ -81,7 +81,7 @@ end
 ---@param host raft.node.peers.Host
 ---@param state raft.node.peers.State
 ---@return table
-function founding.shown(host, state)
+function bootstrap.shown(host, state)
   return { address = host.address, peers = table.concat(host.peers, ","),
     abstains = host.abstains, opening = state.opening, offer = state.offer }
 end
@@ -146,7 +146,7 @@ end
 ---@param status table
 ---@return string? obstacle what that peer does wrong, without a subject
 ---@return boolean? is_stranger the address leads to another host
-function founding.hear(host, state, seat, status)
+function bootstrap.hear(host, state, seat, status)
   local address = address_of(status)
   if not address then
     return "is still starting or joining"
@@ -164,7 +164,7 @@ end
 ---@param host raft.node.peers.Host
 ---@param state raft.node.peers.State
 ---@param address string? nil: none does any more
-function founding.greeted(host, state, address)
+function bootstrap.greeted(host, state, address)
   state.greeter = nil
   if host.seat == 1 and not tables.contains(host.peers, address) then
     state.greeter = address
@@ -175,8 +175,8 @@ end
 ---@param host raft.node.peers.Host
 ---@param state raft.node.peers.State
 ---@param status table
----@return string? obstacle as from founding.hear
-function founding.hear_greeter(host, state, status)
+---@return string? obstacle as from bootstrap.hear
+function bootstrap.hear_greeter(host, state, status)
   if status.cluster_name ~= host.name then
     return other_name(host, status)
   elseif status.leader == 0 then
@@ -204,7 +204,7 @@ end
 
 -- A room's mark also changes if a member greets it. That protects the logs of
 -- unlisted hosts, as long as those reach a room within quiet_us.
-local function may_found(host, state, round, now)
+local function may_bootstrap(host, state, round, now)
   local count = 0
   for _ in pairs(round.marks) do
     count = count + 1
@@ -222,7 +222,7 @@ end
 --- Ends a round, and begins the next. Returns what the caller must do:
 ---
 ---   "store"           make state.offers durable
----   "found", offer    close the room, and then make the log of that offer
+---   "create", offer   close the room, and then make the log of that offer
 ---   "seat", offer     make the log of that offer
 ---   "join", cluster   try to get a new id from that cluster's leader
 ---@param host raft.node.peers.Host
@@ -231,7 +231,7 @@ end
 ---@param fresh integer a number that no host has used or will use
 ---@return string? action
 ---@return any argument
-function founding.decide(host, state, now, fresh)
+function bootstrap.decide(host, state, now, fresh)
   local round = state.round
   state.round = { began = now, marks = {} }
   if may_join_greeter(host, state, round) then
@@ -250,8 +250,8 @@ function founding.decide(host, state, now, fresh)
     end
   elseif round.invited then
     state.first = nil
-  elseif may_found(host, state, round, now) then
-    return "found", state.offer
+  elseif may_bootstrap(host, state, round, now) then
+    return "create", state.offer
   elseif round.offer then
     state.offer = round.offer
     if not tables.contains(state.offers, round.offer) then
@@ -261,4 +261,4 @@ function founding.decide(host, state, now, fresh)
   end
 end
 
-return founding
+return bootstrap

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests node/peers/founding.lua in all its states, and without each rule.
+-- Tests node/peers/bootstrap.lua in all its states, and without each rule.
 
-local founding = require "raft.node.peers.founding"
+local bootstrap = require "raft.node.peers.bootstrap"
 local model = require "spec.lua.peers.model"
 local whole_file = require "spec.support.whole_file"
 
@@ -17,46 +17,46 @@ end
 local MOVING_LOG = { wipes = 1, greeted = 1, restored = 3,
   never_crashes = true, abstains = "was told so" }
 
-describe("the founding #once", function ()
+describe("the bootstrap #once", function ()
   it("ends in one cluster after any crashes and a lost disk #all", function ()
-    assert.is_true(check("ok", founding, { wipes = 1 }) > 1000)
+    assert.is_true(check("ok", bootstrap, { wipes = 1 }) > 1000)
   end)
 
   it("counts no host twice if names are stale #all", function ()
-    check("ok", founding, { wipes = 1, restored = 3, has_stale_names = true })
+    check("ok", bootstrap, { wipes = 1, restored = 3, has_stale_names = true })
   end)
 
   it("lets empty hosts join a restored one", function ()
     for h = 1, 3 do
-      check("ok", founding, { wipes = 0, restored = h })
+      check("ok", bootstrap, { wipes = 0, restored = h })
     end
   end)
 
   it("is safe after two lost disks #all", function ()
-    assert.is_true(check("ok", founding, { wipes = 2 }) > 10000)
+    assert.is_true(check("ok", bootstrap, { wipes = 2 }) > 10000)
   end)
 
   it("is safe after any number of lost disks #full", function ()
-    check("ok", founding, { wipes = math.huge })
+    check("ok", bootstrap, { wipes = math.huge })
   end)
 
   it("is safe with a further host #full", function ()
-    check("ok", founding, { wipes = 1, hosts = 4 })
+    check("ok", bootstrap, { wipes = 1, hosts = 4 })
   end)
 
   it("lets an unlisted member capture no host of a cluster #all", function ()
-    check("ok", founding, { wipes = 0, greeted = 1, restored = 3 })
-    check("ok", founding,
+    check("ok", bootstrap, { wipes = 0, greeted = 1, restored = 3 })
+    check("ok", bootstrap,
       { wipes = 0, greeted = 1, restored = 3, is_leaderless = true })
-    check("ok", founding, MOVING_LOG)
+    check("ok", bootstrap, MOVING_LOG)
   end)
 
   it("either joins an unlisted member, or bootstraps #all", function ()
-    check("ok", founding, { wipes = 0, greeted = 1, never_crashes = true })
+    check("ok", bootstrap, { wipes = 0, greeted = 1, never_crashes = true })
   end)
 
   it("is safe beside an unlisted member, with a lost disk #full", function ()
-    check("ok", founding, { wipes = 1, greeted = 1, never_crashes = true })
+    check("ok", bootstrap, { wipes = 1, greeted = 1, never_crashes = true })
   end)
 
   -- Each row has the missing rule, the change that removes it from the source,
@@ -94,7 +94,7 @@ describe("the founding #once", function ()
 
   for _, row in ipairs(CONTROLS) do
     it("fails without the rule: " .. row[1], function ()
-      local source = whole_file.read "lua/raft/node/peers/founding.lua"
+      local source = whole_file.read "lua/raft/node/peers/bootstrap.lua"
       local from, to = source:find(row[2], 1, true)
       assert.is_nil(source:find(row[2], assert(to, row[2]), true))
       check(row[5], assert(load_text(source:sub(1, from - 1) .. row[3]
@@ -103,7 +103,7 @@ describe("the founding #once", function ()
   end
 
   it("fails if offers are only in memory #all", function ()
-    check("stuck", founding, { wipes = 0, is_volatile = true })
+    check("stuck", bootstrap, { wipes = 0, is_volatile = true })
   end)
 end)
 
@@ -114,7 +114,7 @@ describe("the first peer", function ()
   before_each(function ()
     host = { peers = PEERS, address = "a:1", name = "raft", seat = 1,
       quiet_us = 10 }
-    state = founding.new({}, 0)
+    state = bootstrap.new({}, 0)
   end)
 
   -- Returns the action after a round that ends at 'now', and the obstacle of c.
@@ -127,9 +127,9 @@ describe("the first peer", function ()
       if change and seat == 3 then
         change(status)
       end
-      obstacle = founding.hear(host, state, seat, status)
+      obstacle = bootstrap.hear(host, state, seat, status)
     end
-    return founding.decide(host, state, now, OFFER), obstacle
+    return bootstrap.decide(host, state, now, OFFER), obstacle
   end
 
   local function first_action(change)
@@ -175,10 +175,10 @@ describe("the first peer", function ()
 
   -- Returns the first action while a member greets. 'change' is as for round.
   local function action_beside(name, leader, change)
-    state = founding.new({}, 0)
-    founding.greeted(host, state, "d:1")
+    state = bootstrap.new({}, 0)
+    bootstrap.greeted(host, state, "d:1")
     for time = 0, 9 do
-      founding.hear_greeter(host, state,
+      bootstrap.hear_greeter(host, state,
         { cluster = "x", cluster_name = name, leader = leader })
       local action = round(time, change)
       if action then
@@ -213,7 +213,7 @@ describe("the first peer", function ()
   it("makes no offer if it abstains", function ()
     host.abstains = "was told so"
     assert.is_nil(first_action())
-    assert.is_nil(founding.shown(host, state).offer)
+    assert.is_nil(bootstrap.shown(host, state).offer)
   end)
 
   it("is refused by a peer that abstains, and by an unlisted host", function ()

@@ -1,0 +1,57 @@
+-- SPDX-License-Identifier: MIT
+--
+-- request.lua - the arguments of propose and query: one JSON text, or the words
+-- of a list as at the prompt of luaraft dev.
+
+local line = require "raft.cli.begin.dev.line"
+local parsers = require "raft.cli.parsers"
+
+local request = {}
+
+-- The shell has split the words and removed its quotes, so each argument is one
+-- word, even if it has spaces.
+---@param text string
+---@return { value: any, text: string }?
+---@return string? message
+local function read_word(text)
+  local word, message = { value = line.word(text) }, nil
+  if text:find '^["%[{]' then
+    word, message = parsers.json(text)
+  end
+  return word and { value = word.value, text = text }, message
+end
+
+--- Returns the declarations of the arguments.
+---@param noun "command"|"query"
+---@return raft.cli.Flag[]
+function request.flags(noun)
+  return {
+    { "json", ("The %s as JSON, or its name if words follow. `-` reads JSON"
+      .. " from stdin."):format(noun), read = read_word },
+    { "words WORD", "Its arguments, as in `book A3 ann`. Each is a number,"
+      .. " `true`, `false`, `null`, JSON, or else a string.", args = "*",
+      read = read_word },
+  }
+end
+
+--- Sets given.request, in the form that parsers.request returns.
+---@param given table the parsed command line
+---@return string? mistake
+function request.read(given)
+  local first, message = given.json.text, nil
+  if given.words[1] then
+    local list = { given.json.value }
+    for i, word in ipairs(given.words) do
+      list[i + 1] = word.value
+    end
+    given.request = { value = list }
+  elseif given.json.value == first and first:find "^[%a_][%w_.]*$" then
+    message = ("a single argument must be JSON: write '[\"%s\"]' for a call"
+      .. " without arguments"):format(first)
+  else
+    given.request, message = parsers.request(first)
+  end
+  return message
+end
+
+return request
