@@ -158,8 +158,8 @@ describe("luaraft init and serve", function ()
 
   it("name the end of a path that is too long for a line", function ()
     local dir = folder .. ("/long"):rep(40)
-    refuses(1, "serve: ..." .. dir:sub(-100) .. ": expected a directory",
-      "serve raft.kv --dir", dir)
+    refuses(1, "recover: ..." .. dir:sub(-100) .. ": expected a directory",
+      "recover --dir", dir)
   end)
 end)
 

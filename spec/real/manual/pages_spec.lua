@@ -14,7 +14,7 @@ describe("the commands of #once", function ()
   it("docs/membership.md add, remove and replace a member", function ()
     local code, out = page.run(commands_of "docs/membership.md")
     assert.equal(0, code, out)
-    assert.matches('\n4 +[%d.]+:7104 +voter.*{"leader":2}.*\n1\n{"index":%d+}\n'
+    assert.matches('\n4 +[%d.]+:7104 +voter.*{"leader":4}.*\n1\n{"index":%d+}\n'
       .. ".*5 +[%d.]+:7103 +voter", out)
   end)
 

@@ -28,9 +28,8 @@ function request.flags(noun)
   return {
     { "json", ("The %s as JSON, or its name if words follow. `-` reads JSON"
       .. " from stdin."):format(noun), read = read_word },
-    { "words WORD", "Its arguments, as in `book A3 ann`. Each is a number,"
-      .. " `true`, `false`, `null`, JSON, or else a string.", args = "*",
-      read = read_word },
+    { "words WORD", "Its arguments, as in `book A3 ann`. Each is JSON, or else"
+      .. " a string.", args = "*", read = read_word },
   }
 end
 
