@@ -158,8 +158,8 @@ describe("luaraft init and serve", function ()
 
   it("name the end of a path that is too long for a line", function ()
     local dir = folder .. ("/long"):rep(40)
-    refuses(1, "recover: ..." .. dir:sub(-100) .. ": expected a directory",
-      "recover --dir", dir)
+    assert.matches("..." .. dir:sub(-100) .. ": expected a directory",
+      (select(2, raft.node { dir = dir, machine = "raft.kv" })), 1, true)
   end)
 end)
 

@@ -3,10 +3,28 @@
 -- request.lua - the arguments of propose and query: one JSON text, or the words
 -- of a list as at the prompt of luaraft dev.
 
-local line = require "raft.cli.begin.dev.line"
+local core = require "raft.core"
+local json = require "raft.support.json"
 local parsers = require "raft.cli.parsers"
 
 local request = {}
+
+local WORDS = { ["true"] = true, ["false"] = false, null = core.null }
+
+--- Returns what a word without quotes or brackets means.
+---@param word string
+---@return any value
+function request.word(word)
+  if WORDS[word] ~= nil then
+    return WORDS[word]
+  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a string
+    local ok, number = json.decode(word)
+    if ok then
+      return number
+    end
+  end
+  return word
+end
 
 -- The shell has split the words and removed its quotes, so each argument is one
 -- word, even if it has spaces.
@@ -14,7 +32,7 @@ local request = {}
 ---@return { value: any, text: string }?
 ---@return string? message
 local function read_word(text)
-  local word, message = { value = line.word(text) }, nil
+  local word, message = { value = request.word(text) }, nil
   if text:find '^["%[{]' then
     word, message = parsers.json(text)
   end

@@ -2,12 +2,10 @@
 --
 -- line.lua - turns a typed line into a value: book A3 "Ann Lee" {"paid": true}
 
-local core = require "raft.core"
 local json = require "raft.support.json"
+local request = require "raft.cli.client.request"
 
 local line = {}
-
-local WORDS = { ["true"] = true, ["false"] = false, null = core.null }
 
 -- Reads the shortest JSON text that is followed by a space, or by the end.
 ---@param text string
@@ -43,21 +41,6 @@ local function read_as(word, wanted)
   end
 end
 
---- Returns what a word without quotes or brackets means.
----@param word string
----@return any value
-function line.word(word)
-  if WORDS[word] ~= nil then
-    return WORDS[word]
-  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a string
-    local ok, number = json.decode(word)
-    if ok then
-      return number
-    end
-  end
-  return word
-end
-
 ---@param text string begins with a word
 ---@param wanted raft.arguments.Type?
 ---@return string? rest nil: the word is wrong
@@ -71,7 +54,7 @@ local function take(text, wanted)
   end
   local word, rest = text:match "^(%S+)(.*)$"
   local typed = wanted and read_as(word, wanted)
-  return rest, typed or line.word(word)
+  return rest, typed or request.word(word)
 end
 
 --- Returns the list of a line's words. A line that is one JSON value stands for
