@@ -2,12 +2,10 @@
 --
 -- line.lua - turns a typed line into a value: book A3 "Ann Lee" {"paid": true}
 
-local core = require "raft.core"
 local json = require "raft.support.json"
+local request = require "raft.cli.client.request"
 
 local line = {}
-
-local WORDS = { ["true"] = true, ["false"] = false, null = core.null }
 
 -- Reads the shortest JSON text that is followed by a space, or by the end.
 ---@param text string
@@ -56,17 +54,7 @@ local function take(text, wanted)
   end
   local word, rest = text:match "^(%S+)(.*)$"
   local typed = wanted and read_as(word, wanted)
-  if typed then
-    return rest, typed
-  elseif WORDS[word] ~= nil then
-    return rest, WORDS[word]
-  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a text
-    local ok, number = json.decode(word)
-    if ok then
-      return rest, number
-    end
-  end
-  return rest, word
+  return rest, typed or request.word(word)
 end
 
 --- Returns the list of a line's words. A line that is one JSON value stands for
