@@ -362,6 +362,16 @@ def own_series():
     assert put(2) != first  # a fork in C runs no hooks
 
 
+def own_sender():
+    """The leader would refuse a sibling's repetitions of a cancelled key."""
+    def sender(pid):
+        os.getpid = lambda: pid
+        call = luaraft_client._Call("/cancel", b"[]")
+        return client._members.canceller.mark(call).split(".")[0]
+
+    assert sender(1) == sender(1) != sender(2)  # a fork in C runs no hooks
+
+
 def taken_mutex():
     def occupy():
         with luaraft_client._guard:

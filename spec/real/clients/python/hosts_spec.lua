@@ -23,6 +23,7 @@ local CASES = {
   { "late_loop", "serves an event loop after the main thread has ended" },
   { "patched_socket", "reuses no connection from before a patch by gevent" },
   { "own_series", "does not use its parent's keys" },
+  { "own_sender", "does not mark its requests as its parent's" },
   { "taken_mutex", "works after a fork while a thread had its mutex" },
   { "inherited_blocks", "gives nothing back that its parent holds" },
   { "own_block", "lets a child finish a job in a block of its own" },
