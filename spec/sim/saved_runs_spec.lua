@@ -137,3 +137,18 @@ describe("a run of 1.8.0 #all #once", function()
     assert.matches('"b980"}: it returned false (at 1.474 s)', out, 1, true)
   end)
 end)
+
+describe("a run of 1.9.0 #all #once", function()
+  it("replays: joint-1-small", function()
+    assert.matches("a leader is back at 1377000 us",
+      replay("1.9.0", "joint-1-small"), 1, true)
+  end)
+
+  it("replays where luaraft test has kept it: rooms-1-small", function()
+    local command = open("1.9.0", "rooms-1-small")
+    command:shell "mkdir scenarios && mv run.lua scenarios"
+    local code, out = command:sim "scenarios/run.lua --no-shrink"
+    assert.equal(1, code, out)
+    assert.matches('{"let", "c"}: it returned false', out, 1, true)
+  end)
+end)
