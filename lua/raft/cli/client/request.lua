@@ -32,10 +32,10 @@ end
 ---@return { value: any, text: string }?
 ---@return string? message
 local function read_word(text)
-  local word, message = { value = request.word(text) }, nil
-  if text:find '^["%[{]' then
-    word, message = parsers.json(text)
+  if not text:find '^["%[{]' then
+    return { value = request.word(text), text = text }
   end
+  local word, message = parsers.json(text)
   return word and { value = word.value, text = text }, message
 end
 
