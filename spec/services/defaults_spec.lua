@@ -63,6 +63,19 @@ describe("a service with the defaults of 1.9", function()
     assert.equal(7, rig:ask "n")
   end)
 
+  it("runs each of several wrappers around the method query", function()
+    local rig = rig_of(NEW .. BODY .. [[
+      for _ = 1, 2 do
+        local inner = S.query
+        function S:query(...) return inner(self, ...) + 7 end
+      end]])
+    assert.equal(14, rig:ask "n")
+  end)
+
+  it("may set S.__index = S, as Lua's classes do", function()
+    assert.equal(0, rig_of(NEW .. "S.__index = S\n" .. BODY):ask "n")
+  end)
+
   for _, made in ipairs { "service.new(With, Without)",
     'service.new({ defaults = "1.9" }, Without, With)',
     'service.new(With, Without, { defaults = "1.9" })' } do

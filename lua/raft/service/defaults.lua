@@ -12,20 +12,20 @@ local defaults = {}
 -- The new name is no field of S, because snapshots name a constant by its
 -- shortest path, which must not depend on how a file spells its queries.
 local function name_queries(class)
-  local methods = setmetatable({ query = dispatch.query }, { __index = class })
+  local methods, new = setmetatable({}, { __index = class }), class.new
   class.query, class.__index = nil, methods
+  setmetatable(class, { __index = { query = class.question } })
   setmetatable(class.question, {
     __call = function(_, ...) return dispatch.query(...) end,
   })
-  setmetatable(class, {
-    __index = { query = class.question },
-    __newindex = function(_, name, value)
-      rawset(class, name, value)
-      if name == "query" then -- the service replaces the whole method
-        methods.query = value
-      end
-    end,
-  })
+  -- Until now, the files may replace the method, or write S.__index = S.
+  function class.new(options)
+    methods.query = rawget(class, "query") or dispatch.query
+    if class.__index == class then
+      class.__index = methods
+    end
+    return new(options)
+  end
 end
 
 --- Applies the options of service.new to the service that it has made.
