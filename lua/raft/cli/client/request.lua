@@ -56,7 +56,10 @@ end
 ---@return string? mistake
 function request.read(given)
   local first, message = given.json.text, nil
-  if given.words[1] then
+  if given.words[1] and (first == "-" or first:find "^%s*[%[{]") then
+    message = ("too many arguments: expected a name before the word %s, got %s")
+      :format(given.words[1].text, first)
+  elseif given.words[1] then
     local list = { given.json.value }
     for i, word in ipairs(given.words) do
       list[i + 1] = word.value
