@@ -12,7 +12,10 @@ local BODY = [[
   function S:init() self.n = 0 end
   function S.command:add() self.n = self.n + 1 end
   function S.command:spoil() self.n = 99 self:refuse "no" end
-  function S.command:grow() return #("x"):rep(2 ^ 26 + 1) end
+  function S.command:grow() -- within the step limit, unlike a rep of this size
+    local text = ("x"):rep(9000)
+    return #text:gsub("x", text)
+  end
   function S.question:n() return self.n end
 ]]
 
@@ -74,6 +77,27 @@ describe("a service with the defaults of 1.9", function()
 
   it("may set S.__index = S, as Lua's classes do", function()
     assert.equal(0, rig_of(NEW .. "S.__index = S\n" .. BODY):ask "n")
+  end)
+
+  it("keeps an __index of its own", function()
+    local rig = rig_of(NEW .. [[
+      local inner = S.__index
+      function S:__index(key) return key == "seven" and 7 or inner[key] end
+      function S.query:n() return self.seven end]])
+    assert.equal(7, rig:ask "n")
+  end)
+
+  it("passes the machine's options to init", function()
+    local rig = assert(Rig.new(NEW .. [[
+      function S:init(options) self.n = options.n end
+      function S.query:n() return self.n end]], { n = 4 }))
+    assert.equal(4, rig:ask "n")
+  end)
+
+  it("refuses a second table of options", function()
+    local _, message = Rig.new [[
+      S = service.new({ defaults = "2.0" }, { defaults = "1.9" })]]
+    assert.matches("service.new: expected services, got table", message)
   end)
 
   for _, made in ipairs { "service.new(With, Without)",
@@ -139,11 +163,25 @@ describe("a service with the defaults of 1.9", function()
 end)
 
 describe("raft.defaults_1_9", function()
+  it("returns no table, which 1.8 would name among the constants", function()
+    local rig = rig_of [[
+      local returned = require "raft.defaults_1_9"
+      function S.question.returned() return returned end]]
+    assert.is_true(rig:ask "returned")
+  end)
+
+  it("tells a scenario that it runs only in a machine", function()
+    local env = require("raft.scenario.file").environment "./"
+    assert.matches("'raft.defaults_1_9' runs only in a machine",
+      (select(2, pcall(env.require, "raft.defaults_1_9"))), 1, true)
+  end)
+
   it("gives a plain machine rollback and the limit, but no ticks", function()
     local source = workshop.around([[
       if command == "read" then return self.held.n end
       self.held.n = 1
-      return ("x"):rep(2 ^ 26 + 1)]], 'require "raft.defaults_1_9"\n')
+      local text = ("x"):rep(9000)
+      return #text:gsub("x", text)]], 'require "raft.defaults_1_9"\n')
     local rig = Rig.of(assert(workshop.open(source)))
     assert.matches("too large", select(2, rig:apply { command = "grow" }))
     assert.is_nil((rig:apply { command = "read" }))

@@ -69,6 +69,16 @@ describe("luaraft", function()
     end
   end)
 
+  it("serve advises --peers only without --peers and --join", function()
+    fake.answers.node = { nil, "d has a stray file", "not_initialised" }
+    assert.matches("give %-%-peers", (select(3, run("serve", "--dir", "d"))))
+    for _, flag in ipairs { "--peers", "--join" } do
+      local _, _, err = run("serve", "--dir", "d", flag, "a:1,b:1,c:1",
+        "--listen", "a:1")
+      assert.matches("d has a stray file", err)
+    end
+  end)
+
   it("serve --help begins with an example, and groups the flags", function()
     local _, help = run("serve", "--help")
     assert.matches("^Example: .- %-%-peers .-\nUsage: ", help)
@@ -97,6 +107,7 @@ describe("luaraft", function()
       assert.same({ "f", 3, -1.5, false, core.null, "007", "3", { a = { 1 } },
         "-", "" }, sent("f", "3", "-1.5", "false", "--timeout", "1s", "null",
         "007", '"3"', '{"a": [1]}', "-", ""))
+      assert.same({ "f", "10min", "1.2.3" }, sent("f", "10min", "1.2.3"))
       assert.same({ "f", "--to" }, sent("--", "f", "--to"))
       assert.same({ "f", 1 }, sent ' ["f", 1]')
       assert.equal(-5, sent "-5")
