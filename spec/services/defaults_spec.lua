@@ -100,6 +100,11 @@ describe("a service with the defaults of 1.9", function()
     assert.matches("service.new: expected services, got table", message)
   end)
 
+  it("names the line of a misspelt option, and the right one", function()
+    local _, message = Rig.new 'S = service.new { default = "1.9" }'
+    assert.matches(':%d+: service.new: .*only option is { defaults =', message)
+  end)
+
   for _, made in ipairs { "service.new(With, Without)",
     'service.new({ defaults = "1.9" }, Without, With)',
     'service.new(With, Without, { defaults = "1.9" })' } do

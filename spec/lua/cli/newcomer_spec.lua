@@ -52,7 +52,7 @@ describe("a first service", function()
   it("gets a hint if it defines a query in S.query", function()
     assert.matches("s.lua:4: .*; S.query:NAME needs service.new { defaults",
       load_error(write "function S.query:owner() end"))
-    assert.not_matches("question", load_error(write "args.query.x = 1"))
+    assert.not_matches("question", load_error(write "S.timer.query.x = 1"))
     local plain = load_error(dir:write("plain.lua",
       "local M = {} function M:query() end function M.query:owner() end"))
     assert.matches("field 'query'", plain)

@@ -30,7 +30,7 @@ describe("a stored service with the defaults of 1.9", function()
     assert.equal("taken", select(3, client:propose { "book", "A1", "cat" }))
     assert.same({ true, sold }, { client:query { "sold" } })
     assert.matches("resulting string too large",
-      (select(2, client:propose { "greet", 64 * 1024 * 1024 + 1 })), 1, true)
+      (select(2, client:propose { "square", 9000 })), 1, true)
   end
 
   for source, sold in pairs { directory = 2, backup = 1 } do
