@@ -34,7 +34,7 @@ local CASES = {
     end]], "--members 5 --settings 2" },
   ["an expectation"] = { "expectation", scenario [[duration = "200ms",
     workload = raft.workload.register {}, expect = { rate = 1000000 }]] },
-  ["no verdict"] = { "unknown", scenario [[duration = "100ms",
+  ["no verdict"] = { "inconclusive", scenario [[duration = "100ms",
     workload = { model = "register", client = function() end }]] },
   ["a program's invariant"] = { "never", scenario [[program = function() end,
     invariants = { never = function() error "no" end }]] },

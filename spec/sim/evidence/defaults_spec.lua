@@ -42,12 +42,13 @@ describe("the defaults of a release", function()
       names["1.6"])
     assert.same({ "settings", "retypes", "has_all_parts" }, names["1.7"])
     assert.same({ "settings" }, names["1.8"])
-    assert.same({ "short_log", "awaits_snapshot", "installs",
+    assert.same({ "settings", "short_log", "awaits_snapshot", "installs",
       "awaits_requests", "wide_faults", "tries_edges", "refused_step",
       "idle_step", "idle_undo" }, names["1.9"])
     assert.equal(5, defaults.get("1.6", "settings"))
     assert.equal(6, defaults.get("1.7", "settings"))
     assert.equal(7, defaults.get("1.8", "settings"))
+    assert.equal(8, defaults.get("1.9", "settings"))
   end)
 end)
 
