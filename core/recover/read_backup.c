@@ -56,7 +56,7 @@ void recover_look_at_backup (struct recover_job *job) {
   /* Accept a session table of any size, because the limits of the cluster that
   ** wrote the backup are unknown. */
   struct session_bounds any
-    = { UINT32_MAX, RAFT_INDEX_MAX, UINT32_MAX, RAFT_TIME_MAX };
+    = { UINT32_MAX, RAFT_INDEX_MAX, UINT32_MAX, RAFT_TIME_MAX, false };
   replica_session_table_init (&job->like, job->options.memory, &any);
   recover_read_snapshot (job, 0, on_read);
 }

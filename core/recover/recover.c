@@ -13,6 +13,7 @@
 
 #include "base/panic.h"
 #include "recover/inside.h"
+#include "session/limits.h"
 
 void recover_fail (struct recover_job *job, int status,
                    const struct raft_detail *detail) {

@@ -48,10 +48,8 @@ int replica_admit_close (struct session_table *table,
 int replica_admit_again (struct session_table *table, uint64_t *agreed,
                          const struct wire_entry *entry,
                          struct session_record **record, bool *is_fresh);
-/* If the table has more sessions than its limit allows, expires the least
-** recently used session and returns its id. Otherwise returns 0. After a new
-** machine version has lowered the limit, call this function until it returns
-** 0. */
-uint64_t replica_session_expire_excess (struct session_table *table);
+/* Returns a hash of what decides whether the commands after the entry of 'time'
+** are applied, so that tests can compare tables. It covers no results. */
+uint64_t replica_admit_hash (const struct session_table *table, raft_time time);
 
 #endif

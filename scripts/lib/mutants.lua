@@ -91,7 +91,7 @@ local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "transfers", "contested_five", "clock_31", "tight",
                 "priorities", "bulk", "rots", "set_backs", "upgrades",
-                "extremes", "balancer" }
+                "extremes", "balancer", "sessions" }
 
 -- Maps each hard-to-find bug to the profile that finds it soonest.
 local HINTS = {
@@ -116,6 +116,7 @@ local HINTS = {
   forwarded_refused = "balancer", forwarded_twice = "balancer",
   position_of_requests = "set_backs", position_of_earlier_start = "set_backs",
   position_without_start = "set_backs",
+  results_close_sessions = "sessions", limits_of_options = "sessions",
   expire_by_clock = "tight", priority_ignores_log = "priorities",
   retry_sync = "disks", accept_short_segment = "disks",
   accept_gap = "disks",

@@ -9,6 +9,7 @@
 ** table. */
 
 #include "base/panic.h"
+#include "session/admit.h"
 #include "session/contents.h"
 
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
@@ -42,15 +43,16 @@ static void copy_and_compare (const struct session_table *table,
   bytes = (struct wire_view){ writer.bytes.data, writer.bytes.size };
   replica_session_table_init (&copy, table->memory, &table->bounds);
   raft_assert (decode (&copy, bytes, choice));
-  raft_assert (replica_session_table_hash (&copy)
-               == replica_session_table_hash (table));
+  raft_assert (replica_admit_hash (&copy, 0) == replica_admit_hash (table, 0)
+               && copy.bytes == table->bytes);
   raft_assert (copy.keys.bytes == table->keys.bytes);
   replica_session_table_free (&copy);
   replica_meta_writer_free (&writer);
 }
 
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
-  struct session_bounds bounds = { 1000, RAFT_MIB, RAFT_MIB, RAFT_SECOND };
+  struct session_bounds bounds
+    = { 1000, RAFT_MIB, RAFT_MIB, RAFT_SECOND, false };
   struct session_table table;
   struct raft_arena arena;
   /* Skip large inputs. Their session table could hold a command's result of

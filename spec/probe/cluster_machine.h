@@ -25,8 +25,11 @@ int cluster_status_push (lua_State *L, const struct cluster_member *member);
 /* Adds the cluster's methods that configure a member's machine to the table on
 ** top of the stack. */
 void cluster_machine_add_methods (lua_State *L);
-/* Likewise for the methods of cluster_damage.c. */
+/* Likewise for the methods of cluster_damage.c and cluster_options.c. */
 void cluster_damage_add_methods (lua_State *L);
+void cluster_options_add_methods (lua_State *L);
+/* Pops a table of limits, or nil, and sets those limits. */
+void cluster_set_limits (lua_State *L, struct cluster *cluster);
 /* Returns the member whose id is the Lua argument 'index', in the cluster that
 ** is argument 1. Raises an error if there is none. Defined in replica.c. */
 struct cluster_member *cluster_member_at (lua_State *L, int index);

@@ -50,22 +50,6 @@ static int push_request (lua_State *L, int status) {
 
 /* ---- making and freeing ------------------------------------------------ */
 
-static void set_limits (lua_State *L, struct cluster *cluster) {
-  lua_getfield (L, 1, "limits");
-  if (lua_istable (L, -1)) {
-    lua_pushnil (L);
-    while (lua_next (L, -2) != 0) {
-      const char *name = luaL_checkstring (L, -2);
-      if (raft_limits_set (&cluster->limits, name,
-                           (uint64_t)luaL_checknumber (L, -1)) != RAFT_OK) {
-        luaL_error (L, "no limit of the name %s", name);
-      }
-      lua_pop (L, 1);
-    }
-  }
-  lua_pop (L, 1);
-}
-
 static int cluster_make (lua_State *L) {
   struct field_table options = field_open (L, 1, "cluster",
     "members voters seed hash_interval traces limits tls witness abandoned ");
@@ -94,7 +78,8 @@ static int cluster_make (lua_State *L) {
   if (field_boolean (&options, "traces")) {
     cluster->tracer.levels = RAFT_TRACE_ALL & ~(unsigned)RAFT_TRACE_WIRE;
   }
-  set_limits (L, cluster);
+  lua_getfield (L, 1, "limits");
+  cluster_set_limits (L, cluster);
   return 1;
 }
 
@@ -380,30 +365,6 @@ static int cluster_l_snapshot (lua_State *L) {
   return push_request (L, status);
 }
 
-/* cluster:set_version (id, protocol, oldest, features): from its next start the
-** member simulates another version of luaraft. */
-static int cluster_l_set_version (lua_State *L) {
-  struct cluster_member *member = cluster_member_at (L, 2);
-  member->version.protocol = (uint32_t)luaL_checkinteger (L, 3);
-  member->version.oldest = (uint32_t)luaL_checkinteger (L, 4);
-  member->version.features = (uint64_t)luaL_checkinteger (L, 5);
-  return 0;
-}
-
-/* cluster:hold_features (id, flag) sets --hold-features for the member's later
-** starts. */
-static int cluster_l_hold_features (lua_State *L) {
-  cluster_member_at (L, 2)->holds_features = lua_toboolean (L, 3);
-  return 0;
-}
-
-/* cluster:replace_state (id, flag) sets --replace-state for the member's later
-** starts. */
-static int cluster_l_replace_state (lua_State *L) {
-  cluster_member_at (L, 2)->replaces_state = lua_toboolean (L, 3);
-  return 0;
-}
-
 /* cluster:set_seed (seed): the members' random numbers begin anew. */
 static int cluster_l_set_seed (lua_State *L) {
   cluster_at (L)->random = (uint64_t)luaL_checknumber (L, 2);
@@ -566,9 +527,6 @@ static const luaL_Reg cluster_methods[] = {
   { "step_disk", cluster_l_step_disk },
   { "finish_disk", cluster_l_finish_disk },
   { "snapshot", cluster_l_snapshot },
-  { "set_version", cluster_l_set_version },
-  { "hold_features", cluster_l_hold_features },
-  { "replace_state", cluster_l_replace_state },
   { "set_seed", cluster_l_set_seed },
   { "set_wall_ahead", cluster_l_set_wall_ahead },
   { "round_trip", cluster_l_round_trip },
@@ -590,6 +548,7 @@ void raft_probe_replica (lua_State *L) {
     luaL_newlib (L, cluster_methods);
     cluster_machine_add_methods (L);
     cluster_damage_add_methods (L);
+    cluster_options_add_methods (L);
     lua_setfield (L, -2, "__index");
     lua_pushcfunction (L, cluster_collect);
     lua_setfield (L, -2, "__gc");

@@ -26,8 +26,10 @@
 
 #include "bindings/value/field.h"
 #include "replica/machine/result_hash.h"
+#include "session/admit.h"
 #include "session/contents.h"
-#include "session/session.h"
+#include "session/limits.h"
+#include "wire/version.h"
 
 #define TABLE_NAME "raft.probe.session_table"
 #define TABLE_BATCH_MAX 1024 /* commands between two calls of batch_end */
@@ -51,7 +53,7 @@ static int table_make (lua_State *L) {
   struct field_table options
     = field_open (L, 1, "session_table", "sessions bytes result expire ");
   struct table_handle *handle = lua_newuserdata (L, sizeof *handle);
-  struct session_bounds bounds;
+  struct session_bounds bounds = { 0 };
   memset (handle, 0, sizeof *handle);
   bounds.sessions_max
     = field_number (&options, "sessions", 10000, RAFT_INDEX_MAX);
@@ -142,12 +144,14 @@ static int table_batch_end (lua_State *L) {
   return 0;
 }
 
+/* trim (keeps_sessions) returns the ids of the sessions that have expired. */
 static int table_trim (lua_State *L) {
   struct table_handle *handle = table_at (L);
+  uint64_t agreed = lua_toboolean (L, 2) ? WIRE_FEATURE_KEEP_SESSIONS : 0;
   uint64_t expired;
   int count = 0;
   lua_newtable (L);
-  while ((expired = replica_session_trim (&handle->table)) != 0) {
+  while ((expired = replica_session_trim (&handle->table, agreed)) != 0) {
     lua_pushnumber (L, (lua_Number)expired);
     lua_rawseti (L, -2, ++count);
   }
@@ -182,7 +186,7 @@ static int table_shed (lua_State *L) {
 ** and the allocated bytes. */
 static int table_look (lua_State *L) {
   struct table_handle *handle = table_at (L);
-  field_push_hex (L, replica_session_table_hash (&handle->table));
+  field_push_hex (L, replica_admit_hash (&handle->table, 0));
   lua_pushnumber (L, (lua_Number)handle->table.bytes);
   lua_pushnumber (L, (lua_Number)handle->table.session_count);
   lua_pushnumber (L, (lua_Number)handle->table.record_count);

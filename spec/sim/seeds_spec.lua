@@ -52,6 +52,7 @@ local COUNTS = {
   unfit = { 10, 3000 },
   slow_leader = { 4, 1000 },
   balancer = { 30, 3000 },
+  sessions = { 30, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
@@ -60,6 +61,7 @@ local MUST = {
   birth = { "crashes", "versions", "snapshots_installed" },
   tiny = { "refusals", "unknowns", "snapshots_installed" },
   wide = { "forged", "slow_networks", "snapshots_installed" },
+  sessions = { "restarts", "refusals", "versions", "snapshots_installed" },
   witnesses = { "crashes", "versions", "snapshots_installed" },
   unfit = { "partial_heals", "acknowledged" },
   slow_leader = { "crashes", "acknowledged" },

@@ -18,6 +18,7 @@
 #include "replica/members/members.h"
 #include "session/admit.h"
 #include "session/keys.h"
+#include "session/limits.h"
 #include "wire/rpc.h"
 
 struct replica_replay {
@@ -197,7 +198,8 @@ static void release_batch (struct replica_replay *self) {
 static void end_batch (struct replica *replica) {
   struct replica_replay *self = replica->machine->replay;
   while (self->last.index % SESSION_TRIM_ENTRIES == 0
-         && replica_session_trim (&self->meta.sessions) != 0) {
+         && replica_session_trim (&self->meta.sessions, self->meta.agreed)
+              != 0) {
   }
   replica_session_batch_end (&self->meta.sessions);
   (void)replica_session_sweep (&self->meta.sessions);

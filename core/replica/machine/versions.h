@@ -71,8 +71,9 @@ size_t replica_version_code_max (const struct replica *replica,
 /* Likewise, for the files of luaraft that 'code' has. */
 size_t replica_version_room (const struct replica *replica,
                              struct wire_view code);
-/* Returns the limits on client sessions that are in force now: those of the
-** machine version in the log, or this member's own if the log has none. */
+/* Returns the limits on client sessions of the machine version in the log. If
+** the log has none, returns this member's own, which it offers for version 1
+** and puts into the entries that open sessions (session/limits.h). */
 struct wire_session_limits replica_version_limits (
   const struct replica *replica);
 /* Applies a VERSION or SWITCH entry. The caller must apply it alone, not in a

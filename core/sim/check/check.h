@@ -33,6 +33,7 @@
 **   state_machine_safety commands have equal results on all members
 **   states_equal         members have equal states after equal commands
 **   result_hash          at each index, members report the same hash of results
+**   sessions_equal       members have the same sessions and idempotency keys
 **   exactly_once         no command is applied more often than requested
 **   phantom              no command is applied that no client has sent
 **   acknowledged         the answer to a client agrees with the log
@@ -50,6 +51,7 @@
 **   removed              a member stops as removed only if it was removed
 **   snapshot_committed   a snapshot covers only committed entries
 **   snapshot_needed      a member installs only snapshots past its commit index
+**   snapshot_exact       a snapshot holds no command after its index
 **   restored_state       a snapshot restores the state that was saved in it
 **   format_agreed        no entry uses stored format 2 before members agreed
 **   identity             a wiped directory is refused

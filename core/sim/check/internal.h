@@ -54,6 +54,13 @@ void sim_check_votes (struct simulation *sim, struct sim_member *member,
                       const struct raft_status *status);
 void sim_check_claims (struct simulation *sim, struct sim_member *member,
                        const struct raft_status *status);
+/* Called when the member's database is opened, and has the commands up to
+** 'held' already. */
+void sim_check_held (struct simulation *sim, struct sim_member *member,
+                     raft_index held);
+/* Called when the member's machine begins a snapshot. */
+void sim_check_snapshot_index (struct simulation *sim,
+                               const struct sim_member *member);
 void sim_check_hash (struct simulation *sim, struct sim_member *member);
 /* Checks that the term, vote and entries that the member reports as durable
 ** would survive a power loss at this moment. */

@@ -264,9 +264,12 @@ void sim_check_perform (struct simulation *sim, struct sim_member *member,
     return;
   }
   sim_check_tick_request (sim, member, request);
-  if (request->operation == MACHINE_QUERY) {
+  if (request->operation == MACHINE_OPEN && member->machine.database != NULL) {
+    sim_check_held (sim, member, request->held_index);
+  } else if (request->operation == MACHINE_QUERY) {
     sim_questions_add (&states->questions, &request->entries[0]);
   } else if (request->operation == MACHINE_SNAPSHOT) {
+    sim_check_snapshot_index (sim, member);
     compare (sim, member, NULL, false);
   }
 }

@@ -5,6 +5,7 @@
 ** Each write uses its unique operation number as the value. So a value that is
 ** read identifies the write that it came from. */
 
+#include <stdio.h>
 #include <string.h>
 
 #include "sim/client/client.h"
@@ -77,17 +78,31 @@ static int encode_read (struct sim_client *client, struct raft_buffer *out) {
   return status | encode_key (client, out);
 }
 
+/* Every other client uses a series of keys (session/keys.h). */
+static struct wire_view name_write (const struct sim_client *client, char *key,
+                                    size_t capacity) {
+  int size = snprintf (key, capacity, "%s%u.%llu",
+                       client->number % 2 == 0 ? "luaraft-series-" : "",
+                       client->number, (unsigned long long)client->invoked + 1);
+  return (struct wire_view){ (const uint8_t *)key, (size_t)size };
+}
+
 static void invoke (struct sim_client *client,
                     enum sim_operation_kind kind, raft_time deadline_us) {
   struct raft_buffer *out = &client->scratch;
+  struct sim_terms terms = { .deadline_us = deadline_us };
+  char key[64];
   int status;
+  if (kind == SIM_WRITE && !client->has_session
+      && client->sim->options.keyed != 0) {
+    terms.sending.key = name_write (client, key, sizeof key);
+  }
   out->size = 0;
   status = kind == SIM_WRITE ? encode_write (client, out)
                              : encode_read (client, out);
   raft_assert (status == RAFT_OK);
   (void)sim_client_invoke (client, kind,
-                           (struct wire_view){ out->data, out->size },
-                           (struct sim_terms){ .deadline_us = deadline_us },
+                           (struct wire_view){ out->data, out->size }, terms,
                            &status);
 }
 

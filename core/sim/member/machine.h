@@ -20,6 +20,7 @@ struct sim_machine {
   struct port_machine port;
   struct sim_member *member;
   struct machine *machine;          /* the machine of the running process */
+  struct machine *database;         /* outlives the process; or NULL */
   /* pending, oldest first; linked through 'runtime_data' */
   struct machine_request *first;
   struct machine_request *last;
@@ -54,8 +55,10 @@ void sim_machine_init (struct sim_machine *machine,
 /* Makes a new state machine for a new process. Returns RAFT_OK or RAFT_ENOMEM.
 ** */
 int sim_machine_start (struct sim_machine *machine);
-/* Frees the state machine and drops pending requests. */
+/* Frees the state machine, unless it is a database, and drops pending requests.
+** */
 void sim_machine_end (struct sim_machine *machine);
+void sim_machine_free (struct sim_machine *machine);
 /* Performs the oldest pending request, or makes it fail. 'number' identifies
 ** the request (sim_subject.code); a hash of 'number' and the seed decides
 ** whether the request fails at random. */
@@ -65,6 +68,9 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number);
 ** machine does, which a cluster in format 2 logs as version 1. Returns NULL
 ** when out of memory. */
 struct machine *sim_register_new (bool has_code);
+/* Makes a register machine that stands for one with its own files: when it is
+** opened again, it keeps its state, and reports the index of its last write. */
+struct machine *sim_database_new (void);
 
 /* Decodes a command or query of the register machine. The views in 'command'
 ** point into 'data'. Returns RAFT_OK or RAFT_EINVALID. */

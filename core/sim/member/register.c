@@ -37,6 +37,7 @@ struct registers {
   size_t image_at;
   uint64_t image_hash; /* the digest when the snapshot began */
   bool has_code;
+  bool has_files;
 };
 
 /* ---- the hash table ---------------------------------------------------- */
@@ -283,16 +284,6 @@ static int restore_one (struct registers *all) {
   return status;
 }
 
-static int restore_image (struct registers *all) {
-  int status = RAFT_OK;
-  all->image_at = 0;
-  while (all->image_at < all->image.size && status == RAFT_OK) {
-    status = restore_one (all);
-  }
-  raft_buffer_free (&all->image);
-  return status;
-}
-
 static void clear (struct registers *all) {
   for (size_t i = 0; i < all->capacity; i++) {
     free (all->slots[i].key);
@@ -302,7 +293,18 @@ static void clear (struct registers *all) {
   all->slots = NULL;
   all->capacity = 0;
   all->count = 0;
+}
+
+/* The old state stays until here, so a crash leaves no half of a restore. */
+static int restore_image (struct registers *all) {
+  int status = RAFT_OK;
+  clear (all);
+  all->image_at = 0;
+  while (all->image_at < all->image.size && status == RAFT_OK) {
+    status = restore_one (all);
+  }
   raft_buffer_free (&all->image);
+  return status;
 }
 
 static void perform_image (struct registers *all,
@@ -310,7 +312,6 @@ static void perform_image (struct registers *all,
   switch (request->operation) {
     case MACHINE_SNAPSHOT: request->status = take_image (all); break;
     case MACHINE_PULL: pull_piece (all, request); break;
-    case MACHINE_RESTORE: clear (all); break;
     case MACHINE_PUSH:
       request->status = raft_buffer_append (
         &all->image, request->entries[0].payload,
@@ -321,11 +322,25 @@ static void perform_image (struct registers *all,
   }
 }
 
+static raft_index last_write (const struct registers *all) {
+  raft_index last = 0;
+  for (size_t i = 0; i < all->capacity; i++) {
+    if (all->slots[i].version > last) {
+      last = all->slots[i].version;
+    }
+  }
+  return last;
+}
+
 static void perform_open (struct registers *all,
                           struct machine_request *request) {
   static const uint8_t name[] = "register";
-  clear (all);
-  request->held_index = 0;
+  if (!all->has_files) {
+    clear (all);
+  }
+  raft_buffer_free (&all->image);
+  request->held_index = last_write (all);
+  request->has_files = all->has_files;
   request->hash = 1;
   (void)snprintf (request->vm, sizeof request->vm, "C");
   if (all->has_code && request->version.number == 0) {
@@ -360,6 +375,7 @@ static void perform (struct machine *machine,
 static void registers_free (struct machine *machine) {
   struct registers *all = (struct registers *)(void *)machine;
   clear (all);
+  raft_buffer_free (&all->image);
   free (all);
 }
 
@@ -373,4 +389,12 @@ struct machine *sim_register_new (bool has_code) {
   all->machine.perform = perform;
   all->machine.free = registers_free;
   return &all->machine;
+}
+
+struct machine *sim_database_new (void) {
+  struct machine *machine = sim_register_new (true);
+  if (machine != NULL) {
+    ((struct registers *)(void *)machine)->has_files = true;
+  }
+  return machine;
 }

@@ -47,6 +47,9 @@ void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
   raft_store_u64 (bytes + 72, head->salt);
   raft_store_u64 (bytes + 80, head->log_bytes);
   raft_store_u64 (bytes + 88, head->regular);
+  raft_store_u64 (bytes + 96, head->limits.sessions);
+  raft_store_u64 (bytes + 104, head->limits.session_bytes);
+  raft_store_u64 (bytes + 112, head->limits.session_expire_us);
   raft_store_u64 (bytes + 504, raft_checksum (bytes, 504, WAL_SNAPSHOT_SALT));
 }
 
@@ -94,6 +97,9 @@ int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
   head->salt = raft_load_u64 (bytes + 72);
   head->log_bytes = raft_load_u64 (bytes + 80);
   head->regular = raft_load_u64 (bytes + 88);
+  head->limits.sessions = raft_load_u64 (bytes + 96);
+  head->limits.session_bytes = raft_load_u64 (bytes + 104);
+  head->limits.session_expire_us = raft_load_u64 (bytes + 112);
   if (head->index == 0
       || (wal_snapshot_index (name) != 0 /* a backup may have any name */
           && head->index != wal_snapshot_index (name))) {

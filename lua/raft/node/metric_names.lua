@@ -160,8 +160,8 @@ names.PLAIN = {
     "The limit sessions, beyond which the least recently used session"
     .. " is closed." },
   { "raft_session_limit_bytes", "gauge", "session_bytes_limit",
-    "The limit session_bytes, beyond which the least recently used"
-    .. " session is closed." },
+    "The limit session_bytes, beyond which the results of the least"
+    .. " recently used sessions are freed." },
   { "raft_unapplied_bytes", "gauge", "unapplied_bytes",
     "Size of the log entries that are not applied yet, and of the"
     .. " commands that wait to enter the log." },

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- drawn.lua - chooses the options of the profiles "birth", "tiny" and "wide"
--- from a seed.
+-- drawn.lua - chooses the options of the profiles "birth", "tiny", "wide" and
+-- "sessions" from a seed.
 --
 -- More seeds of the same options soon stop finding bugs. These profiles vary
 -- what the profile "swarm" (swarm.lua) leaves fixed. They use only whole
@@ -173,10 +173,52 @@ local function wide(generator)
   return options
 end
 
-local KINDS = { birth = birth, tiny = tiny, wide = wide }
+-- ---- sessions -------------------------------------------------------------
+
+local SESSION_LIMITS = { one_in = 2,
+  { "sessions", 1, 7 }, { "session_expire_us", 30 * MS, 1000 * MS },
+  { "key_bytes", 512, 8191 }, { "key_expire_us", 20 * MS, 1000 * MS },
+  { "apply_entries", 1, 63 }, { "cached_bytes", 512, 8191 },
+}
+local SESSION_FAULTS = { one_in = 2,
+  { "crash", 1, 8 }, { "crash_all", 1, 2 }, { "isolate", 1, 4 },
+  { "client_reset", 1, 4 }, { "client_cut", 1, 4 }, { "pause", 1, 4 },
+  { "transfer", 1, 4 }, { "jump", 1, 2 }, { "disk_slow", 1, 2 },
+}
+
+local function sessions(generator)
+  local limits = { segment_bytes = 16384, batch_bytes = 4096,
+    snapshot_bytes = spread(generator, 2048, 65535),
+    retained_entries = pick(generator, { 0, 16, 512 }) }
+  local options = { limits = limits, kill = 4, calm_us = 0, reads = 100,
+    heartbeat_us = 20 * MS, election_us = 60 * MS, election_spread_us = 50 * MS,
+    redial_us = 10 * MS, slow_sync_us = 60 * MS, duration_us = 2500 * MS,
+    fault_us = spread(generator, 60 * MS, 400 * MS),
+    fault_length_us = spread(generator, 30 * MS, 500 * MS),
+    clients = 3 + generator:number(5), burst = generator:number(4),
+    operation_us = spread(generator, 5 * MS, 20 * MS) }
+  -- A record counts 64 bytes, so its result of a few bytes decides only if the
+  -- limit is just above a multiple of that.
+  limits.session_bytes = 64 * generator:number(2 * options.clients)
+    + generator:number(8)
+  draw_some(generator, SESSION_LIMITS, limits)
+  draw_some(generator, SESSION_FAULTS, options)
+  -- Members that differ from their first start on get no version of the code.
+  options.varied_limits = pick(generator, { 1, 2, 2 })
+  if generator:number(5) == 1 then
+    options.format = 1
+  else
+    options.databases = pick(generator, { 0, 1, 1 })
+    options.sessionless = pick(generator, { 0, 400 })
+    options.keyed = 1
+  end
+  return options
+end
+
+local KINDS = { birth = birth, tiny = tiny, wide = wide, sessions = sessions }
 
 --- Chooses all options of sim.run at random for one seed.
----@param kind any "birth", "tiny" or "wide"
+---@param kind any "birth", "tiny", "wide" or "sessions"
 ---@param seed integer
 ---@return table? options nil for any other kind
 function drawn.options(kind, seed)

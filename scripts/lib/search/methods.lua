@@ -149,9 +149,10 @@ end
 
 ---@type search.Method[]
 methods.ALL = {
-  simulated("birth", 17, only "birth"),
-  simulated("tiny", 10, only "tiny"),
-  simulated("wide", 10, only "wide"),
+  simulated("birth", 15, only "birth"),
+  simulated("tiny", 8, only "tiny"),
+  simulated("wide", 9, only "wide"),
+  simulated("sessions", 5, only "sessions"),
   simulated("profiles", 16, other_profiles),
   simulated("scenarios", 6, scenarios, 120),
   simulated("storm", 5, only(STORM), 120),

@@ -234,7 +234,7 @@ function Twin:command(id, sequence, first, size)
   end
   for _, record in ipairs(session.records) do
     if record.sequence == sequence then
-      return "duplicate"
+      return "duplicate", not record.is_freed and record.size or nil
     end
   end
   if sequence < session.first then
@@ -255,16 +255,33 @@ function Twin:time(now)
   return expired
 end
 
-function Twin:trim()
+function Twin:records()
+  local all = {}
+  for _, session in ipairs(self.list) do
+    for _, record in ipairs(session.records) do
+      table.insert(all, record)
+    end
+  end
+  return all
+end
+
+function Twin:trim(keeps_sessions)
   local expired = {}
-  while self:bytes() > self.bytes_max and self.list[1] do
+  while (keeps_sessions and 64 * #self:records() or self:bytes())
+        > self.bytes_max do
     table.insert(expired, table.remove(self.list, 1).id)
+  end
+  for _, record in ipairs(self:records()) do
+    if self:bytes() > self.bytes_max then
+      record.size, record.is_freed = 0, true
+    end
   end
   return expired
 end
 
 describe("session table", function ()
   local function play(random, table_a, table_b)
+    local agreed_at = random:integer(1, 60)
     local ids = {}
     local now = 0
     for step = 1, 60 do
@@ -279,15 +296,17 @@ describe("session table", function ()
         assert.equal(table_a:close(id), table_b:close(id))
       elseif what == 4 then
         table_b:batch_end()
-        assert.same(table_a:trim(), table_b:trim())
+        assert.same(table_a:trim(step >= agreed_at),
+          table_b:trim(step >= agreed_at))
         assert.equal(table_a:bytes(), select(2, table_b:look()))
       else
         local id = ids[random:integer(1, #ids)]
         local sequence = random:integer(1, 8)
         local first = random:integer(1, sequence)
         local size = random:integer(0, 90)
-        assert.equal(table_a:command(id, sequence, first, size),
-          (table_b:command(id, sequence, first, size)))
+        table_b:batch_end()
+        assert.same({ table_a:command(id, sequence, first, size) },
+          { table_b:command(id, sequence, first, size) })
       end
     end
   end
@@ -297,6 +316,27 @@ describe("session table", function ()
       local options = { sessions = random:integer(1, 4),
         bytes = random:integer(100, 900), expire = random:integer(5, 60) }
       play(random, Twin.new(options), probe.session_table(options))
+    end)
+  end)
+
+  it("closes the same sessions whatever sizes the results have", function ()
+    helper.check(200, function (random)
+      local options = { bytes = random:integer(100, 600) }
+      local a = probe.session_table(options)
+      local b = probe.session_table(options)
+      for id = 1, 20 do
+        assert.equal(a:open(id), b:open(id))
+        for sequence = 1, 3 do
+          local used = random:integer(1, id)
+          assert.equal((a:command(used, sequence, 1, random:integer(0, 300))),
+            (b:command(used, sequence, 1, random:integer(0, 300))))
+        end
+        a:batch_end()
+        b:batch_end()
+        assert.same(a:trim(true), b:trim(true))
+        assert.equal((a:look()), (b:look()))
+        assert.is_true(select(2, a:look()) <= options.bytes)
+      end
     end)
   end)
 
@@ -323,6 +363,7 @@ describe("session table", function ()
           b:batch_end()
           assert.same(a:trim(), b:trim())
           assert.equal((a:look()), (b:look()))
+          assert.equal((select(2, a:look())), (select(2, b:look())))
         end
       end
     end)

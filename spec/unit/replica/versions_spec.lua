@@ -225,7 +225,7 @@ describe("replica: versions", function ()
 end)
 
 describe("replica: --hold-features", function ()
-  local USED = 64 * 1024 -- a feature that both builds have
+  local USED = 2 ^ 30 -- a feature that both builds have
   local PREVIOUS = { 1, 1, AGREE + USED }
   local NEXT = { 1, 1, AGREE + USED + NEW }
 

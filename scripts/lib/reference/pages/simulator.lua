@@ -133,6 +133,7 @@ end
 
 function parts.profiles(read)
   local comments = comments_of(read "lua/raft/sim/profiles.lua"
+    .. read "lua/raft/sim/drawn_profiles.lua"
     .. read "lua/raft/sim/lasting.lua")
   local rows = {}
   for i, name in ipairs(profile_names) do
