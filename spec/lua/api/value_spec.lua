@@ -140,6 +140,27 @@ describe("raft.encode: what it refuses", function ()
     assert.matches("^value.a: ", refusal { a = { [0.5] = 1 }, b = 1 })
   end)
 
+  it("names the same invalid key in any order of traversal", function ()
+    local function refuse_both(first, second)
+      local texts = {}
+      for n = 1, 200 do
+        local one, other = first(n), second(n)
+        texts[refusal { [one] = 1, [other] = 1, ["k" .. n] = 1 }] = true
+        texts[refusal { ["k" .. n] = 1, [other] = 1, [one] = 1 }] = true
+      end
+      return texts
+    end
+    local function boolean(n) return n % 2 == 0 end
+    local function fraction(n) return n + 0.3 end
+    local function list(n) return { n } end
+    local function closure(n) return function () return n end end
+    assert.same({ ["value: a boolean cannot be a key"] = true },
+      refuse_both(boolean, fraction))
+    assert.same({ [refusal { [0.5] = 1 }] = true }, refuse_both(fraction, list))
+    assert.same({ ["value: a table cannot be a key"] = true },
+      refuse_both(list, closure))
+  end)
+
   it("refuses a cycle, but accepts a table that occurs twice", function ()
     local cycle = { x = {} }
     cycle.x.y = { cycle.x }
