@@ -25,19 +25,20 @@ static bool differ (const struct raft *raft, raft_time a, raft_time b) {
 ** never reported theirs. Another voter's clock is estimated as its last report
 ** plus the time since that report arrived. So network delay makes that clock
 ** appear to be behind, never ahead. */
-static raft_time majority_clock (const struct raft *raft) {
+static raft_time majority_clock (const struct raft *raft, raft_time now,
+                                 raft_time wall) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint64_t clocks[RAFT_MEMBERS_MAX];
   uint32_t count = 0;
   for (uint32_t i = 0; i < voters->count; i++) {
     const struct raft_measured *other = raft_measured_of (raft, voters->ids[i]);
     if (voters->ids[i] == raft->options.id) {
-      clocks[count++] = raft->wall;
+      clocks[count++] = wall;
     } else if (other != NULL && other->reported != 0) {
-      clocks[count++] = other->report.wall + (raft->now - other->reported);
+      clocks[count++] = other->report.wall + (now - other->reported);
     }
   }
-  return count > 0 ? raft_quorum_reached (clocks, count) : raft->wall;
+  return count > 0 ? raft_quorum_reached (clocks, count) : wall;
 }
 
 void raft_note_entry_time (struct raft *raft, raft_time time) {
@@ -47,12 +48,13 @@ void raft_note_entry_time (struct raft *raft, raft_time time) {
   }
 }
 
-raft_time raft_next_entry_time (const struct raft *raft) {
-  raft_time passed = raft->now - raft->time_floor_at;
+raft_time raft_next_entry_time (const struct raft *raft, raft_time now,
+                                raft_time wall) {
+  raft_time passed = now - raft->time_floor_at;
   raft_time expected = raft->time_floor + passed;
-  raft_time time = raft->wall;
+  raft_time time = wall;
   if (differ (raft, time, expected)) {
-    raft_time confirmed = majority_clock (raft);
+    raft_time confirmed = majority_clock (raft, now, wall);
     time = differ (raft, time, confirmed) ? confirmed : time;
   }
   if (time < expected - passed / SLEW && differ (raft, time, expected)) {
@@ -67,7 +69,7 @@ static raft_time excess (const struct raft *raft, raft_time a, raft_time b) {
 
 void raft_get_clocks (const struct raft *raft,
                       struct raft_clock_status *status) {
-  raft_time confirmed = majority_clock (raft);
+  raft_time confirmed = majority_clock (raft, raft->now, raft->wall);
   status->ahead_us = excess (raft, raft->wall, confirmed);
   status->behind_us = excess (raft, confirmed, raft->wall);
   status->log_ahead_us = excess (raft, raft->time_floor, confirmed);

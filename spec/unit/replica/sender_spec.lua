@@ -10,6 +10,8 @@
 
 local harness = require "spec.support.harness"
 
+local PROBE = 64 -- the feature with which members report their clocks
+
 local function keyed(client, command, key)
   return client:ask("propose", { command, { key = key } })
 end
@@ -187,6 +189,48 @@ describe("replica: an idempotency key", function ()
       end
     end
   end
+
+  it("makes room after its time, although the log is ahead of the clock",
+    function ()
+      local made = harness.new({ limits = { key_bytes = 300,
+        key_expire_us = 60e6 } }, 2)
+      local ann = three_clients(made)
+      made:set_wall_ahead(1, 86400e6)
+      assert.equal(1, ann:ask("propose", { "a" }).result)
+      made:set_wall_ahead(1, 0)
+      assert.equal(2, fill(ann, "a"))
+      made:run(59e6)
+      assert.matches("again in [45] s", keyed(ann, "a", "new").message)
+      assert.equal(2, keyed(ann, "a", "a0").result)
+      made:run(6e6) -- the time of entries advances at 15/16
+      assert.equal(4, keyed(ann, "a", "new").result)
+    end)
+
+  it("is limited as usual if only the leader's clock is wrong",
+    function ()
+      for _, leader_is_ahead in ipairs { true, false } do
+        local made = harness.new { members = 3, limits = { key_bytes = 300,
+          key_expire_us = 60e6 } }
+        for id = 1, 3 do
+          made:crash(id)
+          made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE)
+          made:start(id)
+        end
+        made:run(3e6)
+        local leader = harness.leader(made, 3)
+        local ann = harness.client(made, leader)
+        for id = 1, 3 do
+          made:round_trip(id, id % 3 + 1, 1000)
+          if (id == leader) == leader_is_ahead then
+            made:set_wall_ahead(id, 86400e6)
+          end
+        end
+        made:run(30e6)
+        assert.equal(2, fill(ann, "a"))
+        made:run(61e6)
+        assert.equal(3, keyed(ann, "a", "new").result)
+      end
+    end)
 
   it("is granted at the limit to a client that uses little", function ()
     for _, from_snapshot in ipairs { false, true } do
