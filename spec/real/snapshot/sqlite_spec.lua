@@ -6,6 +6,7 @@
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 local FIRST = { { "CREATE TABLE count (n)" },
@@ -229,6 +230,50 @@ describe("sqlite: real members #long", function ()
     cluster:settle()
     end_all()
     assert.equal(dump(1), dump(3))
+  end)
+
+  it("recover from a dropped AUTOINCREMENT as the manual says", function ()
+    local keep = assert(whole_file.read "docs/reference/machines.md"
+      :match '"(CREATE TABLE keep_sequence.-)"')
+    local come_and_go = { { "CREATE TABLE old (k INTEGER PRIMARY KEY"
+      .. " AUTOINCREMENT)" }, { "INSERT INTO old VALUES (7)" },
+      { "DROP TABLE old" } }
+    new({ snapshot_bytes = "2KiB" }, true)
+    start_all()
+    local client, count = cluster:client { deadline = "60s" }, 0
+    local function replace_state()
+      cluster:kill(3)
+      cluster:wait_end(3)
+      start(3, { replace_state = true })
+      cluster:wait("a snapshot from the leader", function ()
+        local status = cluster:status(3)
+        return status and status.snapshots_installed > 0
+          or not cluster:is_running(3)
+      end)
+    end
+    local function assert_equal_states()
+      local rows = cluster:settle()
+      assert.equal(rows[1].state_hash, rows[3].state_hash)
+    end
+    assert(client:propose(FIRST))
+    assert(client:propose(come_and_go))
+    cluster:settle()
+    replace_state()
+    cluster:wait("member 3 to stop", function ()
+      count = count + 1
+      add(client, count, count)
+      return not cluster:is_running(3)
+    end)
+    assert.matches("the state differs", cluster:log_of(3))
+
+    assert(client:propose(keep))
+    replace_state()
+    assert_equal_states()
+    assert(client:propose(come_and_go))
+    cluster:settle()
+    replace_state()
+    assert_equal_states()
+    client:close()
   end)
 
   it("a new member gets the database as a snapshot, through the command",

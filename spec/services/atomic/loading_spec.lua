@@ -19,6 +19,27 @@ local function count_after_failure(rig)
   return rig:ask "count"
 end
 
+describe("a NaN in math.min and math.max", function()
+  -- LuaJIT would compile the loop, and then choose the other argument.
+  local BODY = [[
+    local nan, seen, count = command / command, {}, 0
+    for i = 1, 1000 do
+      local low, high = math.min(nan, i), math.max(nan, i)
+      seen[(low ~= low and 1 or 0) + (high ~= high and 2 or 0)] = true
+    end
+    for _ in pairs(seen) do count = count + 1 end
+    return count]]
+
+  it("has one result with raft.atomic or the defaults", function()
+    for _, top in ipairs { 'require "raft.atomic"\n',
+                           'require "raft.defaults_1_9"\n' } do
+      local machine = assert(workshop.open(workshop.around(BODY, top)))
+      assert.equal(1, machine:apply { { index = 1, command = 0 } }[1].value)
+      machine:close()
+    end
+  end)
+end)
+
 describe("require 'raft.atomic'", function()
   it("holds for all files, wherever it stands", function()
     for _, line in ipairs { 'require "raft.atomic"',
