@@ -29,3 +29,12 @@ int os_poll_readable (struct pollfd *polled, size_t count, int wait_ms) {
   /* Only poll tells which descriptor is closed. */
   return found < 0 && errno == EBADF ? poll (polled, (nfds_t)count, 0) : found;
 }
+
+bool os_has_ended (int socket) {
+#ifdef POLLRDHUP
+  struct pollfd polled = { socket, POLLRDHUP, 0 };
+#else /* xnu reports an end of file as POLLHUP, along with POLLIN */
+  struct pollfd polled = { socket, POLLIN, 0 };
+#endif
+  return poll (&polled, 1, 0) > 0 && (polled.revents & ~POLLIN) != 0;
+}

@@ -14,7 +14,7 @@
 ** The wrong form may reach a foreign server, so 'denied' needs two refusals.
 **
 ** Invariant: the dialer calls the callbacks in struct real_dialer from the
-** event loop or from real_dialer_report, never from inside the functions of
+** event loop or from the functions below, never from inside the functions of
 ** port_dial. After the client has called 'disconnect' for an endpoint, the
 ** client gets no further callbacks for that connection. All functions run on
 ** the loop's thread. */
@@ -109,6 +109,11 @@ void real_dialer_report (struct real_dialer *dialer);
 /* Calls 'progressed' for each connection on which the peer has acknowledged
 ** more of a large request since the last check. */
 void real_dialer_check (struct real_dialer *dialer);
+
+/* Reads to their end the connections that have ended since the loop last ran,
+** which for a blocking client may be hours ago. A command that was written to
+** one would be in doubt. Returns whether it has found any. */
+bool real_dialer_catch_up (struct real_dialer *dialer);
 
 /* Called at the end of a loop iteration: sends all data, with one write per
 ** connection. */
