@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** screen.c - looks at the requests and responses of a client as they pass: to
-** know when it is idle, and to refuse it if it gets no place (places.h). */
+** know when it is idle, and to refuse a request that gets no place (places.h)
+** or is too large to be kept. */
 
 #include <string.h>
 
@@ -76,22 +77,15 @@ static bool find_place (struct real_connection *connection,
          || incoming_take_place (connection, reserve);
 }
 
-static void refuse (struct real_connection *connection, uint32_t id) {
-  const struct real_places *places = &connection->server->clients.regular;
+static void send_error (struct real_connection *connection, uint32_t id,
+                        int error, const char *text) {
   struct wire_view no_detail = { NULL, 0 };
   struct raft_buffer bytes;
-  struct raft_detail why;
   int status;
-  (void)raft_fail (&why, RAFT_EOVERLOADED, "this member has %llu busy "
-                   "connections, and takes no more (%s)",
-                   (unsigned long long)places->count,
-                   places->count >= places->count_most
-                     ? "limit connections" : "ulimit -n");
   raft_buffer_init (&bytes, &raft_memory_plain);
   status = connection->has_text_errors
-             ? wire_rpc_error_text (&bytes, id, RAFT_EOVERLOADED, why.text)
-             : wire_rpc_error (&bytes, id, RAFT_EOVERLOADED, why.text,
-                               no_detail);
+             ? wire_rpc_error_text (&bytes, id, error, text)
+             : wire_rpc_error (&bytes, id, error, text, no_detail);
   if (status != RAFT_OK) {
     real_connection_hang_up (connection);
   } else if (connection->role == ROLE_HTTP) {
@@ -99,10 +93,37 @@ static void refuse (struct real_connection *connection, uint32_t id) {
                                       bytes.size);
   } else {
     real_connection_send (connection, bytes.data, bytes.size);
-    connection->is_refused = true;
   }
   raft_buffer_free (&bytes);
+}
+
+static void refuse (struct real_connection *connection, uint32_t id) {
+  const struct real_places *places = &connection->server->clients.regular;
+  struct raft_detail why;
+  (void)raft_fail (&why, RAFT_EOVERLOADED, "this member has %llu busy "
+                   "connections, and takes no more (%s)",
+                   (unsigned long long)places->count,
+                   places->count >= places->count_most
+                     ? "limit connections" : "ulimit -n");
+  connection->is_refused = connection->role != ROLE_HTTP;
+  send_error (connection, id, RAFT_EOVERLOADED, why.text);
   connection->server->connections_refused++;
+}
+
+void incoming_refuse_large (struct real_connection *connection,
+                            const uint8_t *data, size_t size) {
+  const struct raft_limits *limits = &connection->server->options.limits;
+  struct head head = head_of (data, size);
+  struct raft_detail why;
+  if (head.method.size == 0) {
+    incoming_finish (connection);
+    return;
+  }
+  (void)raft_fail (&why, RAFT_ETOO_LARGE, "expected a request within %llu "
+                   "bytes (limit entry_bytes), got one of %zu",
+                   (unsigned long long)limits->entry_bytes,
+                   size + connection->stream.dropped);
+  send_error (connection, (uint32_t)head.id, RAFT_ETOO_LARGE, why.text);
 }
 
 bool incoming_screen (struct real_connection *connection, const uint8_t *data,

@@ -18,6 +18,7 @@
 ** the announced number of bytes would soon arrive at this rate, so the
 ** connection would not stall for long. */
 #define BRISK_RATE 256u
+#define HEAD_BYTES 64u /* enough for the id and the method of a request */
 
 /* ---- delivering complete MessagePack objects ---------------------------- */
 
@@ -46,7 +47,9 @@ static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
       break;
     }
     stream->openings = 0;
+    object -= stream->dropped;
     stream->on_object (stream, data + start, (size_t)object);
+    stream->dropped = 0;
     start += (size_t)object;
     seen = start;
   }
@@ -92,6 +95,10 @@ static void take_bytes (struct real_stream *stream, const uint8_t *data,
     used = deliver_objects (stream, in->data, in->size, seen);
     if (used == 0 && has_damaged_length (stream, data, size)) {
       real_stream_end (stream, UV_EPROTO);
+    } else if (used == 0 && stream->kept_most > 0
+               && in->size + stream->dropped > stream->kept_most) {
+      stream->dropped += in->size - HEAD_BYTES;
+      in->size = HEAD_BYTES;
     } else if (used == in->size) {
       raft_buffer_free (in);
     } else {

@@ -54,6 +54,10 @@ struct real_stream {
   /* the incomplete object received so far; allocated from raft_memory_plain */
   struct raft_buffer in;
   struct wire_scan scan;
+  /* Of an object that outgrows 'kept_most' (0: none does), 'on_object' gets
+  ** only the beginning and the end. 'dropped' bytes are missing in between. */
+  uint64_t kept_most;
+  size_t dropped;
   /* For detecting a corrupt length field: the bytes with which every message
   ** on this connection begins. NULL turns the detection off. */
   const char *opening;
@@ -143,9 +147,10 @@ int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
 /* Stops or resumes reading. Returns 0 or a libuv error. */
 int real_stream_pause (struct real_stream *stream, bool yes);
 
-/* These functions are for use in 'on_readable'. real_stream_peek gets the next
-** byte without consuming it, and returns false if no byte is available.
-** real_stream_read reads one chunk. Both may call 'on_end'. */
+/* These functions are for use in 'on_readable', or outside the loop.
+** real_stream_peek gets the next byte without consuming it, and returns false
+** if no byte is available. real_stream_read reads one chunk. Both may call
+** 'on_end'. */
 bool real_stream_peek (struct real_stream *stream, uint8_t *byte);
 void real_stream_read (struct real_stream *stream);
 

@@ -46,6 +46,53 @@ describe("a command at the limit of an entry", function ()
     client:close()
   end)
 
+  it("may consist of over a million values #slow", function ()
+    cluster = Cluster.new { count = 1, member = { machine = "raft.kv",
+      limits = { entry_bytes = "2MiB" } } }
+    cluster:start_all()
+    local client, values = cluster:client(), {}
+    for n = 1, 1100000 do
+      values[n] = 1
+    end
+    assert(client:propose { "set", "k", values })
+    assert.equal("too_large", (select(3, client:query { values, values })))
+    client:close()
+  end)
+
+  for _, module in ipairs(Cluster.CLIENTS) do
+    it("is refused by name far beyond connection_bytes, for " .. module,
+      function ()
+        cluster = Cluster.new { count = 1, member = { machine = "raft.kv",
+          limits = { entry_bytes = "4KiB", connection_bytes = "4KiB" } } }
+        cluster:start_all()
+        local client = cluster:client(nil, module)
+        local large = { "set", "k", ("x"):rep(1000000) }
+        assert.equal("too_large", (select(3, client:propose(large))))
+        assert.equal("too_large", (select(3, client:query(large))))
+        assert(client:propose { "set", "k", 1 })
+        client:close()
+      end)
+  end
+
+  it("is refused without being kept, and the next request is served",
+    function ()
+      cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+      cluster:start_all()
+      cluster:ready()
+      local socket = assert(probe.socket_connect(cluster.host, PORT + 1))
+      local large = encoded { 0, 7, "propose", { ("x"):rep(9000000) } }
+      assert(probe.socket_send(socket, large
+        .. encoded { 0, 8, "query", { { "get", "k" } } }))
+      local text = ""
+      while not text:find("\148\1\8\192", 1, true) do
+        local more = assert(probe.socket_receive(socket, 60000))
+        assert(more ~= "", "the member has closed the connection")
+        text = text .. more
+      end
+      probe.socket_close(socket)
+      assert.matches("^\148\1\7.*entry_bytes%), got one of " .. #large, text)
+    end)
+
   it("goes through to every log, and one byte more is refused with both "
     .. "sizes", function ()
     cluster = Cluster.new { steady = true, member = { machine = "raft.kv",
