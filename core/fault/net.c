@@ -248,6 +248,11 @@ static void reply (struct port_net *port, uint64_t connection,
   }
 }
 
+static bool is_congested (struct port_net *port, uint64_t connection) {
+  struct port_net *below = of_port (port)->below;
+  return below->is_congested (below, connection);
+}
+
 static void hang_up (struct port_net *port, uint64_t connection) {
   struct fault_net *fault = of_port (port);
   fault->below->hang_up (fault->below, connection);
@@ -270,6 +275,8 @@ struct fault_net *fault_net_new (struct port_net *below,
   if (fault != NULL) {
     fault->port.send = send_message;
     fault->port.reply = reply;
+    fault->port.is_congested
+      = below->is_congested != NULL ? is_congested : NULL;
     fault->port.hang_up = hang_up;
     fault->port.set_address = know;
     fault->below = below;

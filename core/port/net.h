@@ -28,6 +28,9 @@ enum net_down {
   NET_DOWN_SILENT   /* no response in time */
 };
 
+/* A result of up to this size is no larger than an error in its place. */
+#define NET_SMALL_BYTES 256
+
 /* The network interface of a member. Each message is one complete
 ** MessagePack-RPC object. */
 struct port_net {
@@ -40,6 +43,9 @@ struct port_net {
   ** request. Takes over the caller's reference to 'message'. */
   void (*reply) (struct port_net *net, uint64_t connection,
                  struct raft_slice message);
+  /* Returns whether so many replies wait for a client that only small ones may
+  ** follow. NULL if replies never wait. */
+  bool (*is_congested) (struct port_net *net, uint64_t connection);
   /* Closes a client's connection after all pending data is sent. */
   void (*hang_up) (struct port_net *net, uint64_t connection);
   /* Sets the address of a member according to the configuration. The runtime

@@ -153,6 +153,7 @@ describe("a live port", function ()
     end
     probe.socket_close(socket)
     assert.is_false(is_open)
+    cluster:await_log(1, "which does not read its answers")
     local client = cluster:client()
     assert.is_true((client:propose { "set", "a", 1 }))
     client:close()
