@@ -89,7 +89,10 @@ static struct replica_backup *find (struct replica *replica,
 static struct replica_backup *begin (struct replica *replica,
                                      const struct replica_caller *caller) {
   struct replica_backup *backup = find (replica, BACKUP_FREE, 0);
-  if (backup == NULL || replica_applied (replica) == 0) {
+  raft_index least = replica_applied (replica) > 0
+                       ? replica_applied (replica)
+                       : replica_held_index (replica);
+  if (backup == NULL || least == 0) {
     replica_answer_error (replica, caller, RAFT_EOVERLOADED,
                           backup == NULL ? "too many backups are in progress"
                                          : "this member has applied nothing");
@@ -100,7 +103,7 @@ static struct replica_backup *begin (struct replica *replica,
   backup->replica = replica;
   backup->state = BACKUP_WAITING;
   backup->caller = *caller;
-  backup->index = replica_applied (replica);
+  backup->index = least;
   return backup;
 }
 
@@ -188,10 +191,14 @@ void replica_backups_fail (struct replica *replica, int status,
 static bool process_waiting (struct replica *replica,
                              struct replica_backup *backup) {
   struct replica_snapshots *snapshots = replica->snapshots;
+  struct raft_detail why;
   if (!replica_is_connected (replica, &backup->caller)) {
     end (backup);
   } else if (snapshots->index >= backup->index && !snapshots->is_damaged) {
     open_file (backup, snapshots->index);
+  } else if (replica_take_check_database (replica, &why) != RAFT_OK) {
+    replica_answer_error (replica, &backup->caller, RAFT_EOVERLOADED, why.text);
+    end (backup);
   } else if (!snapshots->take.is_asked) {
     snapshots->take.is_asked = true;
   } else {

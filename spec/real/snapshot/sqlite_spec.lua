@@ -124,6 +124,28 @@ describe("sqlite: real members #long", function ()
     assert.equal(dump(1), dump(3))
   end)
 
+  it("apply nothing twice after a restore has met a damaged block", function ()
+    new()
+    start_all()
+    local client = cluster:client { deadline = "60s" }
+    assert(client:propose(FIRST))
+    assert(client:propose "CREATE TABLE big AS SELECT zeroblob(500000)")
+    add(client, 1, 3)
+    cluster:transfer(cluster:leader() % 3 + 1) -- an entry that databases lack
+    cluster:settle()
+    assert.equal(0, (cluster:luaraft("snapshot --dir %s", cluster:dir_of(1))))
+    end_all()
+    assert.equal(0, (Cluster.sh(("printf damage | dd bs=1 seek=400000"
+      .. " conv=notrunc of=$(ls %s/snapshot-*)"):format(cluster:dir_of(1)))))
+    start_all()
+    assert.equal(3, count_of(client))
+    client:close()
+    cluster:settle()
+    assert.matches("damaged", cluster:status(1).last_error)
+    end_all()
+    assert.equal(dump(2), dump(1))
+  end)
+
   it("replay the entries that an outdated database lacks",
     function ()
       new()

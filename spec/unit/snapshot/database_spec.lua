@@ -1,0 +1,125 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests members whose machine has its own database. After a restart, that is
+-- ahead of the applied index until the replay has caught up.
+
+local harness = require "spec.support.harness"
+local probe = require "raft.probe"
+
+local SECOND = 1e6
+
+-- Returns a cluster of three with databases, its leader and its followers.
+local function three(limits, source)
+  local made = probe.cluster { members = 3, limits = limits }
+  assert(made:init())
+  for id = 1, 3 do
+    made:set_version(id, 1, 1, harness.FORMAT_2)
+    made:set_source(id, source or "one")
+    made:keep_machine(id, true)
+    made:start(id)
+  end
+  made:run(2 * SECOND)
+  local leader = harness.leader(made, 3)
+  return made, leader, leader % 3 + 1, (leader + 1) % 3 + 1
+end
+
+-- Checks a member's newest snapshot by starting the member without its
+-- database.
+local function assert_restores(made, id, commands)
+  made:kill(id)
+  made:keep_machine(id, false)
+  made:start(id)
+  made:run(3 * SECOND)
+  assert.same(commands, harness.applied(made, id))
+end
+
+describe("replica: a database that is ahead", function ()
+  it("puts off the snapshot of a mark until it is reached", function ()
+    local made, leader, follower = three { snapshot_bytes = 2000 }
+    harness.fill(made, leader, 2)
+    made:run(SECOND)
+    made:bare_machine(follower, true) -- so that it misses the marks
+    harness.fill(made, leader, 60)
+    made:run(SECOND)
+    assert.is_true(made:status(leader).snapshot > 0)
+    made:kill(follower)
+    made:bare_machine(follower, false)
+    made:start(follower)
+    made:run(3 * SECOND)
+    local index = made:status(follower).snapshot
+    assert_restores(made, follower, harness.applied(made, leader))
+    assert.is_true(index >= made:applied(leader)[62].index)
+  end)
+
+  it("puts off a snapshot that is due by the size of the log", function ()
+    local made = harness.new { limits = { snapshot_bytes = 2000,
+      apply_entries = 4 } }
+    made:keep_machine(1, true)
+    made:bare_machine(1, true)
+    harness.fill(made, 1, 60)
+    local commands = harness.applied(made, 1)
+    made:kill(1)
+    made:bare_machine(1, false)
+    made:start(1)
+    made:run(3 * SECOND)
+    assert.equal(1, made:status(1).snapshots_taken)
+    assert_restores(made, 1, commands)
+  end)
+
+  it("is reached without a leader, for stale backups and hashes", function ()
+    local made, leader, follower, other = three()
+    harness.fill(made, leader, 5)
+    made:run(SECOND)
+    local held = made:status(follower).applied
+    made:kill(leader)
+    made:kill(other)
+    for _ = 1, 2 do -- the second start has no record of results
+      made:kill(follower)
+      made:start(follower)
+      made:run(SECOND)
+      assert.equal(held, made:status(follower).applied)
+    end
+    local client = harness.client(made, follower)
+    assert.equal(held, client:ask("backup", { "stale" }).result.index)
+    assert.equal(held,
+      client:ask("status", { "state_hash" }).result.state_hash_index)
+  end)
+
+  it("lets a leader replace a snapshot that its majority needs", function ()
+    local made, leader, follower, behind = three { retained_entries = 1,
+      segment_bytes = 4096 }
+    made:kill(behind)
+    harness.fill(made, leader, 100)
+    assert(made:snapshot(leader))
+    harness.fill(made, leader, 5)
+    made:kill(follower)
+    made:kill(leader)
+    made:start(leader)
+    made:run(SECOND)
+    assert(made:flip(leader, harness.snapshots(made, leader)[1], 520))
+    made:start(behind)
+    made:run(30 * SECOND)
+    assert.equal(105, #harness.applied(made, behind))
+  end)
+
+  it("names itself if a stale backup has to wait for a leader", function ()
+    local made, leader, follower, other = three(nil, "") -- no version of code
+    harness.fill(made, leader, 5)
+    made:run(SECOND)
+    local held = made:status(follower).applied
+    for id = 1, 3 do
+      made:kill(id)
+    end
+    made:start(follower)
+    made:run(SECOND)
+    local client = harness.client(made, follower)
+    assert.matches(("database is at entry %d, .* until a leader"):format(held),
+      client:ask("backup", { "stale" }).message)
+    assert.equal(held,
+      client:ask("status", { "state_hash" }).result.state_hash_index)
+    assert.truthy(client:query("any", "stale").result)
+    made:start(other)
+    made:run(5 * SECOND)
+    assert.is_true(client:ask("backup", { "stale" }).result.index >= held)
+  end)
+end)
