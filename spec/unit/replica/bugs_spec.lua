@@ -38,6 +38,22 @@ describe_bugs("replica: a member that has the bug", function ()
     assert.same({ "once", "once" }, harness.applied(made, 1))
   end)
 
+  it("snapshot_ahead_of_index applies commands twice", function ()
+    probe.set_bug "snapshot_ahead_of_index"
+    local made = harness.new { limits = { snapshot_bytes = 2000,
+      apply_entries = 4 } }
+    made:bare_machine(1, true)
+    harness.fill(made, 1, 40)
+    made:bare_machine(1, false)
+    for _, has_database in ipairs { true, false } do
+      made:kill(1)
+      made:keep_machine(1, has_database)
+      made:start(1)
+      made:run(3e6)
+    end
+    assert.is_true(#harness.applied(made, 1) > 40)
+  end)
+
   -- With the bug, the peers accept the wiped member's greeting. The wipe is
   -- still detected, because the member's log lacks writes that the peers know
   -- it made.

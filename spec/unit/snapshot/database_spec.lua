@@ -39,16 +39,17 @@ describe("replica: a database that is ahead", function ()
     harness.fill(made, leader, 2)
     made:run(SECOND)
     made:bare_machine(follower, true) -- so that it misses the marks
-    harness.fill(made, leader, 60)
+    while made:status(leader).snapshot == 0 do
+      harness.fill(made, leader, 1)
+    end
+    harness.fill(made, leader, 3)
     made:run(SECOND)
-    assert.is_true(made:status(leader).snapshot > 0)
     made:kill(follower)
     made:bare_machine(follower, false)
     made:start(follower)
     made:run(3 * SECOND)
-    local index = made:status(follower).snapshot
+    assert.equal(1, made:status(follower).snapshots_taken)
     assert_restores(made, follower, harness.applied(made, leader))
-    assert.is_true(index >= made:applied(leader)[62].index)
   end)
 
   it("puts off a snapshot that is due by the size of the log", function ()
