@@ -57,6 +57,10 @@ struct replica_take {
   uint64_t forked;          /* snapshots begun in a child process */
   /* The machine is not asked for more snapshot bytes before this time. */
   raft_time pull_at;
+  /* Since when the member waits for the machine's next bytes; 0: it does
+  ** not. */
+  raft_time asked_at;
+  bool has_warned; /* of a stall, during this snapshot */
   struct wal_snapshot_writer writer;
   struct machine_request request;
   /* Sessions are encoded or freed one portion per iteration of the event loop.

@@ -231,6 +231,33 @@ describe("replica: troubles", function ()
     assert.equal(1, status_of(made, 1).snapshots_failed)
   end)
 
+  it("include a stalled snapshot, which may still complete", function ()
+    local made = harness.new { members = 1 }
+    harness.fill(made, 1, 3)
+    made:hold_machine(1, true)
+    assert(made:snapshot(1))
+    made:run(9 * SECOND)
+    assert.same({}, (troubles(made, 1)))
+    made:run(3 * SECOND)
+    assert.same({ name = "snapshot_stalled", severity = "warning",
+      text = "the machine has produced no part of its snapshot for 12 s" },
+      trouble(made, 1, "snapshot_stalled"))
+    made:hold_machine(1, false)
+    made:run(20 * SECOND)
+    assert.same({}, (troubles(made, 1)))
+    assert.equal(1, status_of(made, 1).snapshots_taken)
+  end)
+
+  it("exclude a snapshot that waits for its rate limit", function ()
+    local made = harness.new { members = 1,
+      limits = { snapshot_rate = 1024, apply_stall_us = 100000 } }
+    harness.fill(made, 1, 3, ("x"):rep(100000))
+    assert(made:snapshot(1))
+    made:run(20 * SECOND)
+    assert.equal(0, status_of(made, 1).snapshots_taken)
+    assert.same({}, (troubles(made, 1)))
+  end)
+
   it("include a cluster that cannot be upgraded yet", function ()
     local made = harness.new({ members = 1 }, 2)
     assert.equal(0, status_of(made, 1).machine_version)
