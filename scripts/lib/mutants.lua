@@ -117,6 +117,7 @@ local HINTS = {
   position_of_requests = "set_backs", position_of_earlier_start = "set_backs",
   position_without_start = "set_backs",
   results_close_sessions = "sessions", limits_of_options = "sessions",
+  snapshot_ahead_of_index = "sessions",
   expire_by_clock = "tight", priority_ignores_log = "priorities",
   retry_sync = "disks", accept_short_segment = "disks",
   accept_gap = "disks",
