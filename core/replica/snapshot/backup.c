@@ -10,11 +10,13 @@
 ** be wrong comes with a warning.
 **
 ** The member keeps the file open between the reads, so a backup can finish even
-** if a newer snapshot causes the file to be deleted. The member does not verify
-** the file's checksums; the client does. */
+** if a newer snapshot causes the file to be deleted. It sends the bytes as they
+** are, for the client to verify. It also verifies them itself, so that it has
+** replaced a damaged snapshot when the client tries again. */
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "replica/common/status_map.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
@@ -29,6 +31,7 @@
 #define BACKUP_PART RAFT_MIB
 /* A backup file that is not read for this time is closed. */
 #define BACKUP_IDLE_US (30 * RAFT_SECOND)
+#define STORED_BYTES (WAL_SNAPSHOT_BLOCK + WAL_SNAPSHOT_SUM)
 
 /* ---- files ------------------------------------------------------------- */
 
@@ -39,6 +42,7 @@ static void on_done (struct fs_request *request) {
   backup->is_busy = false;
   if (request->operation == FS_OPEN) {
     backup->is_open = request->status == RAFT_OK;
+    backup->file_size = request->size;
   }
   replica_leave (replica);
 }
@@ -50,7 +54,6 @@ static void submit (struct replica_backup *backup, enum fs_operation operation,
   backup->is_busy = true;
   backup->request.operation = operation;
   backup->request.name = backup->name;
-  backup->request.size = BACKUP_PART;
   backup->request.bytes = &backup->bytes;
   backup->request.status = RAFT_OK;
   backup->request.done = on_done;
@@ -67,28 +70,95 @@ static void end (struct replica_backup *backup) {
   }
 }
 
+/* Returns the number of the block at an offset; 0 also for the header. */
+static uint64_t block_at (uint64_t offset) {
+  return offset < WAL_SNAPSHOT_HEAD
+           ? 0 : (offset - WAL_SNAPSHOT_HEAD) / STORED_BYTES;
+}
+
+static uint64_t offset_of (uint64_t block) {
+  return WAL_SNAPSHOT_HEAD + block * STORED_BYTES;
+}
+
+/* The read begins with a whole block, because the last part has ended in the
+** middle of one, which could not be verified then. */
+static void read_part (struct replica_backup *backup, uint64_t offset) {
+  uint64_t block = block_at (offset);
+  backup->offset = offset;
+  backup->request.offset = block > 0 ? offset_of (block) : 0;
+  backup->request.size = offset - backup->request.offset + BACKUP_PART;
+  submit (backup, FS_READ, BACKUP_READING);
+}
+
+/* Verifies the header and the whole blocks among the bytes that were read. */
+static int verify (struct replica_backup *backup, struct raft_detail *why) {
+  struct wal_snapshot_head *head = &backup->head;
+  uint64_t from = backup->request.offset;
+  if (from == 0
+      && (wal_snapshot_head_decode (backup->bytes.data, backup->bytes.size,
+                                    backup->name, head, why) != RAFT_OK
+          || wal_snapshot_file_size (head->size) != backup->file_size)) {
+    return raft_fail (why, RAFT_ECORRUPT, "%s: its head or its size is wrong",
+                      backup->name);
+  }
+  for (uint64_t i = block_at (from); i * WAL_SNAPSHOT_BLOCK < head->size; i++) {
+    uint64_t left = head->size - i * WAL_SNAPSHOT_BLOCK;
+    size_t size = left < WAL_SNAPSHOT_BLOCK ? (size_t)left : WAL_SNAPSHOT_BLOCK;
+    size_t at = (size_t)(offset_of (i) - from);
+    if (at + size + WAL_SNAPSHOT_SUM > backup->bytes.size) {
+      break;
+    }
+    if (raft_load_u64 (backup->bytes.data + at + size)
+        != wal_snapshot_checksum (head, i, backup->bytes.data + at, size)) {
+      return raft_fail (why, RAFT_ECORRUPT, "%s: the block at offset %llu is "
+                        "damaged", backup->name,
+                        (unsigned long long)offset_of (i));
+    }
+  }
+  return RAFT_OK;
+}
+
 /* ---- requests ---------------------------------------------------------- */
 
-/* Returns a backup of the snapshot 'index' that is in 'state' and is not busy
-** with a request, or NULL. An 'index' of 0 matches any snapshot. */
+/* Returns a backup that is in 'state' and not busy with a request, or NULL. */
 static struct replica_backup *find (struct replica *replica,
-                                    enum replica_backup_state state,
-                                    raft_index index) {
+                                    enum replica_backup_state state) {
   for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
     struct replica_backup *backup = &replica->snapshots->backups[i];
-    if (backup->state == state && !backup->is_busy
-        && (index == 0 || backup->index == index)) {
+    if (backup->state == state && !backup->is_busy) {
       return backup;
     }
   }
   return NULL;
 }
 
+/* Returns the backup of 'index' that a read continues, or NULL. Among several,
+** the connection decides, and then the offset, because a client may make a new
+** connection for each read. */
+static struct replica_backup *find_open (struct replica *replica,
+                                         const struct replica_caller *caller,
+                                         raft_index index, uint64_t offset) {
+  struct replica_backup *best = NULL;
+  int best_rank = -1;
+  for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
+    struct replica_backup *backup = &replica->snapshots->backups[i];
+    bool is_own = backup->caller.connection == caller->connection
+                  && backup->caller.serial == caller->serial;
+    int rank = (is_own ? 2 : 0) + (backup->offset == offset ? 1 : 0);
+    if (backup->state == BACKUP_OPEN && backup->index == index
+        && rank > best_rank) {
+      best = backup;
+      best_rank = rank;
+    }
+  }
+  return best;
+}
+
 /* Starts a backup. If that is impossible, refuses the request and returns
 ** NULL. */
 static struct replica_backup *begin (struct replica *replica,
                                      const struct replica_caller *caller) {
-  struct replica_backup *backup = find (replica, BACKUP_FREE, 0);
+  struct replica_backup *backup = find (replica, BACKUP_FREE);
   if (backup == NULL || replica_applied (replica) == 0) {
     replica_answer_error (replica, caller, RAFT_EOVERLOADED,
                           backup == NULL ? "too many backups are in progress"
@@ -156,15 +226,14 @@ void replica_backup_read (struct replica *replica,
                           "backup_read: expected [index, offset]");
     return;
   }
-  backup = find (replica, BACKUP_OPEN, index);
+  backup = find_open (replica, caller, index, offset);
   if (backup == NULL) {
     replica_answer_error (replica, caller, RAFT_ENOT_FOUND, "no backup of this "
                           "index is open: it has ended, or was idle for 30 s");
     return;
   }
   backup->caller = *caller;
-  backup->request.offset = offset;
-  submit (backup, FS_READ, BACKUP_READING);
+  read_part (backup, offset);
 }
 
 void replica_backups_fail (struct replica *replica, int status,
@@ -174,7 +243,7 @@ void replica_backups_fail (struct replica *replica, int status,
     why = "the machine takes no snapshots: a backup needs the methods "
           "'snapshot' and 'restore'";
   }
-  while ((backup = find (replica, BACKUP_WAITING, 0)) != NULL) {
+  while ((backup = find (replica, BACKUP_WAITING)) != NULL) {
     replica_answer_error (replica, &backup->caller, status, why);
     end (backup);
   }
@@ -214,21 +283,38 @@ static void answer_opened (struct replica *replica,
                       map_end (&map, replica_answer_begin (replica)));
 }
 
+/* Returns whether the answer marks the end of the file. */
+static bool answer_part (struct replica *replica,
+                         struct replica_backup *backup) {
+  size_t skip = (size_t)(backup->offset - backup->request.offset);
+  size_t size = backup->bytes.size > skip ? backup->bytes.size - skip : 0;
+  int status = wire_value_binary (replica_answer_begin (replica),
+                                  size > 0 ? backup->bytes.data + skip : NULL,
+                                  size);
+  replica_answer_end (replica, &backup->caller, status);
+  backup->offset += size;
+  return size == 0;
+}
+
 static void answer (struct replica *replica, struct replica_backup *backup) {
   int status = backup->request.status;
   bool is_last = status != RAFT_OK;
+  struct raft_detail why;
   if (status != RAFT_OK) {
-    struct raft_detail why;
     (void)raft_fail (&why, status, "%s cannot be read: %s", backup->name,
                      raft_error_text (status));
     replica_answer_error (replica, &backup->caller, status, why.text);
   } else if (backup->state == BACKUP_OPENING) {
     answer_opened (replica, backup);
   } else {
-    is_last = backup->bytes.size == 0;
-    status = wire_value_binary (replica_answer_begin (replica),
-                                backup->bytes.data, backup->bytes.size);
-    replica_answer_end (replica, &backup->caller, status);
+    is_last = answer_part (replica, backup);
+    status = verify (backup, &why);
+  }
+  /* An older snapshot may have been deleted, and is not replaced anyway. */
+  if (status != RAFT_OK && !backup->is_damaged
+      && backup->index == replica->snapshots->index) {
+    backup->is_damaged = true;
+    replica_take_if_damaged (replica, backup->index, status, why.text);
   }
   backup->bytes.size = 0;
   backup->state = BACKUP_OPEN;
@@ -249,6 +335,7 @@ bool replica_process_backups (struct replica *replica) {
       moved = process_waiting (replica, backup) || moved;
     } else if (backup->state != BACKUP_OPEN) {
       answer (replica, backup);
+      moved = moved || backup->is_damaged; /* a snapshot may be due */
     } else if (replica->now >= backup->idle_at) {
       end (backup);
     }

@@ -23,7 +23,11 @@ struct replica_backup {
   enum replica_backup_state state;
   bool is_busy; /* 'request' is pending on the disk */
   bool is_open; /* request.file is open */
+  bool is_damaged; /* the damage of this file has been reported */
   raft_index index;
+  uint64_t offset; /* of the bytes that the client receives next */
+  uint64_t file_size;
+  struct wal_snapshot_head head; /* zeros until it has been read */
   raft_time idle_at;
   struct replica *replica;
   struct replica_caller caller;

@@ -4,6 +4,13 @@
 
 local harness = require "spec.support.harness"
 
+-- Returns the index of a backup whose snapshot takes some time.
+local function begin(made, client)
+  client:send("backup", {})
+  made:run(1e6)
+  return harness.answers(made)[1].result.index
+end
+
 describe("replica: a backup", function ()
   it("is read to its end after newer snapshots have replaced it", function ()
     local made = harness.new {}
@@ -51,6 +58,96 @@ describe("replica: a backup", function ()
     made:close(1)
     made:settle()
     assert.equal("closed", (made:state(1)))
+  end)
+
+  for _, way in ipairs { "keeps its connection", "reconnects" } do
+    it("has its own slot if its client " .. way, function ()
+      local made = harness.new {}
+      local connections = 2
+      local function read(client, index, offset)
+        if way == "reconnects" then
+          connections = connections + 1
+          client = harness.client(made, 1, connections)
+        end
+        return assert(client:ask("backup_read", { index, offset }).result)
+      end
+      local first, second = harness.client(made, 1), harness.client(made, 1, 2)
+      for _ = 1, 3 do
+        first:apply(("x"):rep(800000))
+      end
+      local index = begin(made, first)
+      assert.equal(index, begin(made, second))
+      local offset, bytes = 0
+      repeat
+        bytes = read(first, index, offset)
+        assert.is_true(bytes == read(second, index, offset))
+        offset = offset + #bytes
+        made:run(20e6)
+      until bytes == ""
+    end)
+  end
+
+  it("does not close the slot of another connection", function ()
+    local made = harness.new {}
+    local first, second = harness.client(made, 1), harness.client(made, 1, 2)
+    local index = first:ask("backup", {}).result.index
+    made:run(20e6)
+    assert.equal(index, second:ask("backup", {}).result.index)
+    assert.equal("", first:ask("backup_read", { index, 1e9 }).result)
+    assert.equal(index, first:ask("backup", {}).result.index)
+    assert.equal("", second:ask("backup_read", { index, 1e9 }).result)
+    made:run(20e6)
+    assert.truthy(first:ask("backup_read", { index, 0 }).result)
+  end)
+
+  describe("makes the member replace a snapshot", function ()
+    local made, client, name
+
+    local function fetch()
+      local index, bytes = begin(made, client), ""
+      repeat
+        local part = client:ask("backup_read", { index, #bytes }).result
+        bytes = bytes .. part
+      until part == ""
+      made:run(1e6)
+      return bytes
+    end
+
+    before_each(function ()
+      made = harness.new {}
+      client = harness.client(made, 1)
+      for _ = 1, 2 do
+        client:apply(("x"):rep(800000))
+      end
+      name = ("snapshot-%016d"):format(made:status(1).applied)
+      assert.is_true(fetch() == made:read(1, name))
+    end)
+
+    it("only if it is damaged", function ()
+      assert.is_true(fetch() == fetch())
+      assert.equal(1, made:status(1).snapshots_taken)
+    end)
+
+    for damage, inflict in pairs {
+      ["a damaged header"] = function () made:flip(1, name, 99) end,
+      ["a damaged block"] = function () made:flip(1, name, 600) end,
+      ["damage between parts"] = function () made:flip(1, name, 1048570) end,
+      ["a damaged end"] = function ()
+        made:flip(1, name, #made:read(1, name) - 1)
+      end,
+      ["a missing end"] = function ()
+        made:write(1, name, made:read(1, name):sub(1, -2))
+      end,
+    } do
+      it("with " .. damage, function ()
+        inflict()
+        local damaged = made:read(1, name)
+        assert.is_true(fetch() == damaged)
+        assert.equal(2, made:status(1).snapshots_taken)
+        assert.is_true(fetch() ~= damaged)
+        assert.equal(2, made:status(1).snapshots_taken)
+      end)
+    end
   end)
 
   it("is refused without snapshots, the role, or right params", function ()
