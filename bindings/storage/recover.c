@@ -16,6 +16,7 @@
 #include "bindings/value/value.h"
 #include "uv/disk/directory.h"
 #include "uv/disk/disk.h"
+#include "wal/snapshot/format.h"
 
 static void set_hex (lua_State *L, const char *name, uint64_t value) {
   field_push_hex (L, value);
@@ -129,6 +130,31 @@ static int backup_read (lua_State *L) {
   return 1;
 }
 
+static int backup_head (lua_State *L) {
+  struct wal_snapshot_head head;
+  struct raft_detail detail;
+  size_t size;
+  const uint8_t *bytes = (const uint8_t *)luaL_checklstring (L, 1, &size);
+  int status = wal_snapshot_head_decode (bytes, size, "backup", &head, &detail);
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, &detail);
+  }
+  lua_createtable (L, 0, 6);
+  set_hex (L, "cluster", head.identity.cluster);
+  field_set_number (L, "member", head.identity.member);
+  set_hex (L, "incarnation", head.identity.incarnation);
+  field_set_number (L, "index", head.index);
+  field_set_number (L, "term", head.term);
+  field_set_number (L, "time", head.time);
+  return 1;
+}
+
+static int backup_link (lua_State *L) {
+  const char *path = luaL_checkstring (L, 1);
+  lua_pushboolean (L, link (path, luaL_checkstring (L, 2)) == 0);
+  return 1;
+}
+
 static int backup_create (lua_State *L) {
   static const char suffix[] = ".part-XXXXXX";
   size_t size;
@@ -169,6 +195,8 @@ static int backup_remove (lua_State *L) {
 void binding_recover_open (lua_State *L) {
   field_set_function (L, "backup_remove", backup_remove);
   field_set_function (L, "backup_read", backup_read);
+  field_set_function (L, "backup_head", backup_head);
+  field_set_function (L, "backup_link", backup_link);
   field_set_function (L, "backup_create", backup_create);
   field_set_function (L, "backup_publish", backup_publish);
   field_set_function (L, "directory_look", directory_look);

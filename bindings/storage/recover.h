@@ -19,6 +19,8 @@
 ** return a description of the stored log (see binding_survivor_push).
 **
 ** directory_is_within (path, outer) returns whether 'path' is inside 'outer'.
+** backup_head (bytes) decodes the header with which a backup begins.
+** backup_link (path, name) returns whether it could make the hard link 'name'.
 ** backup_create (path) creates a private temporary file next to 'path' and
 ** returns its name. backup_publish (name, path, keeps_old_whole) moves that
 ** file to 'path', as real_directory_publish does.

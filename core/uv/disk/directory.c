@@ -283,7 +283,7 @@ static int sync_parent (const char *path) {
                                                    | O_CLOEXEC);
   int status = directory >= 0 && os_sync (directory) == 0
                  ? RAFT_OK
-                 : real_disk_error (parent == NULL ? ENOMEM : errno);
+                 : real_disk_sync_error (parent == NULL ? ENOMEM : errno);
   if (directory >= 0) {
     (void)close (directory);
   }
@@ -457,13 +457,18 @@ void real_directory_remove_file (const char *path) {
 int real_directory_publish (const char *path, const char *target,
                             bool keeps_old_whole, struct raft_detail *detail) {
   int old = keeps_old_whole ? -1 : real_file_hold (target);
-  int file = open (path, O_WRONLY | O_CLOEXEC);
-  int status = file >= 0 && os_sync (file) == 0 && rename (path, target) == 0
-                 ? sync_parent (target) : real_disk_error (errno);
+  int file = open (path, O_RDONLY | O_CLOEXEC); /* it may be read-only */
+  int number = file >= 0 && os_sync (file) == 0 && rename (path, target) == 0
+                 ? 0 : errno;
+  int status = number == 0 ? sync_parent (target) : real_disk_error (number);
   if (file >= 0) {
     (void)close (file);
   }
   real_file_release (old, status == RAFT_OK);
+  if (number == EBUSY) {
+    return raft_fail (detail, status, "%s: a mount point cannot be replaced "
+                      "atomically: mount its directory instead", target);
+  }
   return status == RAFT_OK ? RAFT_OK
                            : raft_fail (detail, status, "%s: %s", target,
                                         raft_error_text (status));

@@ -37,16 +37,17 @@ end
 ---@param from file*
 ---@param path string
 ---@param on_step function?
+---@param syncs boolean? as for output.write
 ---@return true?
 ---@return string? message
 ---@return string? code
-function staging.copy(from, path, on_step)
+function staging.copy(from, path, on_step, syncs)
   local count, part, problem = progress.counter(on_step, "copied"), nil, nil
   local ok, message = output.write(path, "own", function ()
     part, problem = from:read(PART_BYTES)
     count(part or "")
     return part
-  end)
+  end, syncs)
   if from ~= io.stdin then
     from:close()
   end
@@ -54,6 +55,35 @@ function staging.copy(from, path, on_step)
     return nil, problem or message, "io"
   end
   return true
+end
+
+--- Returns the results of use(path), where 'path' is a temporary hard link to
+--- 'file' in the same directory, or a copy if no link can be made.
+---@param file string
+---@param use fun(path: string): true?, any, string?
+---@param on_step function?
+---@return true?
+---@return any info on failure: the error message
+---@return string? code
+function staging.with_copy(file, use, on_step)
+  return staging.with_temporary(file, function (path)
+    os.remove(path) -- a link needs an unused name
+    if core.backup_link(file, path) then
+      return use(path)
+    end
+    local from
+    local ok, message = core.file_store(path, "", true)
+    if ok then
+      from, message = io.open(file, "rb")
+    end
+    if from then
+      ok, message = staging.copy(from, path, on_step, true)
+    end
+    if not (from and ok) then
+      return nil, message, "io"
+    end
+    return use(path)
+  end)
 end
 
 --- Returns the results of use(path), where 'path' is a regular file with the

@@ -51,6 +51,8 @@
 ---@field checksum string the checksum of the backup
 ---@field warning string? only after a save: the member knows that this state is
 --- wrong, see docs/troubles.md#replay_differs
+---@field kept string? only after a save: the file that keeps the data of the
+--- replaced backup, if that was of another cluster or a later state
 ---@field dir string? only after a restore: the new directory. Then 'name',
 --- 'cluster' and 'member' describe the new cluster.
 
@@ -104,6 +106,8 @@
 ---@field backup_index integer? the last entry that the backup covers
 ---@field backup_error string? why the upgrade went on without a backup
 ---@field backup_warning string? the member knows that the saved state is wrong
+---@field backup_kept string? the file that keeps other data, which the backup
+--- would have replaced
 ---@field emptied string[]? the machine's fields that have lost their contents
 ---@field losses table[]? as in a raft.upgrade.Report
 ---@field library_semantics integer? as in a raft.upgrade.Report

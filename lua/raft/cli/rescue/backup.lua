@@ -2,6 +2,7 @@
 --
 -- backup.lua - the command luaraft backup.
 
+local earlier = require "raft.backup.earlier"
 local flags = require "raft.cli.flags"
 local json = require "raft.support.json"
 local output = require "raft.support.output"
@@ -59,6 +60,10 @@ function command.run(console, given, context)
   end
   if info.warning then
     console.err(("luaraft backup: warning: %s\n"):format(info.warning))
+  end
+  if info.kept then
+    console.err(("luaraft backup: warning: %s\n"):format(
+      earlier.warning(given.file, info.kept)))
   end
   local has_stdout = given.verify or not output.is_stdout(given.file)
   local print_text = has_stdout and console.out or console.err
