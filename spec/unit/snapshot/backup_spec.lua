@@ -87,19 +87,6 @@ describe("replica: a backup", function ()
     end)
   end
 
-  it("does not close the slot of another connection", function ()
-    local made = harness.new {}
-    local first, second = harness.client(made, 1), harness.client(made, 1, 2)
-    local index = first:ask("backup", {}).result.index
-    made:run(20e6)
-    assert.equal(index, second:ask("backup", {}).result.index)
-    assert.equal("", first:ask("backup_read", { index, 1e9 }).result)
-    assert.equal(index, first:ask("backup", {}).result.index)
-    assert.equal("", second:ask("backup_read", { index, 1e9 }).result)
-    made:run(20e6)
-    assert.truthy(first:ask("backup_read", { index, 0 }).result)
-  end)
-
   describe("makes the member replace a snapshot", function ()
     local made, client, name
 
@@ -126,6 +113,26 @@ describe("replica: a backup", function ()
     it("only if it is damaged", function ()
       assert.is_true(fetch() == fetch())
       assert.equal(1, made:status(1).snapshots_taken)
+    end)
+
+    it("on request, if the first attempt has failed", function ()
+      made:flip(1, name, 600)
+      made:fail_disk(1, "write", 0)
+      fetch()
+      assert.equal(1, made:status(1).snapshots_taken)
+      client:administer("snapshot", {})
+      made:run(1e6)
+      assert.is_nil(harness.answers(made)[1].message)
+      assert.equal(2, made:status(1).snapshots_taken)
+    end)
+
+    it("that another client still has open", function ()
+      made:flip(1, name, 600)
+      local other = harness.client(made, 1, 2)
+      local index, damaged = begin(made, other), fetch()
+      assert.equal(index, begin(made, client))
+      local part = other:ask("backup_read", { index, 0 }).result
+      assert.is_true(part == damaged:sub(1, #part))
     end)
 
     for damage, inflict in pairs {

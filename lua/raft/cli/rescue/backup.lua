@@ -2,7 +2,7 @@
 --
 -- backup.lua - the command luaraft backup.
 
-local earlier = require "raft.backup.earlier"
+local earlier = require "raft.support.backup.earlier"
 local flags = require "raft.cli.flags"
 local json = require "raft.support.json"
 local output = require "raft.support.output"

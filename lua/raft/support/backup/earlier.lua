@@ -8,7 +8,7 @@
 -- tried, and so on. Each step leaves FILE in place, so a crash loses nothing.
 
 local core = require "raft.core"
-local staging = require "raft.backup.staging"
+local staging = require "raft.support.backup.staging"
 
 local earlier = {}
 
