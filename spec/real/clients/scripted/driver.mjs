@@ -11,6 +11,9 @@ const started = [];
 
 function describe(error) {
   if (error.name === "AbortError") return "cancelled";
+  if (process.env.SPEC_MESSAGES) {
+    return `${error.name} ${error.code}: ${error.message}`;
+  }
   return process.env.SPEC_CLASSES ? `${error.name} ${error.code}` : error.code;
 }
 

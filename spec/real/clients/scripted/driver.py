@@ -30,6 +30,8 @@ async def run(method, arguments, options, cancel):
         outcome = error.code
         if "SPEC_CLASSES" in os.environ:
             outcome = f"{type(error).__name__} {outcome}"
+        if "SPEC_MESSAGES" in os.environ:
+            outcome = f"{type(error).__name__} {error}"
     except asyncio.CancelledError:
         outcome = "cancelled"
     print(outcome, flush=True)
