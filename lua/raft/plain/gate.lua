@@ -106,7 +106,7 @@ function Gate:pass(connect, ...)
     return connection, false
   end
   local took_us, rest_us = self.now() - began, 0
-  if connection then
+  if connection and how ~= "resumed" then
     self.fastest_us = math.min(self.fastest_us or took_us, took_us)
   end
   if self.kept_at > began then -- the pool serves calls, which need the CPU

@@ -37,6 +37,7 @@ local request = {}
 ---@field is_slow boolean? the member of the last attempt says that it is slow
 ---@field is_overloaded boolean? or that it is overloaded
 ---@field is_crowded_out boolean? it got no turn to connect (gate.lua)
+---@field has_connected_late boolean? it has left a connection to later calls
 ---@field forwards_to integer? the leader that the last attempt has bypassed
 ---@field refusal raft.plain.Response? the latest
 ---@field due number the next attempt does not begin earlier
@@ -127,7 +128,8 @@ local function advance(call, method, params_of)
   else
     response = exchange.run(call, at, method, params_of)
   end
-  if not response and sockets.now() + exchange.EARLY_US >= call.deadline then
+  if not response and not call.has_connected_late
+     and sockets.now() + exchange.EARLY_US >= call.deadline then
     on_deadline(call, at)
   end
   if response then

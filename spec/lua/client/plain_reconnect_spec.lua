@@ -67,6 +67,33 @@ describe("raft.plain behind a balancer", function()
     end)
   end
 
+  it("keeps a connection that a slow lookup has made too late", function()
+    local methods = {}
+    start(function(_, method)
+      methods[#methods + 1] = method
+      return "ok"
+    end)
+    local sockets, connect = client.sockets, client.sockets.connect
+    local receive = sockets.receive
+    function sockets.connect()
+      local connection, is_new = connect()
+      time = time + (is_new and 6e6 or 0)
+      return connection, is_new
+    end
+    function sockets.receive(self, connection, us)
+      local bytes = receive(self, connection, us)
+      if connection.request[3] == "status" then
+        return select(2, core.encode
+          { 1, 0, core.null, { cluster = ("a"):rep(16) } })
+      end
+      return bytes
+    end
+    assert.equal("unreachable", (select(3, client:propose "x")))
+    assert.truthy(client.members.current.leader) -- no other name comes next
+    assert.same({ true, 1 }, { client:propose "x" })
+    assert.same({ "status", "propose" }, methods)
+  end)
+
   it("leaves although other connections serve the same kind", function()
     start(function(number)
       if number == 2 then
