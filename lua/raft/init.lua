@@ -85,8 +85,8 @@ end
 ---@field number integer the same code in C and in the wire protocol
 ---@field text string a short description, such as "this member is not the
 --- leader"
----@field is_refusal boolean a command whose call ended with this code was not
---- applied and never will be
+---@field is_refusal boolean a call that ends with this code has not applied
+--- its command, and never will. An earlier call with the same key may have
 
 -- Fields of raft that are modules, with the name of each module.
 local MODULES = {

@@ -104,6 +104,10 @@ local function change(client, verb, o, sums)
       selection = answer.rest
     end
   end
+  if not ok and sums.count > 0 then
+    answer = ("%s; earlier commands were applied to %d timers"):format(answer,
+      sums.count)
+  end
   if not ok then
     return nil, answer, code, detail
   end

@@ -190,7 +190,8 @@ describe("luaraft", function()
     assert.same({ 1, "",
       "luaraft propose: this member is not the leader (not_leader)\n" },
       { run("propose", "--to", "a:1", "1") })
-    for _, code in ipairs { "unknown", "timeout", "cancelled" } do
+    for _, code in ipairs { "unknown", "timeout", "cancelled", "no_memory",
+                            "session_expired" } do
       fake.answers.propose = { nil, "who knows", code }
       assert.same({ 3, "", "luaraft propose: who knows (" .. code .. ")\n" },
         { run("propose", "--to", "a:1", "1") })
@@ -199,6 +200,17 @@ describe("luaraft", function()
         { run("query", "--to", "a:1", "1") })
     end
     assert.equal(1, fake.closed)
+  end)
+
+  it("says what drop-events has done before it failed", function()
+    fake.answers.query = { true, { can_drop = true, last = "1-9" } }
+    fake.answers.propose = function()
+      fake.answers.propose = { nil, "nothing was sent", "unreachable" }
+      return true, { count = 3 }
+    end
+    assert.same({ 1, "", "luaraft drop-events: nothing was sent; earlier"
+      .. " commands have dropped 3 events (unreachable)\n" },
+      { run("drop-events", "--to", "a:1", "changes") })
   end)
 
   it("ends by Ctrl-C with one line, and 130", function()

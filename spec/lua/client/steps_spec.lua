@@ -57,6 +57,21 @@ describe("a command that waits", function()
       { is_lock = true })[3])
   end)
 
+  it("says what else may have happened to the command", function()
+    local function message(answers, o)
+      return propose(answers, o)[2]
+    end
+    local full = failure("overloaded", { client_is_full = true })
+    assert.equal("message", message { full })
+    assert.matches("^message; an earlier call",
+      message({ full }, { key = "k" }))
+    assert.equal("message", message({ failure("busy", { refused = true }) },
+      { key = "k" }))
+    assert.matches("only begun to wait", message { failure "result_lost" })
+    assert.matches("^message; an earlier attempt",
+      message({ failure "timeout", full }, { is_lock = true }))
+  end)
+
   it("ends at a refusal or its client's limit, whatever the code", function()
     for _, detail in ipairs { { refused = true }, { client_is_full = true } } do
       local busy = failure("busy", detail)

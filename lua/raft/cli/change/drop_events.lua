@@ -13,6 +13,10 @@ local command = {
     { "topic", "The topic. The store's topic is `changes`." },
     flags.CLIENT,
   },
+  exit_codes = {
+    [1] = "Refused or failed. Events may have been dropped nevertheless, so run"
+      .. " the command again.",
+  },
   check = target.check_client,
 }
 
@@ -31,6 +35,10 @@ local function drop(client, given)
     local answer
     ok, answer, code = client:propose({ "topics.drop", given.topic, kept.last },
       options)
+    if not ok and count > 0 then
+      answer = ("%s; earlier commands have dropped %d events"):format(answer,
+        count)
+    end
     if not ok then
       return nil, answer, code
     end

@@ -28,9 +28,13 @@ local command = {
     { "--index", "Also print a log index, for `luaraft query --index`." },
   },
   exit_codes = {
-    [3] = "The outcome is unknown: the command may still be applied.",
+    [1] = "Refused or failed. After `result_lost`, or an earlier call with the"
+      .. " same --key, the command may have been applied nevertheless.",
+    [3] = "The outcome is unknown: the command may have been applied, or may"
+      .. " still be.",
   },
-  exit_on = { cancelled = 3, timeout = 3, unknown = 3 },
+  exit_on = { cancelled = 3, no_memory = 3, session_expired = 3, timeout = 3,
+    unknown = 3 },
   interrupted = "the command may still be applied",
 }
 
