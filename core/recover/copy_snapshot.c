@@ -165,11 +165,14 @@ static void next_block (struct recover_job *job) {
 static void begin_writing (struct recover_job *job) {
   struct wal_snapshot_writer *writer = &job->writer;
   struct port_clock *clock = job->options.clock;
+  wal_snapshot_writer_free (writer);
   memset (writer, 0, sizeof *writer);
   writer->fs = job->options.into;
   writer->head = job->head;
   writer->head.identity = job->identity;
-  writer->head.log_bytes = writer->head.regular = 0;
+  if (job->head.index != job->interim.index) {
+    writer->head.log_bytes = writer->head.regular = 0;
+  }
   writer->head.salt = clock->random (clock);
   writer->done = on_written;
   writer->owner = job;

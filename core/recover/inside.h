@@ -46,8 +46,10 @@ struct recover_job {
   raft_index listed[WAL_SNAPSHOTS_LISTED]; /* snapshot indexes, ascending */
   uint32_t listed_count;
   /* The snapshot of the old directory: */
-  /* Header of the newest usable snapshot; its index is 0 if there is none. */
+  /* The snapshot that the new log follows; its index is 0 if there is none. */
   struct wal_snapshot_head head;
+  /* A later, interim snapshot that is copied as well; index 0: none. */
+  struct wal_snapshot_head interim;
   struct wal_snapshot_reader reader;
   uint64_t block;             /* the next block to read */
   /* An empty table of client sessions. The decoder of the snapshot's metadata

@@ -150,7 +150,7 @@ static int take_configuration (struct recover_job *job, bool log_is_kept,
            : raft_fail (detail, RAFT_ECORRUPT, "the log has no configuration");
 }
 
-static void end (struct recover_job *job) {
+static void summarize (struct recover_job *job) {
   const struct wal_contents *log = &job->survey.contents;
   const struct wal_snapshot_head *head = &job->head;
   struct replica_survivor *survivor = &job->survivor;
@@ -172,6 +172,10 @@ static void end (struct recover_job *job) {
   if (status != RAFT_OK) {
     recover_fail (job, status, &why);
   }
+}
+
+static void end (struct recover_job *job) {
+  summarize (job);
   recover_looked (job);
 }
 
@@ -203,6 +207,35 @@ static bool is_of_this_directory (const struct recover_job *job) {
          && its->incarnation == own->incarnation;
 }
 
+static void on_regular (struct recover_job *job) {
+  replica_meta_free (&job->meta);
+  if (job->snapshot_status == RAFT_ENOMEM) {
+    recover_fail (job, RAFT_ENOMEM, &job->detail);
+  } else if (job->snapshot_status != RAFT_OK || !is_of_this_directory (job)) {
+    job->head = job->interim; /* it becomes the regular one */
+    job->interim.index = 0;
+    job->detail.text[0] = '\0';
+  }
+  recover_looked (job);
+}
+
+/* If the chosen snapshot is an interim one that a replay can replace, checks
+** the regular snapshot from which that replay would start. */
+static void end_with_snapshot (struct recover_job *job) {
+  summarize (job);
+  if (job->status == RAFT_OK && job->options.into != NULL
+      && job->head.log_bytes > 0 && log_goes_on (job)
+      && job->head.regular >= job->survey.contents.base_index) {
+    job->interim = job->head;
+    if (job->interim.regular > 0) {
+      recover_read_snapshot (job, job->interim.regular, on_regular);
+      return;
+    }
+    job->head.index = 0;
+  }
+  recover_looked (job);
+}
+
 static void on_snapshot (struct recover_job *job) {
   struct replica_survivor *survivor = &job->survivor;
   bool is_taken = job->snapshot_status == RAFT_OK
@@ -218,7 +251,7 @@ static void on_snapshot (struct recover_job *job) {
     recover_fail (job, RAFT_ENOMEM, &job->detail);
     recover_looked (job);
   } else if (is_taken) {
-    end (job);
+    end_with_snapshot (job);
   } else {
     next_snapshot (job);
   }

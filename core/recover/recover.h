@@ -27,6 +27,8 @@
 ** Rule: the entries after entry 1, the client sessions and the machine's state
 **       are copied unchanged. Committed entries that this member lacks are
 **       lost; its uncommitted entries become committed.
+** Rule: an interim snapshot stays one, with the regular snapshot and the log
+**       before it. The new member can then do without it, as the old one could.
 ** Source: Raft has no such operation (Diss. 4.3), and the engine does not know
 **         about it. */
 

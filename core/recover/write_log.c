@@ -332,6 +332,23 @@ static void on_snapshot (struct recover_job *job) {
   begin_log (job);
 }
 
+static void copy_regular (struct recover_job *job) {
+  if (job->status == RAFT_OK && job->head.index > 0) {
+    recover_read_snapshot (job, job->head.index, on_snapshot);
+  } else {
+    begin_log (job);
+  }
+}
+
+static void on_interim (struct recover_job *job) {
+  if (job->snapshot_status != RAFT_OK) {
+    recover_fail (job, job->snapshot_status, &job->detail);
+  }
+  replica_meta_free (&job->meta);
+  job->head.index = job->interim.regular;
+  copy_regular (job);
+}
+
 static void on_opened (void *owner, int status,
                        const struct wal_recovered *recovered,
                        const struct raft_detail *detail) {
@@ -340,10 +357,10 @@ static void on_opened (void *owner, int status,
   if (status != RAFT_OK) {
     recover_fail (job, status, detail);
     recover_end (job);
-  } else if (job->head.index > 0) {
-    recover_read_snapshot (job, job->head.index, on_snapshot);
+  } else if (job->interim.index > 0) {
+    recover_read_snapshot (job, job->interim.index, on_interim);
   } else {
-    begin_log (job);
+    copy_regular (job);
   }
 }
 

@@ -11,14 +11,21 @@ local probe = require "raft.probe"
 local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
 
+local INTERIM = { snapshot_work_us = 1e6 }
+for name, value in pairs(SMALL) do
+  INTERIM[name] = value
+end
+
 local UNFINISHED = "recovery-unfinished: a recovery into this directory was "
   .. "not finished: remove the directory and recover again"
 
 -- Creates two members, applies commands, and crashes both members. With
 -- 'has_base', member 1 has a snapshot and a compacted log; otherwise it has the
--- complete log. Returns the cluster and the applied commands.
+-- complete log. If 'has_base' is "interim", it has an interim snapshot as well.
+-- Returns the cluster and the applied commands.
 local function new(has_base, count)
-  local made = harness.new { members = 2, limits = SMALL, hash_interval = 4 }
+  local made = harness.new { members = 2, hash_interval = 4,
+    limits = has_base == "interim" and INTERIM or SMALL }
   local client = harness.client(made, harness.leader(made, 2), 77)
   local function fill(word)
     for i = 1, count or 12 do
@@ -32,6 +39,14 @@ local function new(has_base, count)
     assert(made:snapshot(1))
     assert.is_true(made:status(1).base > 0)
     fill "later"
+  end
+  if has_base == "interim" then
+    made:set_command_us(1, 2e6)
+    client:propose "costly"
+    made:settle()
+    made:set_command_us(1, 0)
+    made:run(1e6)
+    assert.equal(2, #harness.snapshots(made, 1))
   end
   made:run(1e6)
   local commands = harness.applied(made, 1)
@@ -122,9 +137,10 @@ local function die_at_each(has_base, how)
   end
 end
 
-for _, has_base in ipairs { false, true } do
-  describe("replica: a recovery " .. (has_base and "with a snapshot, "
-    or "of a whole log, ") .. "whose Nth", function ()
+for _, case in ipairs { { false, "of a whole log" },
+  { true, "with a snapshot" }, { "interim", "with an interim snapshot" } } do
+  local has_base = case[1]
+  describe("replica: a recovery " .. case[2] .. ", whose Nth", function ()
     for _, kind in ipairs { "write", "sync", "any" } do
       it(kind .. " fails is refused", function ()
         local made, commands = new(has_base)
@@ -184,6 +200,22 @@ describe("replica: a recovery", function ()
     local made, commands = new(false, 150)
     local segments = select(2, made:files(1):gsub("log%-%d+", ""))
     assert.is_true(segments > 5, segments)
+    assert.equal("ok", recover(made, {}).status)
+    check_whole(made, commands)
+  end)
+
+  it("lets the new member do without an interim snapshot", function ()
+    local made, commands = new "interim"
+    local names = harness.snapshots(made, 1)
+    assert.equal("ok", recover(made, {}).status)
+    assert.same(names, harness.snapshots(made, 1))
+    assert(made:flip(1, names[2], 600))
+    check_whole(made, commands)
+  end)
+
+  it("relies on an interim snapshot if the regular one is damaged", function ()
+    local made, commands = new "interim"
+    assert(made:flip(1, harness.snapshots(made, 1)[1], 600))
     assert.equal("ok", recover(made, {}).status)
     check_whole(made, commands)
   end)
