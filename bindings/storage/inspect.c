@@ -11,6 +11,7 @@
 ** last index that a snapshot covers. Then call segment (number, is_last) for
 ** each segment, and finally finish (). segment () returns a summary of the
 ** file, with the fields 'message' and 'code' if the file is damaged.
+** finish (true) also checks that the log has lost no applied entries.
 ** Afterwards, contents () returns the log's term, vote and range of indexes.
 **
 ** batch (offset) returns the batch of records at that byte offset in the
@@ -34,6 +35,7 @@
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 #include "uv/disk/disk.h"
+#include "uv/past.h"
 #include "wal/recovery/survey.h"
 #include "wal/snapshot/format.h"
 #include "wal/walk.h"
@@ -46,6 +48,8 @@ struct inspection {
   struct real_disk disk;
   struct fs_request *request; /* submitted, but not performed yet */
   struct wal_survey survey;
+  /* Read before the log, which a running member may extend meanwhile. */
+  struct replica_past past;
   struct raft_buffer bytes;   /* contents of the segment read last */
   struct wal_bytes view;
   uint64_t number;            /* number of the segment read last */
@@ -97,6 +101,7 @@ static int inspect_new (lua_State *L) {
   if (real_disk_init (&box->disk, path) != RAFT_OK) {
     return binding_push_failure (L, RAFT_ENOMEM, NULL);
   }
+  real_past_read (path, &box->past);
   box->port.submit = submit;
   box->disk.is_read_only = true;
   raft_buffer_init (&box->bytes, &raft_memory_plain);
@@ -158,6 +163,7 @@ static int inspect_begin (lua_State *L) {
   struct inspection *box = check (L);
   wal_survey_begin (&box->survey, (uint64_t)luaL_checknumber (L, 2),
                     (raft_index)luaL_checknumber (L, 3));
+  box->survey.contents.keeps_runs = true;
   return 0;
 }
 
@@ -281,7 +287,11 @@ static int inspect_reread (lua_State *L) {
 
 static int inspect_finish (lua_State *L) {
   struct inspection *box = check (L);
+  struct wal_applied applied = replica_past_applied (&box->past);
   int status = wal_survey_end (&box->survey);
+  if (status == RAFT_OK && lua_toboolean (L, 2)) {
+    status = wal_applied_check_replay (&applied, &box->survey.replay);
+  }
   if (status != RAFT_OK) {
     return binding_push_failure (L, status, &box->survey.detail);
   }

@@ -16,6 +16,7 @@
 #include "bindings/value/value.h"
 #include "uv/disk/directory.h"
 #include "uv/disk/disk.h"
+#include "uv/past.h"
 
 static void set_hex (lua_State *L, const char *name, uint64_t value) {
   field_push_hex (L, value);
@@ -48,6 +49,22 @@ void binding_survivor_push (lua_State *L,
   lua_remove (L, -2);
 }
 
+/* Adds what the file "results" says against the member of 'dir'. */
+static void set_past (lua_State *L, const char *dir,
+                      const struct replica_survivor *survivor) {
+  struct replica_past past = { { 0 } };
+  struct wal_applied applied;
+  real_past_read (dir, &past);
+  applied = replica_past_applied (&past);
+  if (wal_applied_check (&applied, &survivor->identity, survivor->last_index,
+                         survivor->last_term, NULL) != RAFT_OK) {
+    field_set_number (L, "lost_up_to", applied.index);
+  }
+  if (replica_past_differs_from (&past, &survivor->identity) != 0) {
+    field_set_string (L, "wrong_state", "replay_differs");
+  }
+}
+
 static int directory_look (lua_State *L) {
   struct replica_survivor survivor;
   struct raft_detail detail = { "" };
@@ -64,6 +81,7 @@ static int directory_look (lua_State *L) {
     return binding_push_failure (L, status, &detail);
   }
   binding_survivor_push (L, &survivor);
+  set_past (L, dir, &survivor);
   return 1;
 }
 

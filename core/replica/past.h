@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** past.h - the record with which a member checks its replay after a restart.
-** The record also says how far the member may replay without a leader.
+** The record also says how far the member may replay without a leader, and
+** how far its log must reach (wal/applied.h).
 **
 ** The runtime stores the record about once a second, and when the member ends.
 ** It needs no sync for that, because an older record is as true as the newest.
@@ -13,7 +14,7 @@
 **   cluster       the ids of the cluster
 **   incarnation     and of the data directory (wal/wal.h)
 **   index         an applied entry; 0: none
-**   term          its term; 0: unknown
+**   term          its term; 0: the entry is from a peer's record
 **   hash          the result hash after that entry (machine/result_hash.h)
 **   differs_from  not 0: a replay of the entries from this one to 'index' has
 **                 given another hash. The three fields above then stay.
@@ -27,6 +28,7 @@
 #define RAFT_REPLICA_PAST_H
 
 #include "base/types.h"
+#include "wal/applied.h"
 
 struct replica;
 
@@ -53,5 +55,10 @@ struct replica_past_news {
 /* Fills in the record. Returns false if the member has never opened. */
 bool replica_get_past (const struct replica *replica,
                        struct replica_past *past);
+/* Returns the entry that the record's own member has applied, if any. */
+struct wal_applied replica_past_applied (const struct replica_past *past);
+/* Returns 'differs_from', or 0 unless the record is of that directory. */
+raft_index replica_past_differs_from (const struct replica_past *past,
+                                      const struct wal_identity *identity);
 
 #endif

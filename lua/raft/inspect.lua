@@ -126,7 +126,8 @@ end
 -- Reads and checks all segments. After a damaged or missing segment the checks
 -- continue as if the log began with the next segment. 'numbers' are the numbers
 -- of the segment files, and 'covered' is the index of the newest snapshot.
-local function read_segments(self, numbers, covered)
+-- With 'checks_end', the log must also have what the member has applied.
+local function read_segments(self, numbers, covered, checks_end)
   local survey = self.survey
   survey:begin(numbers[1] or 1, covered)
   for i, number in ipairs(numbers) do
@@ -148,7 +149,7 @@ local function read_segments(self, numbers, covered)
     end
   end
   if not self.log then
-    local ok, message, code = survey:finish()
+    local ok, message, code = survey:finish(checks_end)
     add_problem(self, { message = not ok and message or nil, code = code })
   end
   keep_contents(self)
@@ -195,7 +196,7 @@ local function read_once(dir, given)
   end
   self.leftovers = found.leftovers
   local covered = read_snapshots(self, found.snapshots, given.blocks)
-  read_segments(self, found.segments, covered)
+  read_segments(self, found.segments, covered, given.blocks)
   check_origin_of_snapshots(self)
   return self
 end
@@ -214,7 +215,7 @@ end
 
 ---@class raft.inspect.Options
 ---@field blocks boolean? verifies the content of each snapshot too, not only
---- its header; default false
+--- its header, and that the log has lost no applied entries; default false
 
 --- raft.inspect: reads the directory of a member, which may be running.
 --

@@ -28,7 +28,7 @@ local recover = {}
 ---@field into string? the directory to make. Without it, the call only reads
 --- and compares.
 ---@field lost integer[]? with 'into': the ids of all voters whose directories
---- are not in 'dir'
+--- are not in 'dir'. It may also name members that have 'lost_up_to'.
 ---@field accept_loss boolean? must be true with 'into', because acknowledged
 --- writes may be lost; default false
 ---@field accept_second boolean? makes a new cluster even if a cluster recovered
@@ -67,9 +67,17 @@ local RECOVER = {
 ---@field damage string? set if the member's machine state is lost, and says
 --- why. Such a member cannot be the source of a new cluster, although it can
 --- still run in a cluster with healthy members.
+---@field lost_up_to integer? set if the log has lost entries that the member
+--- had applied, to the last of them. Such a member does not start, so it does
+--- not count towards a majority.
+---@field wrong_state string? "diverged" or "replay_differs", if the member has
+--- found that its state is wrong. A new cluster may inherit that state.
 
 ---@class raft.recover.Found
----@field best raft.recover.Survivor the member with the most up-to-date log
+---@field best raft.recover.Survivor the member with the most up-to-date log, of
+--- those without 'damage'
+---@field ahead raft.recover.Survivor? the member with the latest entries, if
+--- those are later than the entries of 'best', and so will be lost
 ---@field survivors raft.recover.Survivor[] one for each given directory
 ---@field missing integer[] voters whose directories were not given
 ---@field majority boolean the members whose directories were given are a
@@ -140,18 +148,34 @@ local function read_survivor(dir, found)
   local last = found.members[#found.members]
   found.used = found.used or last.id
   found.configuration = nil
+  if core.file_look(dir .. "/diverged") then -- cli/member/serve/diverged.lua
+    found.wrong_state = "diverged"
+  end
   return found
 end
 
--- Returns the member with the most up-to-date log, as in an election (Paper
--- 5.4.1). In a tie, the member that comes first in 'survivors' wins. Members
+-- Returns whether the log of 'one' is more up to date than that of 'other', as
+-- in an election (Paper 5.4.1).
+---@param one raft.recover.Survivor
+---@param other raft.recover.Survivor
+---@return boolean
+local function is_later(one, other)
+  if one.last_term ~= other.last_term then
+    return one.last_term > other.last_term
+  end
+  return one.last > other.last
+end
+
+-- Returns the member with the most up-to-date log. In a tie, a member without
+-- 'wrong_state' wins, and then the one that comes first in 'survivors'. Members
 -- whose machine state is lost ('damage') are skipped.
 ---@return raft.recover.Survivor?
 local function latest(survivors)
   local best
   for _, one in ipairs(survivors) do
-    if not one.damage and (not best or one.last_term > best.last_term
-       or one.last_term == best.last_term and one.last > best.last) then
+    local is_better = not best or is_later(one, best)
+      or best.wrong_state and not one.wrong_state and not is_later(best, one)
+    if is_better and not one.damage then
       best = one
     end
   end
@@ -218,9 +242,16 @@ local function look(dirs, limits)
   if not best then
     return nil, ("%s: %s"):format(dirs[1], survivors[1].damage), "corrupt"
   end
-  local found = { best = best, survivors = survivors, missing = {},
-    majority = is_majority(best.members, "voter", here)
-      and is_majority(best.members, "outgoing", here) }
+  local found = { best = best, survivors = survivors, missing = {} }
+  local can_start = {}
+  for _, one in ipairs(survivors) do
+    can_start[one.member] = not one.lost_up_to
+    if is_later(one, found.ahead or best) then
+      found.ahead = one
+    end
+  end
+  found.majority = is_majority(best.members, "voter", can_start)
+    and is_majority(best.members, "outgoing", can_start)
   for _, member in ipairs(best.members) do
     if (member.voter or member.outgoing) and not here[member.id] then
       found.missing[#found.missing + 1] = member.id

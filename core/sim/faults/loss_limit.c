@@ -59,6 +59,7 @@ bool sim_loss_may_wipe (const struct simulation *sim, raft_id member) {
 
 void sim_loss_on_lie (struct sim_member *member) {
   struct simulation *sim = member->sim;
+  member->has_lied = true;
   if (sim->options.wide_faults != 0 && !simulation_runs_program (sim)) {
     if (!member->may_forget && !member->is_wiped && !member->is_damaged) {
       sim_loss_count (sim);

@@ -16,6 +16,20 @@ void sim_past_store (struct sim_member *member) {
   }
 }
 
+/* A disk that forgets synced data may take a real record along with the log, so
+** after such a fault the record must prove nothing. That holds for all members,
+** since the one that has forgotten may lead, and cut the logs of the others. */
+struct wal_applied sim_past_applied (const struct sim_member *member) {
+  const struct simulation *sim = member->sim;
+  for (raft_id id = 1; id <= sim->member_count; id++) {
+    const struct sim_member *any = sim->members[id];
+    if (any->has_lied || any->is_wiped || any->may_forget) {
+      return (struct wal_applied){ 0 };
+    }
+  }
+  return replica_past_applied (&member->past);
+}
+
 /* The checks end a run at the first result that really differs. So a member
 ** that gets this far raises a false alarm, or has lost a part of its state. */
 void sim_past_on_changed (void *owner, const struct replica_past_news *news) {

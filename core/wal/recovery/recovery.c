@@ -357,6 +357,10 @@ static void all_replayed (struct wal_recovery *recovery) {
   if (status == RAFT_OK) {
     status = wal_contents_check_retired (&wal->contents, &recovery->detail);
   }
+  if (status == RAFT_OK) {
+    status = wal_applied_check_replay (&wal->options.applied,
+                                       &recovery->replay);
+  }
   raft_buffer_free (&recovery->bytes); /* the repair uses only 'kept' */
   if (status != RAFT_OK) {
     fail_opening (recovery, status);

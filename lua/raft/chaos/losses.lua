@@ -64,6 +64,8 @@ function RealCluster:check_promises(member) -- luacheck: no self
     if not (member.promised and chaos_disk.holds(member.dir, member.promised))
     then
       member.has_forgotten, member.is_lost = true, true
+      -- This file bypasses the injected faults, and would give the loss away.
+      os.remove(member.dir .. "/results")
     end
     member.promised = nil
   end

@@ -26,7 +26,8 @@ local function member_of(found, id)
 end
 
 -- Checks the operator's list of lost members. It must contain every missing
--- voter, but no unknown id and no member whose directory was given.
+-- voter, but no unknown id and no member whose directory was given, unless its
+-- log has lost entries.
 local function check_lost(found, lost)
   local unnamed = {}
   for _, id in ipairs(found.missing) do
@@ -41,7 +42,7 @@ local function check_lost(found, lost)
   end
   for id in pairs(lost) do
     for _, one in ipairs(found.survivors) do
-      if one.member == id then
+      if one.member == id and not one.lost_up_to then
         return nil, ("member %.0f is not lost: %s is its directory"):format(id,
           one.dir), "invalid"
       end

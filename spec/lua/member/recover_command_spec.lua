@@ -82,6 +82,44 @@ describe("luaraft recover", function ()
     assert.equal("1 1.new 2 3 ", names())
   end)
 
+  it("avoids a diverged member in a tie, and else warns of it", function ()
+    Cluster.sh("echo it differed > " .. dir .. "/1/diverged")
+    local _, found = assert(raft.recover { dir = { dir .. "/1", dir .. "/2" } })
+    assert.equal(2, found.best.member)
+    local warning = dir .. "/1 has found that its state is WRONG (diverged)"
+    assert.matches(warning, (select(2, run("--dir", dir .. "/1"))), 1, true)
+    local code, _, err = act(dir .. "/new")
+    assert.equal(0, code)
+    assert.matches(warning, err, 1, true)
+  end)
+
+  it("names the directory whose later entries it cannot use", function ()
+    local look = core.directory_look
+    finally(function () core.directory_look = look end)
+    core.directory_look = function (given)
+      local found = look(given)
+      if found.member == 4 then
+        found.last, found.damage = 9, "a snapshot is damaged"
+      end
+      return found
+    end
+    local members = {}
+    for id = 1, 4 do
+      members[id] = ("127.81.9.9:%d"):format(7900 + id)
+    end
+    local a, b = dir .. "/a", dir .. "/b"
+    assert(raft.init { id = 1, dir = a, members = members })
+    assert(raft.init { id = 4, dir = b, members = members })
+    local warning = b .. " has later entries, up to 9, which a cluster from "
+    local _, out = run("--dir", a, "--dir", b)
+    assert.matches(warning .. a, out, 1, true)
+    assert.not_matches("has the latest", out)
+    local code, _, err = run("--dir", a, "--dir", b, "--into", dir .. "/new",
+      "--lost", "2,3", "--accept-loss")
+    assert.equal(0, code, err)
+    assert.matches(warning .. a, err, 1, true)
+  end)
+
   it("creates a directory and reports the possible loss", function ()
     local before = sum()
     local code, out, err = act(dir .. "/new/")

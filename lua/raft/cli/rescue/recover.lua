@@ -36,7 +36,8 @@ local command = {
     { "--into NEW", "Make this directory: the first member of a new cluster,"
       .. " with the most up-to-date log. This needs --lost and --accept-loss.",
       read = parsers.directory, label = "directory", implied = "only compare" },
-    { "--lost IDS", "Ids of all voters that are lost permanently: `2,3`.",
+    { "--lost IDS", "Ids of all voters that are lost permanently: `2,3`. It may"
+      .. " include those whose log has lost applied entries.",
       read = id_list },
     { "--accept-loss", "Accept that acknowledged writes may be lost." },
     { "--accept-second", "Make a new cluster although one was already made from"
@@ -65,11 +66,18 @@ local function joined(ids)
 end
 
 local function survivor_text(one)
-  return ("%s: member %s of cluster %s (%s), entries up to %s, the last one of"
-    .. " term %s\n%s"):format(one.dir, number(one.member), one.cluster,
-    one.name, number(one.last), number(one.last_term),
-    one.damage and ("  its state is lost, so a new cluster cannot be made from"
-      .. " it: %s\n"):format(one.damage) or "")
+  local text = ("%s: member %s of cluster %s (%s), entries up to %s, the last"
+    .. " one of term %s\n"):format(one.dir, number(one.member), one.cluster,
+    one.name, number(one.last), number(one.last_term))
+  if one.damage then
+    text = text .. ("  its state is lost, so a new cluster cannot be made from"
+      .. " it: %s\n"):format(one.damage)
+  end
+  if one.lost_up_to then
+    text = text .. ("  its log has lost applied entries, up to %s, so it does"
+      .. " not start\n"):format(number(one.lost_up_to))
+  end
+  return text
 end
 
 local function member_text(member, here)
@@ -90,21 +98,56 @@ there, unless a directory was made again or is an older copy.
 If their addresses have changed, run luaraft move for each of them first.
 ]]
 
+local AHEAD = [[
+%s has later entries, up to %s, which a cluster from %s does NOT get,
+because its state is lost. To see them: luaraft wal --dir %s dump
+]]
+
+local WRONG_STATE = [[
+%s has found that its state is WRONG (%s), and a new cluster may
+inherit that state. To use another member, leave this directory out.
+]]
+
+-- Returns what speaks against a cluster from found.best, or "".
+---@param found raft.recover.Found
+---@return string
+local function warnings(found)
+  local best, ahead, text = found.best, found.ahead, ""
+  if ahead then
+    text = AHEAD:format(ahead.dir, number(ahead.last), best.dir,
+      shell.typed(ahead.dir))
+  end
+  if best.wrong_state then
+    text = text .. WRONG_STATE:format(best.dir, best.wrong_state)
+  end
+  return text
+end
+
 local function advice(found)
   if found.majority then
     return MAJORITY
   end
-  local dirs = {}
+  local best, dirs, lost = found.best, {}, {}
+  for i, id in ipairs(found.missing) do
+    lost[i] = id
+  end
   for i, one in ipairs(found.survivors) do
     dirs[i] = "--dir " .. shell.typed(one.dir)
+    if one.lost_up_to then
+      lost[#lost + 1] = one.member
+    end
   end
-  local best = found.best
-  return ("%s has the latest entries.\nMissing: %s. If one of them may return,"
-    .. " wait for it. If all are lost permanently:\n\n"
-    .. "  luaraft recover %s --into %s --lost %s --accept-loss\n\n%s")
-    :format(best.dir, joined(found.missing), table.concat(dirs, " "),
-      shell.typed(best.dir:gsub("(.)/+$", "%1") .. ".new"),
-      joined(found.missing), LOSS)
+  local choice = found.ahead and "%s has the best log that can be used.\n"
+    or "%s has the latest entries.\n"
+  local condition = "To go on without the lost entries"
+  if found.missing[1] then
+    condition = ("Missing: %s. If one of them may return, wait for it. If all"
+      .. " are lost permanently"):format(joined(found.missing))
+  end
+  return choice:format(best.dir) .. warnings(found)
+    .. ("%s:\n\n  luaraft recover %s --into %s --lost %s --accept-loss\n\n%s")
+    :format(condition, table.concat(dirs, " "),
+      shell.typed(best.dir:gsub("(.)/+$", "%1") .. ".new"), joined(lost), LOSS)
 end
 
 local function show(console, found)
@@ -138,6 +181,7 @@ local function print_made(console, found)
   local best, made = found.best, found.made
   console.err(DONE:format(made.dir, best.dir, number(made.member), made.cluster,
     number(best.last), number(best.last_term), number(made.used), best.dir))
+  console.err(warnings(found))
   console.out(json.encode { dir = made.dir, id = made.member,
     cluster = made.cluster, last = made.last, term = made.term } .. "\n")
 end
