@@ -62,6 +62,14 @@ describe("replica: a member that restarts alone", function ()
     return harness.applied(made, id)
   end
 
+  local function assert_refused(set_back)
+    kill_all()
+    set_back()
+    made:start(id)
+    assert.equal("corrupt", (select(2, made:state(id))))
+    assert.same({}, harness.applied(made, id))
+  end
+
   local function append_uncommitted()
     harness.cut_off(made, id, true)
     harness.client(made, id):apply "uncommitted"
@@ -107,8 +115,7 @@ describe("replica: a member that restarts alone", function ()
   it("applies nothing if its log ends before the record", function ()
     local set_back = copy(id)
     harness.fill(made, id, 1)
-    assert.same({}, restart(set_back))
-    assert.is_nil(harness.client(made, id):query("x", "stale").code)
+    assert_refused(set_back)
   end)
 
   it("applies nothing if its log has another term there", function ()
@@ -118,7 +125,7 @@ describe("replica: a member that restarts alone", function ()
     harness.cut_off(made, id, false)
     made:run(3e6)
     assert.equal(last + 1, made:status(id).commit) -- the next leader's no-op
-    assert.same({}, restart(set_back))
+    assert_refused(set_back)
   end)
 
   it("serves no replay that differs, and does not repeat it", function ()
