@@ -103,7 +103,7 @@
 
 --- See replay/replay.h.
 ---@class raft.core.Replay
----@field read fun(self, contents: string): string?, any, string?
+---@field read fun(self, contents: string, limits: table): string?, any, any
 ---@field limit fun(self, limits: table)
 ---@field admit fun(self, entry: string): boolean, string?
 ---@field keep fun(self, is_ok: boolean, result: string)

@@ -505,6 +505,11 @@ static int inspect_snapshot (lua_State *L) {
               (struct wire_view){ box->contents->data, box->contents->size });
     raft_buffer_free (box->contents);
     field_set_number (L, "log_bytes", head->log_bytes);
+    lua_newtable (L);
+#define X(name) field_set_number (L, #name, head->limits.name);
+    WIRE_SESSION_LIMITS (X)
+#undef X
+    lua_setfield (L, -2, "limits");
   }
   field_set_string (L, "name", box->reader.name);
   field_set_number (L, "index", index);

@@ -8,7 +8,8 @@
 ** hexadecimal. The method limit (limits) sets the limits on the number, memory
 ** and lifetime of client sessions.
 **
-** read (contents) loads the sessions and the hash from a snapshot's contents.
+** read (contents, limits) loads the sessions and the hash from a snapshot's
+** contents, and takes the session limits of its header (session/limits.h).
 ** It returns the machine's encoded state, and a table of the VERSION entries,
 ** which hold the machine's code. In that table, 'current' is the entry of the
 ** running code, and 'proposed' is the entry of a pending upgrade. On failure,
