@@ -47,7 +47,8 @@ describe("replica: a limit that is near", function ()
     assert.equal(9, count_until("sessions_almost_full", function (sequence)
       client:propose("x", session, sequence, 1)
     end))
-    assert.matches("session_bytes", trouble "sessions_almost_full")
+    assert.matches("session_bytes, .* loses its results",
+      trouble "sessions_almost_full")
   end)
 
   it("is a trouble for pending commands, at the leader only", function ()
