@@ -31,8 +31,7 @@ uint64_t replica_session_expire_excess (struct session_table *table) {
 void replica_session_take_limits (struct session_table *table,
                                   const struct wire_entry *entry) {
   struct wire_cursor cursor = { entry->payload, entry->payload_size, 0 };
-  if (table->bounds.is_of_version
-      || wire_session_limits_read (&cursor, &table->logged) != RAFT_OK) {
+  if (wire_session_limits_read (&cursor, &table->logged) != RAFT_OK) {
     table->logged = (struct wire_session_limits){ 0 };
     return;
   }

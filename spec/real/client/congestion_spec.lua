@@ -107,14 +107,19 @@ describe("many large results at once", function ()
     expect_results(calls)
   end)
 
-  -- Sends 'opening', and then a request for each key, on a new connection.
-  local function ask_all(id, opening, method, name)
-    local socket = assert(probe.socket_connect(cluster.host, PORT + id))
+  -- Sends 'opening', and then a request for each key.
+  local function send_all(socket, opening, method, name)
     local requests = { opening }
     for n = 1, CALLS do
       requests[n + 1] = encoded { 0, n, method, { { name, n } } }
     end
     assert(probe.socket_send(socket, table.concat(requests)))
+  end
+
+  -- Does so on a new connection.
+  local function ask_all(id, opening, method, name)
+    local socket = assert(probe.socket_connect(cluster.host, PORT + id))
+    send_all(socket, opening, method, name)
     finally(function () probe.socket_close(socket) end)
     return socket
   end
@@ -147,6 +152,17 @@ describe("many large results at once", function ()
     end)
     local errors = count_errors(socket)
     assert.same({ [UNKNOWN] = assert(errors[UNKNOWN]) }, errors)
+  end)
+
+  it("do not close a connection that fills and drains many times", function ()
+    start({}, { connection_bytes = "1MiB", unapplied_bytes = "1MiB",
+      connection_requests = CALLS, waits = 1 })
+    local socket = ask_all(1, "", "query", "get")
+    for _ = 1, 8 do
+      count_errors(socket)
+      send_all(socket, "", "query", "get")
+    end
+    count_errors(socket)
   end)
 
   it("pass through a follower #slow", function ()

@@ -15,9 +15,15 @@ local function start(made, id, features)
 end
 
 -- Starts a member for each element of 'builds', in a cluster of three.
-local function cluster(builds, limits)
+-- With 'source', they write version 1 once all of them run.
+local function cluster(builds, limits, source)
   local made = probe.cluster { members = 3, limits = limits }
   assert(made:init())
+  if source then
+    for id = 1, 3 do
+      made:set_source(id, source)
+    end
+  end
   for id, features in ipairs(builds) do
     start(made, id, features)
   end
@@ -45,22 +51,22 @@ local function count(made, id, command)
   return found
 end
 
+-- Opens a session with two results of 3,000 bytes.
+local function fill(made)
+  local client = client_of(made)
+  local session = client:open_session()
+  client:apply("big", session, 1, 1)
+  client:apply("big", session, 2, 1)
+  made:run(1e6)
+  return session
+end
+
+local function trim(made)
+  harness.fill(made, harness.leader(made, 3), 260)
+  made:run(1e6)
+end
+
 describe("replica: at session_bytes", function ()
-  -- Opens a session with two results of 3,000 bytes.
-  local function fill(made)
-    local client = client_of(made)
-    local session = client:open_session()
-    client:apply("big", session, 1, 1)
-    client:apply("big", session, 2, 1)
-    made:run(1e6)
-    return session
-  end
-
-  local function trim(made)
-    harness.fill(made, harness.leader(made, 3), 260)
-    made:run(1e6)
-  end
-
   it("members free the oldest results, and keep the session", function ()
     local made = cluster({ NEW, NEW, NEW }, { session_bytes = 5000 })
     local session = fill(made)
@@ -99,6 +105,28 @@ describe("replica: at session_bytes", function ()
       client_of(made):apply("next", session, 3, 1).code)
   end)
 
+  it("members keep a session whose records just fit", function ()
+    local made = cluster({ NEW, NEW, NEW }, { session_bytes = 128 })
+    local session = fill(made)
+    trim(made)
+    assert.is_nil(client_of(made):apply("next", session, 3, 1).code)
+  end)
+
+  it("a rebuilt machine gets the commands of a session that was kept",
+    function ()
+      local made = cluster({ NEW, NEW, NEW }, { session_bytes = 5000 }, "one")
+      local follower = harness.leader(made, 3) % 3 + 1
+      local session = fill(made)
+      trim(made)
+      client_of(made):apply("next", session, 3, 1)
+      made:run(1e6)
+      made:performed(follower)
+      harness.client(made, follower):query("runaway", "stale")
+      made:run(3e6)
+      assert.matches("^query open", made:performed(follower))
+      assert.equal(1, count(made, follower, "next"))
+    end)
+
   it("new members close it beside an older one, and so does their replay",
     function ()
       local made = cluster({ NEW, NEW, OLD }, { session_bytes = 5000 })
@@ -126,7 +154,7 @@ describe("replica: session limits before version 1", function ()
 
   local function expect_refusal(made, session)
     assert.equal("session_expired",
-      client_of(made):apply("refused", session, 1, 1).code)
+      client_of(made):apply("refused", session, 3, 1).code)
   end
 
   local function expect_same(made, ...)
@@ -185,6 +213,50 @@ describe("replica: session limits before version 1", function ()
     expect_same(made, 1, 2, 3)
     restart(made, 3)
     assert.equal(0, count(made, 3, "refused"))
+  end)
+
+  it("include session_bytes, also after a snapshot", function ()
+    local made = cluster({ NEW, NEW }, { session_bytes = 5000 })
+    local session = fill(made)
+    made:snapshot(1)
+    made:run(SECOND)
+    trim(made)
+    expect_refusal(made, session)
+    made:set_limits { session_bytes = 50000 }
+    restart(made, 1, 2)
+    expect_same(made, 1, 2)
+  end)
+
+  it("are not sent to an older member, which cannot read them", function ()
+    local made = cluster({ NEW, NEW }, { sessions = 2, retained_entries = 0 })
+    client_of(made):open_session()
+    for _ = 1, 4 do
+      harness.fill(made, harness.leader(made, 3), 3)
+      made:run(SECOND / 10)
+      made:snapshot(1)
+      made:snapshot(2)
+    end
+    made:set_limits(HIGH)
+    start(made, 3, OLD)
+    made:run(3 * SECOND)
+    assert.equal(1, #harness.snapshots(made, 3))
+    assert.equal(HIGH.sessions,
+      harness.client(made, 3):ask("status", {}).result.sessions_limit)
+  end)
+
+  it("give way to those of version 1", function ()
+    local made = cluster({ NEW, NEW }, HIGH, "one")
+    for _ = 1, 5 do
+      client_of(made):open_session()
+    end
+    made:set_limits(LOW)
+    restart(made, 1, 2)
+    assert.equal(5, made:status(1).sessions)
+    start(made, 3, NEW)
+    made:run(3 * SECOND)
+    for id = 1, 3 do
+      assert.equal(2, made:status(id).sessions)
+    end
   end)
 
   it("are this start's for the entries of an older release", function ()
