@@ -39,6 +39,9 @@ void replica_standing_start (struct replica *replica, raft_index regular);
 void replica_standing_resume (struct replica *replica);
 /* Returns that entry, or 0. Stale reads wait until it is applied. */
 raft_index replica_standing_resumed (const struct replica *replica);
+/* Lets a leader commit the entries that its machine's own database includes.
+** Returns whether it did. */
+bool replica_standing_commit_held (struct replica *replica);
 /* Called for each applied entry. Returns true if the member may vote again. */
 bool replica_standing_applied (struct replica *replica, raft_term term);
 /* Called when a rebuild from the entry 'first' on has given other results. */

@@ -7,13 +7,14 @@ local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
 local SECOND = 1e6
+local PROBE, STANDING = 64, 2048
 
 -- Returns a cluster of three with databases, its leader and its followers.
 local function three(limits, source)
   local made = probe.cluster { members = 3, limits = limits }
   assert(made:init())
   for id = 1, 3 do
-    made:set_version(id, 1, 1, harness.FORMAT_2)
+    made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE + STANDING)
     made:set_source(id, source or "one")
     made:keep_machine(id, true)
     made:start(id)
@@ -67,23 +68,37 @@ describe("replica: a database that is ahead", function ()
     assert_restores(made, 1, commands)
   end)
 
-  it("is reached without a leader, for stale backups and hashes", function ()
-    local made, leader, follower, other = three()
-    harness.fill(made, leader, 5)
+  it("proves no entry of a follower's log to be committed", function ()
+    local made, deposed, follower, other = three()
+    harness.fill(made, deposed, 1)
     made:run(SECOND)
-    local held = made:status(follower).applied
-    made:kill(leader)
-    made:kill(other)
-    for _ = 1, 2 do -- the second start has no record of results
-      made:kill(follower)
-      made:start(follower)
-      made:run(SECOND)
-      assert.equal(held, made:status(follower).applied)
+    harness.cut_off(made, deposed, true)
+    for _ = 1, 5 do
+      harness.client(made, deposed):propose "uncommitted"
     end
-    local client = harness.client(made, follower)
-    assert.equal(held, client:ask("backup", { "stale" }).result.index)
-    assert.equal(held,
-      client:ask("status", { "state_hash" }).result.state_hash_index)
+    made:run(SECOND / 10)
+    made:kill(deposed)
+    harness.cut_off(made, deposed, false)
+    made:run(5 * SECOND)
+    local leader = made:status(follower).leader
+    harness.fill(made, leader, 2)
+    -- The operator gives the deposed leader a copy of another database.
+    local held = made:status(leader).applied
+    made:set_held(deposed, held, 1)
+    made:keep_machine(deposed, false)
+    harness.cut_off(made, deposed, true)
+    made:start(deposed)
+    made:run(SECOND)
+    assert.is_true(made:status(deposed).last >= held)
+    assert.is_true(made:status(deposed).commit < held - 2)
+    local refusal = harness.client(made, deposed):order("snapshot", {})
+    assert.equal("busy", refusal.code)
+    assert.matches("database is at entry " .. held, refusal.message)
+    harness.cut_off(made, deposed, false)
+    harness.fill(made, leader, 1, "later")
+    made:run(5 * SECOND)
+    assert.same({ "later1" }, harness.applied(made, deposed))
+    assert.equal(made:status(other).commit, made:status(deposed).commit)
   end)
 
   it("lets a leader replace a snapshot that its majority needs", function ()
