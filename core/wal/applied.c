@@ -16,8 +16,9 @@ int wal_applied_check (const struct wal_applied *applied,
   if (!is_own || (last >= applied->index && !is_outdated)) {
     return RAFT_OK;
   }
-  return raft_fail (detail, RAFT_ECORRUPT, "the log lacks applied entry %llu, "
-                    "and ends at %llu: replace the member, run luaraft "
+  /* A peer that knows the longer log would give the same code (position.c). */
+  return raft_fail (detail, RAFT_EROLLED_BACK, "the log lacks applied entry "
+                    "%llu, and ends at %llu: replace the member, run luaraft "
                     "recover, or remove the file results to accept the loss",
                     (unsigned long long)applied->index,
                     (unsigned long long)last);

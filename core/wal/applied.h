@@ -27,7 +27,7 @@ struct wal_applied {
 
 /* Checks the log 'identity', which ends with entry 'last' of 'last_term' (0:
 ** unknown). An entry of another directory proves nothing. 'detail' may be NULL.
-** Errors: RAFT_ECORRUPT. */
+** Errors: RAFT_EROLLED_BACK. */
 int wal_applied_check (const struct wal_applied *applied,
                        const struct wal_identity *identity, raft_index last,
                        raft_term last_term, struct raft_detail *detail);

@@ -59,7 +59,7 @@ describe("replica: the end of the log", function ()
     for _ = 1, 2 do -- a refused start must keep the proof
       made:start(id)
       local _, code, text = made:state(id)
-      assert.equal("corrupt", code)
+      assert.equal("rolled_back", code)
       assert.matches(LOST, text)
       made:kill(id)
     end

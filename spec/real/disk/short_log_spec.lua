@@ -45,9 +45,10 @@ describe("a log that has lost applied entries", function ()
     file:seek("set", from)
     file:write(("?"):rep(#bytes - from))
     file:close()
-    cluster:start(1)
-    cluster:wait_end(1)
-    assert.matches(LOST, cluster:log_of(1))
+    -- After this exit code, the units for systemd do not restart a member.
+    local code, _, err = cluster:luaraft("serve raft.kv --dir %s", dir)
+    assert.equal(6, code, err)
+    assert.matches(LOST, err)
   end
 
   after_each(function ()
@@ -59,7 +60,7 @@ describe("a log that has lost applied entries", function ()
     local code, out, err = cluster:luaraft("wal verify --dir %s", dir)
     assert.equal(1, code)
     assert.matches("1 damaged", out)
-    assert.matches(LOST .. " the loss %(corrupt%)", err)
+    assert.matches(LOST .. " the loss %(rolled_back%)", err)
     -- The operator must be able to see what is left.
     assert.equal(0, (cluster:luaraft("wal dump --dir %s", dir)))
     assert.matches("kept", (select(2, cluster:luaraft("state --dir %s", dir))))

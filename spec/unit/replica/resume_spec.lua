@@ -66,7 +66,7 @@ describe("replica: a member that restarts alone", function ()
     kill_all()
     set_back()
     made:start(id)
-    assert.equal("corrupt", (select(2, made:state(id))))
+    assert.equal("rolled_back", (select(2, made:state(id))))
     assert.same({}, harness.applied(made, id))
   end
 
