@@ -3,6 +3,7 @@
 -- A backup never destroys the only copy of other data.
 
 local Cluster = require "spec.real.cluster"
+local earlier = require "raft.support.backup.earlier"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
@@ -174,6 +175,26 @@ describe("a backup over an earlier file", function ()
         select(2, backup.verify(saved[life + 1].kept)).checksum)
       assert.equal(upgraded[life].backup_index,
         select(2, backup.verify(upgraded[life + 1].backup_kept)).index)
+    end
+  end)
+
+  it("keeps a file whose index, term or time alone is later", function ()
+    local head = core.backup_head
+    finally(function () core.backup_head = head end)
+    for _, field in ipairs { "index", "term", "time" } do
+      core.backup_head = function (bytes)
+        local found = { cluster = field, index = 1, term = 1, time = 1 }
+        found[field] = bytes:find "^later" and 2 or 1
+        return found
+      end
+      local new = os.tmpname()
+      local old = new .. ".old"
+      assert(core.file_store(old, ("later"):rep(200), true))
+      local _, kept = earlier.keep(old, new)
+      os.remove(old)
+      os.remove(new)
+      assert.equal(old .. "." .. field, kept)
+      assert(os.remove(kept))
     end
   end)
 

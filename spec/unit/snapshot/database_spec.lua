@@ -34,6 +34,15 @@ local function assert_restores(made, id, commands)
   assert.same(commands, harness.applied(made, id))
 end
 
+-- The first restart replays up to the record of results, and then drops it.
+local function restart_without_record(made, id)
+  for _ = 1, 2 do
+    made:kill(id)
+    made:start(id)
+    made:run(SECOND)
+  end
+end
+
 describe("replica: a database that is ahead", function ()
   it("puts off the snapshot of a mark until it is reached", function ()
     local made, leader, follower = three { snapshot_bytes = 2000 }
@@ -101,6 +110,26 @@ describe("replica: a database that is ahead", function ()
     assert.equal(made:status(other).commit, made:status(deposed).commit)
   end)
 
+  it("lets no follower commit, not even to replace a snapshot", function ()
+    local made, leader, follower, other = three()
+    harness.fill(made, leader, 2)
+    made:run(SECOND)
+    assert(made:snapshot(follower))
+    harness.fill(made, leader, 2)
+    made:run(SECOND)
+    made:kill(leader)
+    made:run(5 * SECOND) -- the next term
+    made:kill(other)
+    restart_without_record(made, follower)
+    assert(made:flip(follower, harness.snapshots(made, follower)[1], 520))
+    local client = harness.client(made, follower)
+    local index = client:ask("backup", { "stale" }).result.index
+    client:ask("backup_read", { index, 0 })
+    made:run(SECOND)
+    assert.matches("until a leader", client:ask("backup", { "stale" }).message)
+    assert.equal(index, made:status(follower).commit)
+  end)
+
   it("lets a leader replace a snapshot that its majority needs", function ()
     local made, leader, follower, behind = three { retained_entries = 1,
       segment_bytes = 4096 }
@@ -109,9 +138,7 @@ describe("replica: a database that is ahead", function ()
     assert(made:snapshot(leader))
     harness.fill(made, leader, 5)
     made:kill(follower)
-    made:kill(leader)
-    made:start(leader)
-    made:run(SECOND)
+    restart_without_record(made, leader)
     assert(made:flip(leader, harness.snapshots(made, leader)[1], 520))
     made:start(behind)
     made:run(30 * SECOND)
