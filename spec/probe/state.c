@@ -81,6 +81,7 @@ static const struct field engine_fields[] = {
   RAFT (evicted_bytes, NUMBER),
   RAFT (time_floor_at, NUMBER), RAFT (term_began, NUMBER),
   RAFT (has_stood_back, NUMBER), RAFT (took_over, NUMBER),
+  RAFT (failed_elections, NUMBER), RAFT (takeovers, NUMBER),
   RAFT (gave_way_in, NUMBER),
   RAFT (timing, NUMBER),
   RAFT (slowness, OTHER), /* hashed only with detects_slowness */
@@ -100,6 +101,7 @@ static const struct field engine_fields[] = {
   RAFT (progress_capacity, OTHER), RAFT (term_start, NUMBER),
   RAFT (round, NUMBER), RAFT (heartbeat_deadline, NUMBER),
   RAFT (quorum_deadline, NUMBER), RAFT (transferee, NUMBER),
+  RAFT (transfer_began, NUMBER), RAFT (optional_transfers, NUMBER),
   RAFT (transfer_deadline, NUMBER), RAFT (has_reported_staying, NUMBER),
   RAFT (problem_since, NUMBER), RAFT (reads, OTHER),
   RAFT (read_count, COUNT), RAFT (read_capacity, OTHER),

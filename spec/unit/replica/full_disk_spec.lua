@@ -72,6 +72,22 @@ describe("replica: on a full disk", function ()
         :apply("small").result)
     end)
 
+  it("a full leader does not blame the majority", function ()
+    local made = harness.new { members = 3, limits = LIMITS }
+    local leader = harness.leader(made, 3)
+    local client = harness.client(made, leader)
+    client:apply(BIG)
+    made:set_capacity(leader, 1)
+    for _ = 1, 24 do
+      client:propose(BIG)
+      made:settle()
+    end
+    local answer = harness.client(made, leader, 9):ask("open_session", {})
+    assert.same({ "disk_full",
+      "the leader cannot write an entry: disk full on member " .. leader },
+      { answer.code, answer.message })
+  end)
+
   it("normal operation resumes when there is space", function ()
     local made, leader, full, third = stuck()
     made:crash(leader)
