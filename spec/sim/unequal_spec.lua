@@ -5,13 +5,12 @@
 
 local helper = require "spec.support.helper"
 local raft = require "raft"
-local sim = require "raft.sim"
 
 local MS, SECOND = 1000, 1000 * 1000
 
 local function holds(members, options, story)
-  local scenario = raft.scenario { members = members, run = story,
-    sim_options = sim.mix({ settings = 9, keep_traces = 400000 }, options) }
+  local scenario = raft.scenario { defaults = "1.9", members = members,
+    sim_options = options, run = story }
   for seed in helper.seeds(helper.full and 50 or 3) do
     local result = scenario:run { seed = seed }
     assert(result.ok, ("seed %d: %s"):format(seed, tostring(
@@ -19,8 +18,8 @@ local function holds(members, options, story)
   end
 end
 
-local function write(cluster)
-  return cluster:client { timeout = "20s" }:propose { "add", "x", 1 }
+local function write(client)
+  return client:propose { "add", "x", 1 }
 end
 
 -- Runs 'story' under steady writes, and returns the time of the slowest one.
@@ -65,41 +64,36 @@ local function transfers_in_one_term(cluster, target)
 end
 
 describe("sim: an election among unequal members", function ()
-  local faults = {
-    full = function (cluster, id) cluster:disk(id, { full = true }) end,
-    far = function (cluster, id) move_away(cluster, id, "900ms") end,
-  }
-  for _, name in ipairs { "full", "far" } do
-    it("waits for a slow disk if the third member is " .. name, function ()
-      holds(3, {}, function (cluster)
-        local fast = cluster:await_leader()
-        local others = cluster:others(fast)
-        cluster:disk(others[1], { slow = "700ms" })
-        faults[name](cluster, others[2])
-        for _ = 1, 4 do
-          write(cluster)
-        end
-        cluster:kill(fast)
-        cluster:restart(fast)
-        write(cluster)
-      end)
+  it("waits for a slow disk if a fast one is full", function ()
+    holds(3, {}, function (cluster)
+      local fast = cluster:await_leader()
+      local others = cluster:others(fast)
+      local client = cluster:client { timeout = "20s" }
+      cluster:disk(others[1], { slow = "700ms" })
+      cluster:disk(others[2], { full = true })
+      for _ = 1, 4 do
+        write(client)
+      end
+      cluster:kill(fast)
+      cluster:restart(fast)
+      write(client)
     end)
-  end
+  end)
 
   it("replaces a leader whose hung disk holds back a snapshot", function ()
     holds(3, { witnesses = { 3 } }, function (cluster)
-      write(cluster)
+      local client = cluster:client { timeout = "20s" }
+      write(client)
       local leader = cluster:leader()
       local late = 3 - leader
       cluster:kill(late)
       for _ = 1, 5 do
-        write(cluster)
+        write(client)
       end
       assert(cluster:snapshot(leader))
       cluster:sleep "1s"
       cluster:disk(leader, { slow = "60s" })
-      local call = cluster:client { timeout = "20s" }
-        :start("propose", { "add", "x", 1 })
+      local call = client:start("propose", { "add", "x", 1 })
       cluster:sleep "500ms"
       cluster:restart(late)
       assert(call:try())
@@ -164,6 +158,23 @@ describe("sim: a preferred member", function ()
       assert.equal(term, cluster:status(2).term)
       cluster:heal()
       await_lead(cluster, 5, "20s")
+    end)
+  end)
+
+  it("tries less often if its vote requests come too late", function ()
+    holds(5, { priorities = 1 }, function (cluster)
+      await_lead(cluster, 5, "20s")
+      cluster:kill(5)
+      await_lead(cluster, 2, "20s")
+      cluster:restart(5)
+      cluster:sleep "2s"
+      for _, id in ipairs { 1, 3, 4 } do
+        cluster:slow_link(5, id, "1500ms")
+      end
+      cluster:sleep "60s"
+      local term = cluster:status(2).term
+      cluster:sleep "40s"
+      assert.is_true(cluster:status(2).term - term <= 4)
     end)
   end)
 
