@@ -38,6 +38,8 @@ struct client_endpoint {
   raft_time connect_us;  /* how long connecting took: about one round trip */
   raft_time last_received; /* when the connection last showed activity */
   raft_time asked_at;    /* when the first request since then was sent */
+  raft_time patience_us; /* no shorter silence ends this connection */
+  bool is_heard;         /* a message has arrived on this connection */
   /* A string constant, 'refusal' or 'redirect', which describes why the last
   ** request to this endpoint failed. NULL if that request succeeded, or if no
   ** request was sent yet. */
@@ -61,6 +63,8 @@ struct client_endpoint {
   /* On this connection (forward.h): the leader for which a check is pending,
   ** and the one in whose place the member was asked to serve. */
   raft_id checked, forwards_to;
+  raft_time checked_at;
+  raft_time check_us; /* the time for the latest check; 0: it was answered */
   bool is_leaving; /* the connection gets no more calls, and is then closed */
 };
 

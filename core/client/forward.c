@@ -11,6 +11,10 @@
 ** before the follower is asked. The dial goes on. */
 #define PATIENCE_US (100 * RAFT_MILLISECOND)
 #define PROBE_US (5 * RAFT_SECOND)
+/* How long the client stays for the answer to a check. The time doubles while
+** checks remain unanswered, since every member may be that slow. */
+#define CHECK_US RAFT_SECOND
+#define CHECK_MAX_US (30 * RAFT_SECOND)
 
 /* With RAFT_ID_NONE, the member redirects again. */
 static void set_forwarding (struct client *client, unsigned endpoint,
@@ -66,10 +70,20 @@ void client_forward_maybe_check (struct client *client) {
   struct client_forward *forward = &client->forward;
   if (client_forward_deadline (client) <= client->now) {
     if (client_send_check (client, forward->follower, CLIENT_CHECK_ID)) {
-      client->endpoints[forward->follower].checked = forward->member;
+      struct client_endpoint *at = &client->endpoints[forward->follower];
+      at->checked = forward->member;
+      at->checked_at = client->now;
+      at->check_us = client_clamp (2 * at->check_us, CHECK_US, CHECK_MAX_US);
     }
     forward->follower = CLIENT_NO_ENDPOINT;
   }
+}
+
+bool client_forward_awaits_check (const struct client *client,
+                                  unsigned endpoint) {
+  const struct client_endpoint *at = &client->endpoints[endpoint];
+  return at->checked != RAFT_ID_NONE
+         && client->now < at->checked_at + at->check_us + 2 * at->connect_us;
 }
 
 void client_forward_on_check (struct client *client, unsigned endpoint,
@@ -87,6 +101,7 @@ void client_forward_on_check (struct client *client, unsigned endpoint,
     client->for_target.tries = 0;
   }
   at->checked = RAFT_ID_NONE;
+  at->check_us = 0;
   if (rpc->error != RAFT_OK && at->state == ENDPOINT_CONNECTED) {
     const struct client_call *waits = client_first (client, CLIENT_WAITING);
     client_on_unserved (client, endpoint,

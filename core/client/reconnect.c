@@ -119,7 +119,8 @@ void client_on_unserved (struct client *client, unsigned endpoint,
   if (*since == 0) {
     *since = client->now;
   }
-  if (at->checked != RAFT_ID_NONE || client->now < at->dialled_at + STAY_US
+  if (client_forward_awaits_check (client, endpoint)
+      || client->now < at->dialled_at + STAY_US
       || (client->options.leaves_early
           && client->now < client->left_at + STAY_US)) {
     return;

@@ -17,6 +17,13 @@
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
+/* A tunnel or proxy accepts a connection at once, and so hides the round trip.
+** Each connection therefore has a patience, which is a lower bound for the
+** silence timeouts of all its requests. Until the first message arrives, that
+** is the timeout of a request that has met silence twice, since new requests
+** would otherwise close every connection too early. From then on it is twice
+** the shortest time that the member has needed to respond. */
+#define CLIENT_PATIENCE_MAX (2 * RAFT_SECOND)
 /* The client avoids a member that stopped responding for about as long as a few
 ** elections take. This time is limited to half of the request's remaining time.
 ** So the request can still try that member again, in case it is the leader. */
@@ -33,6 +40,12 @@ bool client_may_hang_up (const struct client *client, unsigned endpoint);
 ** connection. */
 raft_time client_silence_end (const struct client *client,
                               const struct client_call *request);
+/* These keep the patience of a connection up to date. */
+void client_patience_on_send (struct client *client,
+                              const struct client_call *request);
+void client_patience_on_message (struct client *client, unsigned endpoint);
+void client_patience_on_answer (struct client *client, unsigned endpoint,
+                                const struct client_call *request);
 /* Returns the time at which a sent request reaches its deadline or its
 ** connection has to be checked for silence, whichever is earlier. */
 raft_time client_sent_due (const struct client_call *request);

@@ -13,6 +13,8 @@ local address = require "raft.support.address"
 ---@field failures integer since the last success
 ---@field pause_until number no attempt begins before this time
 ---@field silent_until number until then, other members are preferred
+---@field patience_us number? no shorter silence fails an attempt. It is twice
+--- the latest wait for a first byte, since a tunnel hides the round trip.
 ---@field skipped table<string, number> when each IP address of the host failed
 ---@field reason string? why the last attempt failed
 ---@field named_by raft.plain.Endpoint? the client returns there if its next

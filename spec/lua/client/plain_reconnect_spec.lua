@@ -67,6 +67,24 @@ describe("raft.plain behind a balancer", function()
     end)
   end
 
+  it("learns a round trip that a tunnel hides, and forgets it", function()
+    start(function() return "ok" end)
+    local receive, trip_us = client.sockets.receive, 9e5
+    function client.sockets.receive(sockets, connection, us)
+      time = time + math.min(us, trip_us)
+      if us < trip_us then
+        return nil, "timeout"
+      end
+      return receive(sockets, connection, us)
+    end
+    assert.same({ true, 3 }, { client:query "x" })
+    assert.same({ true, 3 }, { client:query "x" })
+    trip_us = 1000
+    assert.same({ true, 3 }, { client:query "x" })
+    trip_us = 5e5
+    assert.same({ true, 4 }, { client:query "x" })
+  end)
+
   it("keeps a connection that a slow lookup has made too late", function()
     local methods = {}
     start(function(_, method)

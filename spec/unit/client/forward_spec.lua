@@ -117,6 +117,32 @@ describe("client: a leader out of reach", function()
     assert.equal("disconnect 0", did())
   end)
 
+  it("makes the client leave a follower that ignores the check", function()
+    redirect(true)
+    local checked_at, stays = nil, {}
+    for ms = 10, 9000, 10 do
+      runtime.client:advance(10e3)
+      for _, row in ipairs(runtime:did()) do
+        local method = row[1] == "send" and row[3].method
+        if row[1] == "connect" and row[2] == LEADER then
+          runtime.client:disconnected(LEADER)
+        elseif row[1] == "connect" then
+          runtime.client:connected(FOLLOWER)
+        elseif row[1] == "disconnect" and row[2] == FOLLOWER then
+          stays[#stays + 1] = math.floor((ms - checked_at) / 1000)
+        elseif method == "check_read" then
+          checked_at = ms
+        elseif method == "propose" then
+          runtime:refuse(FOLLOWER, row[3].id, "not_leader", REDIRECT)
+        end
+      end
+      if ms == 10 then
+        runtime.client:disconnected(LEADER)
+      end
+    end
+    assert.same({ 1, 2, 4 }, stays) -- in seconds
+  end)
+
   it("delays no call if the follower cannot forward", function()
     forward()
     runtime.client:disconnected(LEADER)

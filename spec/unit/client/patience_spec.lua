@@ -165,6 +165,59 @@ describe("client: timeouts", function()
     assert.equal("disconnect", runtime:did()[1][1])
   end)
 
+  describe("behind a tunnel, which connects at once,", function()
+    local runtime, due, time
+
+    -- Makes a call every 'gap' ms, which the member answers after 'trip' ms.
+    -- Returns the numbers of answered calls and of closed connections.
+    local function call_for(ms, gap, trip)
+      local closed = 0
+      for passed = 0, ms - 10, 10 do
+        if passed % gap == 0 then
+          runtime.client:query(encode "x", "linear", 10e6)
+        end
+        for _, row in ipairs(runtime:did()) do
+          if row[1] == "connect" then
+            runtime.client:connected(0)
+          elseif row[1] == "disconnect" then
+            due, closed = {}, closed + 1
+          else
+            due[#due + 1] = { id = row[3].id, at = time + trip }
+          end
+        end
+        while due[1] and due[1].at <= time do
+          runtime:answer(0, table.remove(due, 1).id, "done")
+        end
+        runtime.client:advance(10e3)
+        time = time + 10
+      end
+      local answered = 0
+      for _, call in ipairs(runtime:completed()) do
+        answered = answered + (call.result and 1 or 0)
+      end
+      return answered, closed
+    end
+
+    before_each(function()
+      runtime, due, time = Runtime.new { addresses = { "a:1" } }, {}, 0
+    end)
+
+    it("gets answers while new calls keep coming", function()
+      assert.is_true(call_for(5000, 20, 800) > 200)
+    end)
+
+    it("learns the round trip for later calls", function()
+      call_for(4000, 4000, 800)
+      assert.same({ 5, 0 }, { call_for(10000, 2000, 800) })
+    end)
+
+    it("forgets it after a quick answer", function()
+      call_for(4000, 4000, 800)
+      call_for(100, 100, 10)
+      assert.same({ 0, 1 }, { call_for(450, 1000, 60000) })
+    end)
+  end)
+
   it("waits longer after each silence, for members without keep-alives",
     function()
       local runtime = Runtime.ready { addresses = { "a:1" } }
