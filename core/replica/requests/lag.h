@@ -17,6 +17,7 @@ struct replica_lag {
   raft_time stored_at;
   raft_index must_apply;    /* the log counts as stalled until then */
   raft_time asked_at;       /* since when the engine owes a read index; or 0 */
+  raft_time leaderless_at;  /* since when no leader is known; 0: one is */
 };
 
 /* Called with the commit index of each AppendEntries of the current leader. */

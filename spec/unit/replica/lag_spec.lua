@@ -112,6 +112,18 @@ describe("replica: a follower", function ()
     assert.equal("ok", read(made, unheard))
   end)
 
+  it("that is cut off refuses the reads whose entries it lacks", function ()
+    local made, leader, late = three { inflight_messages = 1,
+      append_entries = 1 }
+    made:hold_disk(late, true)
+    harness.fill(made, leader, 5)
+    assert.equal("none", read(made, late))
+    harness.cut_off(made, late, true)
+    made:hold_disk(late, false)
+    assert.same({}, outcomes_within(made, 1.5 * SECOND))
+    assert.same({ "not_leader" }, outcomes_within(made, 2 * SECOND))
+  end)
+
   it("whose restore does not end refuses stale reads too", function ()
     local made, leader, away = three { retained_entries = 2 }
     harness.cut_off(made, away, true)

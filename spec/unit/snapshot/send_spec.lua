@@ -186,6 +186,36 @@ describe("replica: the blocks of a snapshot", function ()
     assert.equal(20, made:status(leader).blocks_sent)
   end)
 
+  local function take_another(made, leader)
+    local before = made:status(leader).snapshot
+    harness.client(made, leader):apply "more"
+    made:snapshot(leader)
+    while made:status(leader).snapshot == before do
+      made:run(1e4)
+    end
+  end
+
+  it("still belong to the same snapshot after a newer one", function ()
+    local made, leader, away = sending()
+    local first = made:status(leader).snapshot
+    made:hold_disk(away, true)
+    take_another(made, leader)
+    made:hold_disk(away, false)
+    made:run(5e6)
+    assert.equal(first, made:status(away).base)
+  end)
+
+  it("are not lost if the follower's disk blocks for 10 s", function ()
+    local made, leader, away = sending()
+    local first = made:status(leader).snapshot
+    made:hold_disk(away, true)
+    take_another(made, leader)
+    made:run(10e6)
+    made:hold_disk(away, false)
+    made:run(5e6)
+    assert.equal(first, made:status(away).base)
+  end)
+
   it("are verified if they were read ahead", function ()
     local made, leader, away = lagging(80, 16000)
     made:run(2e6)
