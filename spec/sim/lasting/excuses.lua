@@ -1,0 +1,113 @@
+-- SPDX-License-Identifier: MIT
+--
+-- excuses.lua - every case in which the scenario demands less than usual. A
+-- passed seed says nothing about these cases, so keep each rule narrow.
+
+local faults = require "spec.sim.lasting.faults"
+local ids = require "spec.sim.lasting.ids"
+
+local excuses = {}
+
+local SYNC_STALL_MS = 1000 -- the default of the limit sync_stall
+
+-- ---- known limits of luaraft ----------------------------------------------
+
+--- A witness does not forward. So calls fail if the clients reach neither the
+--- leader nor a healthy server that has a link to it.
+---@param run lasting.Run
+---@return boolean
+function excuses.only_a_witness_could_forward(run)
+  local healthy = run:healthy(run.voters)
+  return run.is_hidden[run.sim:leader()] == true
+    and #healthy == 1 and healthy[1] == run.cluster.witness
+end
+
+--- A leader may answer disk_full before it hands over. So calls would fail each
+--- time that a disk fills, and this fault never flaps.
+---@param fault lasting.Fault
+---@return boolean
+function excuses.fails_calls_when_it_begins(fault)
+  return fault == faults.FULL
+end
+
+--- A member whose syncs take over a second neither takes over as the leader nor
+--- replaces a voter.
+---@param run lasting.Run
+---@param id integer
+---@return boolean
+function excuses.is_too_slow_for_office(run, id)
+  return run.sync_ms[id] >= SYNC_STALL_MS
+end
+
+--- A preferred member leads only while it is clearly below that limit, and a
+--- write can wait for the sync before its own.
+---@param run lasting.Run
+---@return boolean
+function excuses.preferred_is_slow(run)
+  return 2 * run.sync_ms[run.cluster.preferred] >= SYNC_STALL_MS
+end
+
+--- A preferred member that keeps rebooting causes elections. So does any other
+--- flapping member that wins one, and each election can end a request or the
+--- wait for a spare.
+---@param run lasting.Run
+---@return boolean
+function excuses.a_member_flaps(run)
+  return #run.flaps > 0
+end
+
+--- A witness has no machine. So it leads only until a server has caught up, and
+--- replaces no server.
+---@param run lasting.Run
+---@param id integer
+---@return boolean
+function excuses.is_witness(run, id)
+  return id == run.cluster.witness
+end
+
+--- A witness cannot check new code, so an upgrade needs a majority without it.
+---@param run lasting.Run
+---@return boolean
+function excuses.too_few_check_code(run)
+  local servers = ids.without(run:healthy(run.voters), run.cluster.witness)
+  return 2 * #servers <= #run.voters
+end
+
+-- ---- what no cluster could promise ----------------------------------------
+
+--- A faulty member may lead for as long as it serves the clients, but it may be
+--- unable to reach the member that a request concerns.
+---@param run lasting.Run
+---@param leader integer?
+---@return boolean
+function excuses.leader_is_faulty(run, leader)
+  return run.faults[leader] ~= nil
+end
+
+--- A faulty member may cause elections of its own during a transfer, or lack
+--- the link over which the target needs its vote.
+---@param run lasting.Run
+---@return boolean
+function excuses.a_member_is_faulty(run)
+  return next(run.faults) ~= nil
+end
+
+--- The preferred member need not lead if it has no vote, or while a voter is
+--- faulty, since it may then reach no majority.
+---@param run lasting.Run
+---@return boolean
+function excuses.preferred_may_lose(run)
+  return not ids.has(run.voters, run.cluster.preferred)
+    or #run:healthy(run.voters) < #run.voters
+end
+
+--- If the leader gives seats to spares, the target of a transfer can lose its
+--- vote after the operator has chosen it.
+---@param run lasting.Run
+---@param code string? the answer to the request
+---@return boolean
+function excuses.target_lost_its_seat(run, code)
+  return run.cluster.swap_after_us ~= nil and code == "invalid"
+end
+
+return excuses
