@@ -151,8 +151,9 @@ describe("a slice of the search #once", function ()
   in_new_folders()
 
   it("prints a command that repeats a failed seed", function ()
-    local failure = slice_of("scenarios", workshop.write(
-      "return { memory_bytes = 1000 }", dir .. "/bad.lua")).failures[1]
+    local failure = slice_of("scenarios",
+      "spec/fixture/tells_options.lua").failures[1]
+    has(failure.text, "real_clients 1, wide_faults 1")
     local code, text = Cluster.sh(failure.again .. " --no-shrink")
     assert.equal(1, code)
     has(text, "seed 7: " .. failure.text)
@@ -163,10 +164,18 @@ describe("a slice of the search #once", function ()
     assert.same({ "passed", 1 }, { result.verdict, result.passed })
     local sim = require "raft.sim"
     local run = sim.run(sim.mix(sim.profiles.quiet, { seed = 7, heal = "some",
+      real_clients = 1, wide_faults = 1,
       settings = require("raft.sim.settings").NEWEST }))
     assert.equal(1, run.partial_heals)
     has(select(2, Cluster.sh(log:match "begin ([^\n]+)" .. " --json")),
       run.trace_hash)
+  end)
+
+  it("names a command that tells the story of lasting faults", function ()
+    local _, log = slice_of("lasting", "lasting")
+    local story = require("spec.sim.lasting.play").seed(7).story
+    has(select(2, Cluster.sh(log:match "begin ([^\n]+)")),
+      "seed 7: " .. table.concat(story, "\n"))
   end)
 
   local function specs(source, is_split)

@@ -82,6 +82,7 @@ local function all_simulated()
   local list = scenarios()
   table.insert(list, STORM)
   table.insert(list, EDGE)
+  table.insert(list, "lasting")
   for _, name in ipairs(profile_names) do
     table.insert(list, name)
   end
@@ -149,11 +150,12 @@ end
 
 ---@type search.Method[]
 methods.ALL = {
-  simulated("birth", 15, only "birth"),
+  simulated("birth", 12, only "birth"),
   simulated("tiny", 8, only "tiny"),
-  simulated("wide", 9, only "wide"),
+  simulated("wide", 7, only "wide"),
   simulated("sessions", 5, only "sessions"),
-  simulated("profiles", 16, other_profiles),
+  simulated("profiles", 13, other_profiles),
+  simulated("lasting", 8, only "lasting"),
   simulated("scenarios", 6, scenarios, 120),
   simulated("storm", 5, only(STORM), 120),
   simulated("atomic", 4, only(EDGE), 120),

@@ -5,9 +5,10 @@
 --   sweep.lua SECONDS FIRST_SEED LUA BUG SUBJECT...
 --
 -- LUA is the command that starts this interpreter with this build. BUG is a
--- known bug, or empty. A SUBJECT is a scenario file, a profile, or
--- "healed:PROFILE", in which the seed decides whether a minority stays faulty.
--- All subjects get the same time. Most seeds have the newest settings.
+-- known bug, or empty. A SUBJECT is a scenario file of the checkout, a profile,
+-- "lasting" (spec/sim/lasting), or "healed:PROFILE", in which the seed decides
+-- whether a minority stays faulty. All subjects get the same time. Most seeds
+-- have the newest settings, and clients with the options of real ones.
 --
 -- Unlike luaraft sim --time, it goes on after a failure, and names each seed
 -- before it runs, so that a crash or a hang can be repeated.
@@ -26,36 +27,62 @@ local subjects = require "raft.cli.test.sim.subjects"
 local seconds, seed, lua = tonumber(arg[1]), tonumber(arg[2]), arg[3]
 local bug = arg[4]:match ".+"
 
-local OWN_EVERY = 8 -- such seeds keep the settings of their subject
+local OWN_EVERY = 8 -- such seeds keep the settings and options of their subject
+local VARIED = [[return require "scripts.lib.search.varied" (%q, { %s })]]
+local FILE = "build/searched.lua"
 
 local function command_of(words, number)
   return lua .. shell.line(" scripts/luaraft sim %s",
     { words, subjects.flags { bug = bug, settings = number } }).text
 end
 
--- luaraft sim takes the option 'heal' only from a file.
-local HEALED = [[echo 'local sim = require "raft.sim"; return]]
-  .. [[ sim.mix(sim.profiles.%s, { heal = "some" })' > build/healed.lua; ]]
-
-local function open_healed(name, number)
-  local function run(run_seed)
-    return sim.run(sim.mix(sim.profiles[name],
-      { heal = "some", seed = run_seed, bug = bug, settings = number }))
-  end
-  return { run = run,
-    command = HEALED:format(name) .. command_of("build/healed.lua", number) }
+-- The command writes the same file as the one that is loaded here.
+local function open_varied(name, number, more)
+  local source, path = VARIED:format(name, more), os.tmpname()
+  assert(assert(io.open(path, "w")):write(source)):close()
+  local list, problem = subjects.of { files = { path }, bug = bug,
+    settings = number }
+  os.remove(path)
+  return { run = assert(list, problem)[1].run,
+    command = shell.line("echo %s > %s; ", source, FILE).text
+      .. command_of(FILE, number) }
 end
 
--- 'number' overrides the settings of the subject, unless it is nil.
-local function open(name, number)
-  local given = { profile = name, files = {}, bug = bug, settings = number }
-  if name:find "^healed:" then
-    return open_healed(name:match ":(.*)", number)
-  elseif name:find "%.lua$" then
-    given = { files = { name }, bug = bug, settings = number }
+local function open_lasting()
+  local function run(run_seed)
+    local play = require "spec.sim.lasting.play"
+    return { violation = play.seed(run_seed, { bug = bug }).failure }
+  end
+  return { run = run, command = lua .. shell.line(
+    " spec/sim/lasting/main.lua %s", subjects.flags { bug = bug }).text }
+end
+
+-- 'number' overrides the settings of the subject, and 'more' adds options to
+-- it, as fields of a Lua table. Both may be nil.
+local function open(name, number, more)
+  local healed = name:match "^healed:(.*)"
+  if name == "lasting" then
+    return open_lasting()
+  elseif healed then
+    return open_varied(healed, number, 'heal = "some", ' .. (more or ""))
+  elseif more then
+    return open_varied(name, number, more)
+  end
+  local given = { profile = name, files = {}, bug = bug }
+  if name:find "%.lua$" then
+    given = { files = { name }, bug = bug }
   end
   local subject = assert(subjects.of(given))[1]
-  return { run = subject.run, command = command_of(subject.words, number) }
+  return { run = subject.run, command = command_of(subject.words) }
+end
+
+-- The wider faults change the odds of the others, so half of the seeds lack
+-- them.
+local function variant_of(subject)
+  if seed % OWN_EVERY == 0 then
+    return subject.own
+  end
+  return seed % 2 == 0 and subject.newest or subject.widest
 end
 
 local function least_used(list)
@@ -71,11 +98,13 @@ end
 local ends, list = core.now() + seconds * 1e6, {}
 for at = 5, #arg do
   list[#list + 1] = { used_us = 0, own = open(arg[at]),
-    newest = open(arg[at], settings.NEWEST) }
+    newest = open(arg[at], settings.NEWEST, "real_clients = 1"),
+    widest = open(arg[at], settings.NEWEST,
+      "real_clients = 1, wide_faults = 1") }
 end
 repeat
   local subject, began = least_used(list), core.now()
-  local variant = seed % OWN_EVERY == 0 and subject.own or subject.newest
+  local variant = variant_of(subject)
   slice.say("begin", ("%s --seed %d"):format(variant.command, seed))
   local failure = scenario_result.failure(variant.run(seed), seed)
   if failure then
