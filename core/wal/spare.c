@@ -85,6 +85,18 @@ void wal_spare_continue (struct wal *wal, uint64_t size) {
   wal_maker_start (maker);
 }
 
+raft_time wal_spare_deadline (const struct wal *wal) {
+  bool is_waiting = wal->state == WAL_OPEN && !wal->is_making
+                    && (wal->is_full || wal->spare_lacks_memory);
+  return is_waiting ? wal->retry_at : RAFT_TIME_MAX;
+}
+
+void wal_spare_postpone (struct wal *wal) {
+  if (wal_spare_deadline (wal) <= wal_now (wal)) {
+    wal->retry_at = wal_now (wal) + WAL_RETRY_US;
+  }
+}
+
 void wal_spare_set_full (struct wal *wal, bool yes) {
   if (yes) {
     wal->retry_at = wal_now (wal) + WAL_RETRY_US;
