@@ -7,7 +7,9 @@ local Run = require "spec.sim.lasting.run"
 local judge = require "spec.sim.lasting.judge"
 local play = require "spec.sim.lasting.play"
 
-local SEEDS = { 43 }
+-- Between them, these have far and slow members, a witness, a balancer, a large
+-- snapshot, transfers and changes of members.
+local SEEDS = { 7, 19, 43, 71, 109, 122 }
 local PLAIN = 5 -- draws three equal members, without any further feature
 
 describe("while faults last, a healthy majority", function ()
