@@ -29,6 +29,14 @@ paths:
           description: Without Luaraft-Sender, the first request that a /cancel of its key has overtaken is refused.
           schema: {type: integer, enum: [1]}
         - $ref: "#/components/parameters/sender"
+        - name: Luaraft-Cancel
+          in: header
+          description: A JSON list of up to 256 idempotency keys. The member cancels them as /cancel does, and only then starts this request.
+          schema: {type: string}
+        - name: cancel
+          in: query
+          description: The request is refused unless the member gets and understands Luaraft-Cancel.
+          schema: {type: boolean}
         - name: Luaraft-Batch-Bytes
           in: header
           description: In a batch, a stored result that would take the response beyond this size is replaced by the status 303.
@@ -344,6 +352,7 @@ components:
     result:
       description: What the machine returned.
       headers:
+        Luaraft-Queued: {description: "Milliseconds for which the call has waited while the machine served others.", required: false, schema: {type: integer}}
         Luaraft-Leader: {description: "This request's URL at the leader, if a follower has served it.", required: false, schema: {type: string}}
       content:
         application/json:

@@ -20,6 +20,7 @@ struct forward_response {
   struct forward_response *next;
   uint64_t number; /* of the connection */
   struct raft_slice bytes;
+  raft_time queued_us;
 };
 
 uint64_t leader_number (const struct forward_channel *channel,
@@ -65,9 +66,11 @@ void leader_close (struct replica *replica, struct forward_channel *channel) {
 /* ---- responses ---------------------------------------------------------- */
 
 static void put_response (struct forward_channel *channel, uint64_t number,
-                          const uint8_t *data, size_t size) {
+                          const uint8_t *data, size_t size,
+                          raft_time queued_us) {
   forward_put (channel, &(struct wire_record){
     .kind = WIRE_RECORD_RESPONSE, .connection = number & FORWARD_SERIAL_MASK,
+    .time_ms = (uint32_t)(queued_us / RAFT_MILLISECOND),
     .body = { data, size } });
 }
 
@@ -76,7 +79,7 @@ static void put_error (struct replica *replica, struct forward_channel *channel,
   struct raft_buffer *out = replica_message_begin (replica);
   if (wire_rpc_error (out, id, error, NULL, (struct wire_view){ 0 })
       == RAFT_OK) {
-    put_response (channel, number, out->data, out->size);
+    put_response (channel, number, out->data, out->size, 0);
   } else {
     channel->is_broken = true;
   }
@@ -99,7 +102,8 @@ void leader_refill (struct replica *replica, struct forward_channel *channel) {
   const struct forward_response *large;
   while ((large = channel->first_large) != NULL
          && channel_backlog (&channel->stream) < CHANNEL_WINDOW) {
-    put_response (channel, large->number, large->bytes.data, large->bytes.size);
+    put_response (channel, large->number, large->bytes.data, large->bytes.size,
+                  large->queued_us);
     free_large (replica, channel, &channel->first_large);
   }
 }
@@ -133,6 +137,7 @@ static bool may_wait (const struct replica *replica,
 void replica_reply_to_follower (struct replica *replica, uint64_t number,
                                 int status, struct raft_slice bytes) {
   struct forward_channel *channel = leader_channel_of (replica, number);
+  raft_time queued_us = replica_answer_queued_us (replica);
   struct forward_response *large;
   struct wire_rpc rpc;
   raft_assert (channel != NULL && channel->count > 0);
@@ -147,12 +152,12 @@ void replica_reply_to_follower (struct replica *replica, uint64_t number,
   } else if (bytes.size > SMALL_BYTES
              && (large = raft_allocate (replica->memory, sizeof *large))
                   != NULL) {
-    *large = (struct forward_response){ NULL, number, bytes };
+    *large = (struct forward_response){ NULL, number, bytes, queued_us };
     *channel->last_large = large;
     channel->last_large = &large->next;
     channel->large_bytes += bytes.size;
   } else {
-    put_response (channel, number, bytes.data, bytes.size);
+    put_response (channel, number, bytes.data, bytes.size, queued_us);
     raft_slice_release (&bytes);
   }
   if (replica_connection_of (replica, number)->requests == 0) {

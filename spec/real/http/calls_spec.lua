@@ -161,6 +161,31 @@ describe("HTTP", function ()
     end
   end)
 
+  it("cancels the keys that a command or a batch carries", function ()
+    local function carry(url, key, kind, body)
+      return get(url, "-H", ('Luaraft-Cancel: ["%s"]'):format(key), "-H",
+        "Content-Type: application/" .. kind, "-H", "Luaraft-Forward: 1",
+        "--data-binary", body).body
+    end
+    assert.equal('{"result":1}',
+      carry(propose .. "&cancel", "one", "json", '["add","carried",1]'))
+    assert.matches('"result":2', carry(follower .. "/propose?cancel", "two",
+      "x-ndjson", '{"command":["add","carried",1]}\n'))
+    for _, key in ipairs { "one", "two" } do
+      assert.equal("504 unknown", outcome(post(propose, '["get","x"]',
+        "-H", "Idempotency-Key: " .. key, "-H", "Luaraft-Cancellable: 1")))
+    end
+  end)
+
+  it("applies no command whose keys it could not cancel", function ()
+    for _, header in ipairs { "Other: 1", "Luaraft-Cancel: [",
+      "Luaraft-Cancel: [1]" } do
+      assert.equal("400 malformed",
+        outcome(post(propose .. "&cancel", '["set","early",1]', "-H", header)))
+    end
+    assert.equal('{"result":null}', post(propose, '["get","early"]').body)
+  end)
+
   it("applies a deliberate repetition of a cancelled key", function ()
     for i, base in ipairs { leader, follower } do
       assert.equal("200",

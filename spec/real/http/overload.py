@@ -23,7 +23,8 @@ if os.path.isdir(f"{directory}/tls"):
                             f"{directory}/tls/client-spec.key")
 
 
-def send(target: str, body: object = None, key: str = "") -> socket.socket:
+def send(target: str, body: object = None, key: str = "",
+         mark: int = 0) -> socket.socket:
     """Its buffers are small, so that the kernel cannot hold a large answer."""
     stream = socket.socket()
     stream.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
@@ -37,6 +38,8 @@ def send(target: str, body: object = None, key: str = "") -> socket.socket:
              "Content-Type: application/json", f"Content-Length: {len(text)}"]
     if key:
         lines.append(f"Idempotency-Key: {key}")
+    if mark:
+        lines.append(f"Luaraft-Sender: 0123456789abcdef.{mark}")
     stream.sendall("\r\n".join(lines + ["", text]).encode())
     return stream
 
@@ -87,6 +90,21 @@ def give_up(done: threading.Event) -> None:
     while not done.is_set():
         for stream in [command("impatient", "300ms") for _ in range(6)]:
             outcome(stream)
+
+
+def callers_cancel() -> list[str]:
+    """They keep their connections, so only /cancel shows that they are gone."""
+    patient = [command("stop")]
+    with open(f"{directory}/gate", "w"):
+        patient += [command("patient") for _ in range(24)]
+        keys = [f"key{n}" for n in range(20)]
+        kept = [send("/propose?timeout=1min", ["do", "kept"], key, 1)
+                for key in keys]
+        status()
+        time.sleep(0.3)
+        outcome(send("/cancel", keys, mark=2))
+        until(lambda: status()["overloaded"])
+    return sorted({outcome(stream) for stream in kept})
 
 
 def callers_leave() -> dict:
@@ -332,5 +350,6 @@ print(json.dumps({"commands": hold_commands, "queries": hold_queries,
                   "leave": callers_leave, "unread": nobody_reads,
                   "burst": burst, "query_burst": query_burst,
                   "batch": batch_times_out, "late": late_answers,
+                  "cancel": callers_cancel,
                   "huge_batch": lambda: batch([["huge"]] * 16, "1min"),
                   "reverse": read_in_reverse}[story]()))

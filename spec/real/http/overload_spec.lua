@@ -76,6 +76,10 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
       }, play("leave", has_tls, { connections = 64 }))
     end)
 
+    it("learns of an overload from cancelled keys", function ()
+      assert.same({ "504 unknown, overloaded" }, play("cancel", has_tls))
+    end)
+
     it("drops a passed command with abandoned = drop #all", function ()
       assert.same({ stop = 1, patient = 24, later = 1, last = 1 },
         play("passed", has_tls, nil, "held_http", "SPEC_MIB=2000"))

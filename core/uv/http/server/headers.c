@@ -31,7 +31,7 @@ static const struct {
   KNOWN ("Content-Encoding", encoding), KNOWN ("Last-Event-ID", last_event),
   KNOWN ("Luaraft-Cluster", cluster), KNOWN ("Luaraft-Forward", forward),
   KNOWN ("Luaraft-Cancellable", cancellable), KNOWN ("Luaraft-Sender", sender),
-  KNOWN ("Luaraft-Batch-Bytes", batch_bytes)
+  KNOWN ("Luaraft-Batch-Bytes", batch_bytes), KNOWN ("Luaraft-Cancel", cancel)
 };
 
 struct header_survey {
