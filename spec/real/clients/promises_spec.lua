@@ -59,7 +59,7 @@ local MISTAKES = {
     py = { "Idempotency-Key:", "Other:" },
     mjs = { '"Idempotency-Key"', '"Other"' } },
   { "resumes a watch from the wrong place", "watch", "a gap",
-    py = { "self._events[0][", "self._events[-1][" },
+    py = { "self._items[0][", "self._items[-1][" },
     mjs = { "position = event.position", "position = answer.position" } },
   { "counts a lock's time from the answer", "lock", "two holders",
     py = { "deadline = sent +", "deadline = monotonic() +" },

@@ -131,16 +131,17 @@ def failed_forget():
 
 def cancel_at_once():
     def hook(call):
-        paths.append(call.path)
+        carried.append(call.carried)
+        keys.append(call.key)
         if not cancel.is_set():
             cancel.set()
             client.propose(["set", NAME, 2])
 
-    cancel, paths = Cancel(), []
+    cancel, carried, keys = Cancel(), [], []
     client.propose(["set", NAME, 0])
     after_responses(hook)
     client.propose(["set", NAME, 1], cancel=cancel)
-    assert paths[:2] == ["/propose", "/cancel"], paths
+    assert keys[0] in carried[1], carried
 
 
 def answered_first():
@@ -593,6 +594,52 @@ async def lone_failure(_):
     await asyncio.wait([tasks[0], tasks[3]])
     over.set()
     assert tasks[0].exception() and tasks[3].result()
+
+
+def alarm():
+    def on_alarm(*_):
+        raise TimeoutError("the program's own")
+
+    signal.signal(signal.SIGALRM, on_alarm)
+    with client.lock(NAME, ttl=3600):
+        signal.setitimer(signal.ITIMER_REAL, 0.3)
+        try:
+            Client().lock(NAME, wait=5)
+        except TimeoutError as error:
+            assert str(error) == "the program's own"
+
+
+async def closed_threads(other):
+    def count():
+        return len(sys._current_frames())
+
+    before, ends = count(), time.monotonic() + luaraft_client._RECENT / 2
+    await asyncio.gather(*(other.query(["get", NAME]) for _ in range(8)))
+    await other.close()
+    until(lambda: count() <= before)
+    assert time.monotonic() < ends
+
+
+async def long_queue(_):
+    """Each answer is quick, but two calls arrive for each."""
+    def ask(_members, _address, call, *_):
+        turn.acquire()
+        now[0] += 1
+        served.append(int(call.body))
+        return 200, {"result": True}
+
+    now, served, tasks, turn = [0], [], [], threading.Semaphore(0)
+    luaraft_client.monotonic = lambda: now[0]
+    luaraft_client._Members.ask, luaraft_client._POOL_MAX = ask, 1
+    other = AsyncClient()
+    for n in range(30):
+        tasks += [asyncio.create_task(other.query(2 * n + i)) for i in (0, 1)]
+        await asyncio.sleep(0)
+        turn.release()
+        until(lambda: len(served) > n)
+    turn.release(30)
+    assert all(await asyncio.gather(*tasks))
+    assert served[29] > 50, served
 
 
 async def late_task(other):

@@ -20,12 +20,12 @@ async def run(method, arguments, options, cancel):
     try:
         if is_async:
             result = await call(*arguments, **options)
-            if isinstance(result, str):
-                outcome = result
         else:
             if arguments:
                 options["cancel"] = cancel
-            await asyncio.to_thread(call, *arguments, **options)
+            result = await asyncio.to_thread(call, *arguments, **options)
+        if isinstance(result, str):
+            outcome = result
     except Error as error:
         outcome = error.code
         if "SPEC_CLASSES" in os.environ:
