@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: MIT
+//
+// batch.mjs - lets concurrent calls share requests.
+
+import { PROBE_PAUSE, RESULT_MAX, now } from "./constants.mjs";
+import { Stop } from "./stop.mjs";
+import { encode } from "./values.mjs";
+
+/** @typedef {import("./calls.mjs").Call} Call */
+/** @typedef {import("./members.mjs").Members} Members */
+/** @typedef {import("./calls.mjs").Reply} Reply */
+
+// After these statuses, the calls of a batch may succeed alone.
+const NOT_IN_BATCH = [400, 403, 406, 413, 415];
+
+// The status of a command whose result was too large for its batch.
+const LEFT_OUT = 303;
+
+/** One attempt of several like calls, in one request. */
+export class Batch {
+  /** The calls that still wait for it.
+   *  @type {Map<Call, (reply?: Reply) => void>} */
+  calls = new Map();
+  stop = new Stop();
+  timeout = Infinity;
+
+  /** Returns no reply if the call is cancelled, or must be sent alone.
+   *  @param {Call} call @param {number} timeout @param {Stop} stop
+   *  @returns {Promise<Reply | undefined>} */
+  join(call, timeout, stop) {
+    if (this.calls.size > 0) call.onConnected?.(); // it opens no connection
+    this.timeout = Math.min(this.timeout, timeout);
+    return new Promise((settle) => {
+      this.calls.set(call, settle);
+      stop.wake = () => {
+        this.calls.delete(call);
+        if (this.calls.size === 0) this.stop.abort(stop.reason);
+        settle(undefined);
+      };
+    });
+  }
+
+  /** Returns the reply to a failed /cancel, which must go first.
+   *  @param {Members} members @param {string} address */
+  async send(members, address, connect = Infinity) {
+    const [first] = this.calls.keys(), ends = now() + this.timeout;
+    const whole = { ...first, key: undefined };
+    let failure;
+    if (this.calls.size > 1 && members.mustCancelBefore(whole)) {
+      failure = await members.cancel(address, whole, this.timeout, this.stop,
+        connect);
+    }
+    if (this.calls.size > 1 && !failure) {
+      await this.ask(members, address, Math.max(1, ends - now()), connect);
+    }
+    return failure;
+  }
+
+  /** A call may be cancelled while the batch connects, and the leader keeps
+   *  only the latest cancelled keys. It refuses {}. @param {Call} call */
+  lineOf(call) {
+    if (!this.calls.has(call)) return "{}\n";
+    if (!call.key) return `{"query":${call.body}}\n`;
+    // As in a header, half of a surrogate pair becomes U+FFFD.
+    const key = call.isInSeries ? call.key : Buffer.from(call.key).toString();
+    return `{"key":${JSON.stringify(key)},"command":${call.body}}\n`;
+  }
+
+  /** Settles the calls, except those that may succeed alone.
+   *  @param {Members} members @param {string} address @param {number} timeout
+   *  @param {number} connect */
+  async ask(members, address, timeout, connect) {
+    const calls = [...this.calls.keys()], began = now();
+    const earlier = calls.map(({ sent }) => sent);
+    const whole = { ...calls[0], key: undefined, status: 0, largeAt: "",
+      count: calls.length,
+      lines: () => calls.map((call) => this.lineOf(call)).join("") };
+    for (const call of calls) {
+      call.sent ??= began; // from now on, only /cancel can stop it
+      call.sentTo = address;
+    }
+    const reply = await members.ask(address, whole, timeout, 0, this.stop,
+      connect);
+    const isRefused = NOT_IN_BATCH.includes(whole.status);
+    if (isRefused) members.queue(whole).batchesFrom = now() + PROBE_PAUSE;
+    calls.forEach((call, i) => {
+      const own = reply.parts?.[i] ?? reply, settle = this.calls.get(call);
+      if (!settle) return;
+      if (whole.largeAt && call.key
+          && Buffer.byteLength(encode(own.answer)) > RESULT_MAX) {
+        call.largeAt = address;
+      }
+      if (NOT_IN_BATCH.includes(own.status)) {
+        call.sent = earlier[i];
+      } else if (own.status === LEFT_OUT) {
+        call.isApplied = true;
+      } else if (!isRefused) {
+        this.calls.delete(call);
+        settle(own);
+      }
+    });
+  }
+}

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: MIT
+"""A client of a luaraft cluster, over HTTP. See docs/clients/python.md.
+
+It needs Python 3.9 and no package. Times are in seconds. Threads may share a
+client. (luaraft.py is another module: it runs a program in the simulator.)
+"""
+
+from .aio.client import (AsyncClient, AsyncFollow, AsyncHold, AsyncJob,
+                         AsyncLease, AsyncLock, AsyncWatch)
+from .client import Client
+from .errors import Error, Failed, Lost, OutcomeUnknown, PositionLost, Refused
+from .holds import Hold, Job, Lease, Lock
+from .streams import Follow, Watch
+from .threads import Cancel
+
+__version__ = "1.9.0"

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: MIT
+"""Idempotency keys."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import re
+import time
+
+from .calls import _Call
+from .errors import Error, Failed, OutcomeUnknown, Refused
+from .members import _Members
+
+_SERIES_IDLE = 6 * 10**6  # a minute, in the units of a series
+# An earlier call with the same command and key would have met these errors too.
+_LASTING = {"apply_failed", "conflict", "invalid", "malformed",
+            "not_representable", "too_large", "unsupported"}
+_EARLIER = "; an earlier call with this key may have been applied"
+
+
+class _Series:
+    """Makes the attempts of one command, in a with block. At the cluster, each
+    key of a series replaces the one before. So a series goes on to another
+    command only if nobody can need its latest key.
+
+    Clones of a process image share its idle series. So numbers follow the
+    clock, which keeps their keys apart, and an old series is dropped."""
+
+    idle: list[tuple[int, str, int]] = []  # process, stem, latest number
+    first_ticket: str | None = None
+
+    def __init__(self, members: _Members) -> None:
+        self.members, self.pid = members, 0
+        self.latest: _Call | None = None
+        with contextlib.suppress(IndexError):
+            self.pid, self.stem, self.number = self.idle.pop()
+        if (self.pid != os.getpid()
+                or abs(self.clock() - self.number) > _SERIES_IDLE):
+            self.pid, self.number = os.getpid(), 0
+            self.stem = "luaraft-series-" + os.urandom(16).hex()
+
+    def clock(self) -> int:
+        return int(time.time() * 1e5 % 9e14)  # a number has at most 15 digits
+
+    def attempt(self, body: bytes, ticket: str | None = None) -> _Call:
+        self.number = max(self.number + 1, self.clock())
+        key = f"{self.stem}.{self.number}"
+        if ticket:
+            key += f".{ticket}"
+        self.latest = _Call("/propose", body, key)
+        return self.latest
+
+    def __enter__(self) -> _Series:
+        return self
+
+    def __exit__(self, _kind: object, error: object, _trace: object) -> None:
+        if error is None or (isinstance(error, (Refused, Failed))
+                             and error.code != "cancelled"):
+            if self.latest:
+                self.members.forget(self.latest)
+            self.idle.append((self.pid, self.stem, self.number))
+
+
+if hasattr(os, "register_at_fork"):  # a child may get a dead ancestor's id
+    os.register_at_fork(after_in_child=_Series.idle.clear)
+
+
+class _GivenKey:
+    """Makes the same attempts whenever a command is repeated with its key, so
+    they get their first answers. The key of a series says where to begin."""
+
+    def __init__(self, key: str) -> None:
+        if not re.fullmatch(rb"[^\x00-\x1f\x7f]{1,255}", key.encode()):
+            raise ValueError(f"key: expected 1 to 255 bytes of text: {key!r}")
+        found = re.fullmatch(r"luaraft-series-[0-9a-f]{32}\.[0-9]+\.(.+)", key)
+        self.first_ticket = found[1] if found else None
+        self.key, self.number = key, 0
+
+    def attempt(self, body: bytes, _ticket: str | None = None) -> _Call:
+        self.number += 1
+        if self.number == 1:
+            return _Call("/propose", body, self.key)
+        stem = hashlib.sha256(self.key.encode()).hexdigest()
+        return _Call("/propose", body, f"{stem}-{self.number}")
+
+    def __enter__(self) -> _GivenKey:
+        return self
+
+    def __exit__(self, _kind: object, error: object, _trace: object) -> None:
+        if isinstance(error, OutcomeUnknown):
+            error.key = self.key
+        elif isinstance(error, Failed) and error.code not in _LASTING:
+            raise _in_doubt(error, self.key) from None
+
+
+def _in_doubt(error: Error, key: str) -> OutcomeUnknown:
+    """For a call with the caller's own key that has itself applied nothing."""
+    text = error.message + _EARLIER
+    return OutcomeUnknown(error.code, text, error.detail)._with_key(key)
+
+
+def _keys(members: _Members, key: str | None) -> _Series | _GivenKey:
+    return _Series(members) if key is None else _GivenKey(key)

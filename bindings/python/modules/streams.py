@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: MIT
+"""Watches and followed queries."""
+
+from __future__ import annotations
+
+import collections
+from typing import TYPE_CHECKING, Any, Callable, Generic
+
+from .calls import _Call
+from .constants import _PASSING, _POLL, _S, _T
+from .errors import Failed
+from .threads import Cancel
+from .values import _encode
+
+if TYPE_CHECKING:
+    from .client import Client
+
+_POLL_MIN = 1.0  # the shortest such wait of a watch with on_contact
+
+
+class _Stream(Generic[_T]):
+    """Repeats a waiting query through outages, and iterates over the items."""
+
+    def __init__(self, client: Client,
+                 on_contact: Callable[[bool], object] | None) -> None:
+        self._client = client
+        self._on_contact, self._has_contact = on_contact, True
+        self._items: collections.deque[_T] = collections.deque()
+        self._stop = Cancel(client._members.closed)
+
+    def close(self) -> None:
+        """Ends the iteration, also from another thread."""
+        self._stop.set()
+
+    def __iter__(self: _S) -> _S:
+        return self
+
+    def __next__(self) -> _T:
+        while not self._stop.is_set():
+            if self._items:
+                return self._pop()
+            self._accept(self._fetch(self._stop))
+        raise StopIteration
+
+    def _next_call(self) -> _Call:
+        raise NotImplementedError
+
+    def _advance(self, answer: Any) -> None:
+        raise NotImplementedError
+
+    def _pop(self) -> _T:
+        return self._items.popleft()
+
+    def _fetch(self, stop: Cancel) -> Any:
+        """Returns None in an outage. It changes nothing, so that its answer
+        may be dropped."""
+        call, timeout, wait = self._next_call(), self._client.timeout, _POLL
+        if not self._has_contact:
+            wait = 0
+        elif self._on_contact:
+            call.reports_outage = True
+            # A request to a silent member fails only after its wait.
+            wait = max(_POLL_MIN, min(timeout, _POLL))
+        try:
+            return self._client._members.send(call, timeout, stop, wait)
+        except Failed as error:
+            if stop.is_set() or error.code in _PASSING:
+                return None
+            raise
+
+    def _accept(self, answer: Any) -> object:
+        """Returns the result of on_contact, if it calls that."""
+        if self._stop.is_set():
+            return None
+        result = None
+        had_contact, self._has_contact = self._has_contact, answer is not None
+        if self._on_contact and self._has_contact != had_contact:
+            result = self._on_contact(self._has_contact)
+        if answer is not None:
+            self._advance(answer)
+        return result
+
+
+class Watch(_Stream[dict[str, Any]]):
+    """Iterates over {position, index, value} of each event, for one thread.
+
+    A watch that starts after 'position' gets the events that are still to come.
+    """
+
+    def __init__(self, client: Client, topic: str, position: str,
+                 prefix: str | None,
+                 on_contact: Callable[[bool], object] | None) -> None:
+        super().__init__(client, on_contact)
+        self.position, self._topic, self._prefix = position, topic, prefix
+        # Leads from the last event of an answer past the skipped events that
+        # follow it. The topic may drop those before the next question.
+        self._ahead: dict[str, str] = {}
+
+    def _pop(self) -> dict[str, Any]:
+        self.position = self._items[0]["position"]
+        return self._items.popleft()
+
+    def _next_call(self) -> _Call:
+        after = self._ahead.get(self.position, self.position)
+        question = ["events", self._topic, after, self._prefix]
+        return _Call("/query", _encode(question), read="follower")
+
+    def _advance(self, answer: Any) -> None:
+        self._items.extend(answer["events"])
+        if self._items:
+            self._ahead = {self._items[-1]["position"]: answer["position"]}
+        else:
+            self.position = answer["position"]
+
+
+class Follow(_Stream[_T]):
+    """Iterates over the changing answer to a query, for one thread."""
+
+    def __init__(self, client: Client, question: Any,
+                 on_contact: Callable[[bool], object] | None) -> None:
+        super().__init__(client, on_contact)
+        self._body, self._cursor = _encode(question), ""
+
+    def _next_call(self) -> _Call:
+        return _Call("/query", self._body, read="follower", follow=self._cursor)
+
+    def _fetch(self, stop: Cancel) -> Any:
+        try:
+            return super()._fetch(stop)
+        except Failed as error:
+            # A member of 1.1.0 says only in the text what it does not know.
+            if error.code == "malformed" and 'got "follow"' in error.message:
+                raise Failed("unsupported", "the member runs an older luaraft,"
+                             " which cannot follow queries") from None
+            raise
+
+    def _advance(self, answer: Any) -> None:
+        if answer["changed"]:
+            self._items.append(answer.get("answer"))
+        self._cursor = answer["cursor"]
