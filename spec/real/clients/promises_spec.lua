@@ -63,7 +63,7 @@ local MISTAKES = {
     mjs = { "position = event.position", "position = answer.position" } },
   { "counts a lock's time from the answer", "lock", "two holders",
     py = { "deadline = sent +", "deadline = monotonic() +" },
-    mjs = { "Number(call.sent) +", "now() +" } },
+    mjs = { "_ends = Number(call.sent) +", "_ends = now() +" } },
 }
 
 for _, language in ipairs(rig.LANGUAGES) do
