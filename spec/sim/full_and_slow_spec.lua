@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A member whose disk is full retries every second. If a retry takes longer
--- than that, the member must sleep until it ends.
+-- A member must sleep while it waits for its disk, even if a timer is due: that
+-- of the next retry on a full disk, or the one that ends an idle snapshot.
 
 local sim = require "raft.sim"
 
@@ -17,6 +17,30 @@ describe("a member with a full and slow disk", function ()
     simulation:run_for(SECOND)
     simulation:slow(follower, 3 * SECOND)
     simulation:run_for(10 * SECOND)
+    local violation = simulation:result().violation
+    simulation:close()
+    assert.is_nil(violation)
+  end)
+end)
+
+describe("a member whose disk hangs", function ()
+  it("does not spin while a snapshot waits for it", function ()
+    local simulation = sim.new { wide_faults = 1, events_max = 100000,
+      limits = { snapshot_rate = "256KiB", retained_entries = 1 } }
+    simulation:start_all()
+    local leader, client = simulation:await_leader(), simulation:client()
+    local follower = simulation:others(leader)[1]
+    simulation:run_for(SECOND)
+    simulation:slow(follower, 60 * SECOND)
+    for n = 1, 120 do
+      client:wait(client:propose { "set", n .. ("x"):rep(8000), 1 })
+    end
+    simulation:snapshot(leader)
+    simulation:run_for(10 * SECOND)
+    simulation:reset(leader, follower)
+    simulation:run_for(2 * SECOND)
+    simulation:crash(leader)
+    simulation:run_for(15 * SECOND)
     local violation = simulation:result().violation
     simulation:close()
     assert.is_nil(violation)
