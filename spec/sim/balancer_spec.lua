@@ -56,6 +56,23 @@ describe("sim: a client behind a balancer", function ()
     assert.is_true(result.forwarded > 0)
   end)
 
+  it("is served by a learner that is 400 ms away", function ()
+    run({ balancer = true, spares = 1 }, function (cluster)
+      cluster:client(cluster:await_leader()):propose { "set", "x", 0 }
+      cluster:set_members({ 1, 2, 3 }, 4)
+      for id = 1, 3 do
+        cluster:slow_link(id, 4, "200ms")
+        cluster:slow_link(4, id, "200ms")
+      end
+      cluster:cut("clients", { 1, 2, 3 })
+      local client = cluster:client(4, { session = false, timeout = "10s" })
+      for value, pause in ipairs { "1s", "10ms", "2s", "10s" } do
+        cluster:sleep(pause)
+        write_and_read(client, value)
+      end
+    end)
+  end)
+
   -- The balancer gives a client its first connection to the member it names.
   for what, options in pairs {
     ["a witness"] = { witnesses = { 3 }, settings = 6 },
