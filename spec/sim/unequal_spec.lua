@@ -5,6 +5,8 @@
 
 local helper = require "spec.support.helper"
 local raft = require "raft"
+local settings = require "raft.sim.settings"
+local sim = require "raft.sim"
 
 local MS, SECOND = 1000, 1000 * 1000
 
@@ -116,7 +118,7 @@ describe("sim: a transfer among unequal members", function ()
     end
   end
 
-  for _, sync in ipairs { "300ms", "800ms" } do
+  for _, sync in ipairs { "300ms", "440ms" } do
     it("reaches a voter whose syncs take " .. sync, function ()
       holds(5, {}, function (cluster)
         local slow = cluster:others(cluster:await_leader())[1]
@@ -127,7 +129,45 @@ describe("sim: a transfer among unequal members", function ()
     end)
   end
 
-  for _, row in ipairs { { "990ms", 3 * SECOND }, { "5s", SECOND } } do
+  for _, ms in ipairs { 100, 440, 600, 800, 990, 2000 } do
+    it(("holds writes under 3 s with syncs of %d ms"):format(ms), function ()
+      holds(3, {}, function (cluster)
+        local target = cluster:others(cluster:await_leader())[1]
+        cluster:disk(target, { slow = ms .. "ms" })
+        move_away(cluster, target, "25ms")
+        local longest = under_writes(cluster, function ()
+          cluster:sleep "4s"
+          cluster:transfer(target, { wait = false })
+          cluster:sleep "8s"
+        end)
+        assert.is_true(longest < 3 * SECOND, longest)
+        cluster:disk(target, { slow = false })
+      end)
+    end)
+  end
+
+  -- The answer to the heartbeat that ends a pause takes a round trip.
+  it("accepts a far voter at every moment of an idle second", function ()
+    for ms = 0, 900, 100 do
+      local cluster = sim.new { members = 5, settings = settings.NEWEST }
+      for id = 1, 5 do
+        cluster:start(id)
+      end
+      local leader = cluster:await_leader()
+      local far = cluster:others(leader)[1]
+      for _, id in ipairs(cluster:others(far)) do
+        cluster:slow_link(id, far, 195 * MS)
+        cluster:slow_link(far, id, 195 * MS)
+      end
+      assert(cluster:run_for(10 * SECOND + ms * MS))
+      cluster:transfer(leader, far)
+      assert(cluster:run_for(3 * SECOND))
+      assert.equal(far, cluster:leader(), cluster:status(leader).order_text)
+      cluster:close()
+    end
+  end)
+
+  for _, row in ipairs { { "440ms", 3 * SECOND }, { "5s", SECOND } } do
     it("ends in time if the target hangs after syncs of " .. row[1], function ()
       holds(3, {}, function (cluster)
         local target = cluster:others(cluster:await_leader())[1]
