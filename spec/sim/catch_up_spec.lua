@@ -152,6 +152,38 @@ describe("sim: a snapshot in flight", function()
   end)
 end)
 
+describe("sim: a new voter that needs one snapshot after another", function()
+  it("ends the change with the name of the limit #long", function()
+    local cluster = sim.new { members = 3, spares = 1,
+      settings = settings.NEWEST, wide_faults = 1,
+      limits = { snapshot_bytes = 64 * 1024, retained_entries = 1,
+        catch_up = 4000 * MS } }
+    for id = 1, 4 do
+      cluster:start(id)
+    end
+    local leader, client = cluster:await_leader(), cluster:client()
+    local function write(count)
+      for n = 1, count do
+        client:wait(client:propose { "set", n .. ("x"):rep(8000), 1 })
+        assert(cluster:run_for(50 * MS))
+      end
+    end
+    write(120)
+    cluster:slow(4, 500 * MS)
+    cluster:set_members(leader, { 1, 2, 3, 4 })
+    for _ = 1, 200 do
+      if not cluster:status(leader).order_code then
+        write(10)
+      end
+    end
+    local status = cluster:status(leader)
+    cluster:close()
+    assert.equal("timeout", status.order_code, status.order_text)
+    assert.matches("^member 4 does not catch up: .* one snapshot after "
+      .. "another, so raise the limit retained_entries$", status.order_text)
+  end)
+end)
+
 describe("sim: a member whose disk has lied", function()
   -- A crash may also keep the write, or damage the log visibly.
   it("stops when a peer reports a position that it lacks", function()

@@ -9,6 +9,7 @@ local ids = require "spec.sim.lasting.ids"
 local excuses = {}
 
 local SYNC_STALL_MS = 1000 -- the default of the limit sync_stall
+local TRANSFER_SYNC_MAX_MS = 450
 
 -- ---- known limits of luaraft ----------------------------------------------
 
@@ -30,21 +31,30 @@ function excuses.fails_calls_when_it_begins(fault)
   return fault == faults.FULL
 end
 
---- A member whose syncs take over a second neither takes over as the leader nor
---- replaces a voter.
+--- A member whose syncs take over a second replaces no voter.
 ---@param run lasting.Run
 ---@param id integer
 ---@return boolean
-function excuses.is_too_slow_for_office(run, id)
+function excuses.is_too_slow_for_a_seat(run, id)
   return run.sync_ms[id] >= SYNC_STALL_MS
 end
 
---- A preferred member leads only while it is clearly below that limit, and a
---- write can wait for the sync before its own.
+--- Writes wait during a transfer, so it does not wait for a very slow disk.
 ---@param run lasting.Run
+---@param id integer
 ---@return boolean
-function excuses.preferred_is_slow(run)
-  return 2 * run.sync_ms[run.cluster.preferred] >= SYNC_STALL_MS
+function excuses.is_too_slow_to_take_over(run, id)
+  return run.sync_ms[id] > TRANSFER_SYNC_MAX_MS
+end
+
+--- The leader keeps only retained_entries for a member that gets a snapshot. So
+--- a slow member may need one snapshot after another.
+---@param run lasting.Run
+---@param id integer? the new member
+---@param installs integer snapshots that were installed during the request
+---@return boolean
+function excuses.is_outrun_by_compaction(run, id, installs)
+  return id ~= nil and run.sync_ms[id] >= SYNC_STALL_MS and installs >= 3
 end
 
 --- A preferred member that keeps rebooting causes elections. So does any other

@@ -52,7 +52,7 @@ local function is_a_seat_due(run)
   end)
   local ready = ids.filter(run:healthy(run.learners), function (id)
     return not excuses.is_witness(run, id)
-      and not excuses.is_too_slow_for_office(run, id)
+      and not excuses.is_too_slow_for_a_seat(run, id)
   end)
   return #gone > 0 and #ready > 0
 end
@@ -94,7 +94,8 @@ end
 
 local function check_priority(run)
   local preferred = run.cluster.preferred
-  if excuses.preferred_is_slow(run) or excuses.preferred_may_lose(run) then
+  if excuses.is_too_slow_to_take_over(run, preferred)
+     or excuses.preferred_may_lose(run) then
     return
   end
   run:demand(run:wait(run.cluster.grace_us, function ()

@@ -9,7 +9,7 @@ local play = require "spec.sim.lasting.play"
 
 -- Between them, these have far and slow members, a witness, a balancer, a large
 -- snapshot, transfers and changes of members.
-local SEEDS = { 7, 19, 43, 71, 109, 122 }
+local SEEDS = { 7, 19, 23, 43, 71, 109, 122 }
 local PLAIN = 5 -- draws three equal members, without any further feature
 
 describe("while faults last, a healthy majority", function ()

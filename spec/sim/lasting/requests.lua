@@ -18,6 +18,7 @@ local UPGRADE_TIMEOUT_US = 60 * SECOND -- the longest wait of any request
 ---@field send fun(leader: integer)
 ---@field is_done (fun(): boolean)? the effect that must follow the answer "ok"
 ---@field must_not_time_out boolean? a slow member is no reason for a retry
+---@field is_excused (fun(): boolean)? whether a known limit explains a failure
 
 local function await_healthy_leader(run)
   run:wait(run.cluster.grace_us, function ()
@@ -53,6 +54,9 @@ local function ask(run, request)
     if code == "ok" and (not is_done or run:wait(patience_us, is_done)) then
       return true
     end
+    if request.is_excused and request.is_excused() then
+      return false
+    end
     if request.must_not_time_out and code == "timeout" then
       run:demand(excuses.leader_is_faulty(run, leader), request.name, "%s",
         text)
@@ -70,7 +74,7 @@ local function transfer(run)
   local sim, terms = run.sim, run:terms()
   local target = run.pick(ids.filter(run:healthy(run.voters), function (id)
     return id ~= sim:leader() and not excuses.is_witness(run, id)
-      and not excuses.is_too_slow_for_office(run, id)
+      and not excuses.is_too_slow_to_take_over(run, id)
   end))
   if not target then
     return true
@@ -108,8 +112,13 @@ local function set_members(run)
   if new == run.next_spare then
     run.next_spare = new + 1
   end
+  local installed = run.sim:result().snapshots_installed
   return ask(run, { name = "members", answer = "order",
     must_not_time_out = true,
+    is_excused = function ()
+      return excuses.is_outrun_by_compaction(run, new,
+        run.sim:result().snapshots_installed - installed)
+    end,
     send = function (leader)
       run.sim:set_members(leader, voters, learners[1] and learners)
     end })
