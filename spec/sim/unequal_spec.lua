@@ -218,6 +218,16 @@ describe("sim: a preferred member", function ()
     end)
   end)
 
+  it("does not count a takeover that has succeeded", function ()
+    holds(5, { priorities = 1 }, function (cluster)
+      await_lead(cluster, 5, "20s")
+      for _ = 1, 4 do
+        assert(cluster:transfer(2))
+        await_lead(cluster, 5, "8s")
+      end
+    end)
+  end)
+
   it("takes over an idle cluster from far away", function ()
     holds(5, { priorities = 1, limits = { priority_settle_us = 10 * SECOND } },
       function (cluster)
