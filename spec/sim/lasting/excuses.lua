@@ -66,6 +66,16 @@ function excuses.a_member_flaps(run)
   return #run.flaps > 0
 end
 
+--- A faulty preferred member that reaches a majority tries again every 40 s. If
+--- it loses, a third term may pass before a server leads, as when a witness
+--- wins the second.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@return boolean
+function excuses.preferred_has_lost_again(run, terms)
+  return run.faults[run.cluster.preferred] ~= nil and terms <= 3
+end
+
 --- A witness has no machine. So it leads only until a server has caught up, and
 --- replaces no server.
 ---@param run lasting.Run

@@ -41,7 +41,8 @@ local function check_service(run)
   end
   run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run),
     "calls", "%s calls have failed", seen.failed)
-  run:demand(seen.terms <= 2 or excuses.a_member_flaps(run), "terms",
+  run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
+    or excuses.preferred_has_lost_again(run, seen.terms), "terms",
     "%s more terms have begun", seen.terms)
   return seen.committed_before
 end

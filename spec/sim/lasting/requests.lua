@@ -44,9 +44,9 @@ end
 ---@param request lasting.Request
 local function ask(run, request)
   local patience_us, is_done = run.cluster.patience_us, request.is_done
-  local code, text
+  local code, text, leader
   for _ = 1, ATTEMPTS do
-    local leader = await_healthy_leader(run)
+    leader = await_healthy_leader(run)
     if is_done and is_done() then
       return true
     end
@@ -64,6 +64,7 @@ local function ask(run, request)
     run:wait(code == "busy" and patience_us or 2 * SECOND)
   end
   run:demand(excuses.a_member_flaps(run)
+    or excuses.leader_is_faulty(run, leader)
     or excuses.leader_is_faulty(run, run.sim:leader())
     or excuses.target_lost_its_seat(run, code),
     request.name, "the last answer was %s: %s", code, text)
