@@ -47,6 +47,18 @@ function excuses.is_too_slow_to_take_over(run, id)
   return run.sync_ms[id] > TRANSFER_SYNC_MAX_MS
 end
 
+--- The first elections allow only for the fastest majority. So the target of a
+--- transfer can lose if a faulty voter leaves no majority without a slow disk.
+---@param run lasting.Run
+---@return boolean
+function excuses.target_needs_a_slow_vote(run)
+  local healthy = run:healthy(run.voters)
+  local fast = ids.filter(healthy, function (id)
+    return not excuses.is_too_slow_to_take_over(run, id)
+  end)
+  return #healthy < #run.voters and 2 * #fast <= #run.voters
+end
+
 --- The leader keeps only retained_entries for a member that gets a snapshot. So
 --- a slow member may need one snapshot after another.
 ---@param run lasting.Run

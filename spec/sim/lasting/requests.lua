@@ -18,7 +18,7 @@ local UPGRADE_TIMEOUT_US = 60 * SECOND -- the longest wait of any request
 ---@field send fun(leader: integer)
 ---@field is_done (fun(): boolean)? the effect that must follow the answer "ok"
 ---@field must_not_time_out boolean? a slow member is no reason for a retry
----@field is_excused (fun(): boolean)? whether a known limit explains a failure
+---@field is_excused (fun(code: string?): boolean)? a known limit explains it
 
 local function await_healthy_leader(run)
   run:wait(run.cluster.grace_us, function ()
@@ -54,7 +54,7 @@ local function ask(run, request)
     if code == "ok" and (not is_done or run:wait(patience_us, is_done)) then
       return true
     end
-    if request.is_excused and request.is_excused() then
+    if request.is_excused and request.is_excused(code) then
       return false
     end
     if request.must_not_time_out and code == "timeout" then
@@ -83,7 +83,10 @@ local function transfer(run)
   run:say("transfer from %s to %s", sim:leader(), target)
   ask(run, { name = "transfer", answer = "order",
     send = function (leader) sim:transfer(leader, target) end,
-    is_done = function () return sim:leader() == target end })
+    is_done = function () return sim:leader() == target end,
+    is_excused = function (code)
+      return code == "ok" and excuses.target_needs_a_slow_vote(run)
+    end })
   terms = run:terms() - terms
   run:demand(terms <= ATTEMPTS or excuses.a_member_is_faulty(run),
     "transfer_terms", "a transfer took %s terms", terms)
