@@ -23,6 +23,19 @@ function excuses.only_a_witness_could_forward(run)
     and #healthy == 1 and healthy[1] == run.cluster.witness
 end
 
+--- With priorities and without slow_margin, a slow leader stays. So calls fail
+--- if its machine keeps hanging for less than apply_stall.
+---@param run lasting.Run
+---@return boolean
+function excuses.slow_leader_stays(run)
+  for _, flap in ipairs(run.flaps) do
+    if flap.id == run.sim:leader() and flap.fault == faults.HUNG_MACHINE then
+      return run.cluster.preferred ~= nil
+    end
+  end
+  return false
+end
+
 --- A leader may answer disk_full before it hands over. So calls would fail each
 --- time that a disk fills, and this fault never flaps.
 ---@param fault lasting.Fault

@@ -52,6 +52,11 @@ faults.GONE = { name = "is cut off from members and clients",
   end }
 
 ---@type lasting.Fault
+faults.HUNG_MACHINE = { name = "has a hung machine",
+  begin = function (run, id) run.sim:stall(id, "on") end,
+  undo = function (run, id) run.sim:stall(id) end }
+
+---@type lasting.Fault
 faults.FULL = { name = "has a full disk",
   begin = function (run, id) run.sim:fill(id, 0) end,
   undo = function (run, id) run.sim:fill(id) end }
@@ -65,9 +70,7 @@ faults.ALL = {
   { name = "is cut off from the members",
     begin = function (run, id) run.sim:partition(id, others(run, id)) end,
     undo = function (run, id) run.sim:join(id, others(run, id)) end },
-  { name = "has a hung machine",
-    begin = function (run, id) run.sim:stall(id, "on") end,
-    undo = function (run, id) run.sim:stall(id) end },
+  faults.HUNG_MACHINE,
   { name = "has a hung disk",
     begin = function (run, id) run.sim:slow(id, 20 * SECOND) end },
   faults.FULL,

@@ -39,7 +39,8 @@ local function check_service(run)
     run:wait(run.cluster.grace_us - seen.us)
     seen = watch(run)
   end
-  run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run),
+  run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run)
+    or excuses.slow_leader_stays(run),
     "calls", "%s calls have failed", seen.failed)
   run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
     or excuses.preferred_has_lost_again(run, seen.terms), "terms",
