@@ -9,6 +9,7 @@ local ids = require "spec.sim.lasting.ids"
 local excuses = {}
 
 local SYNC_STALL_MS = 1000 -- the default of the limit sync_stall
+local TRANSFER_SYNC_MAX_MS = 450
 
 -- ---- known limits of luaraft ----------------------------------------------
 
@@ -22,6 +23,19 @@ function excuses.only_a_witness_could_forward(run)
     and #healthy == 1 and healthy[1] == run.cluster.witness
 end
 
+--- With priorities and without slow_margin, a slow leader stays. So calls fail
+--- if its machine keeps hanging for less than apply_stall.
+---@param run lasting.Run
+---@return boolean
+function excuses.slow_leader_stays(run)
+  for _, flap in ipairs(run.flaps) do
+    if flap.id == run.sim:leader() and flap.fault == faults.HUNG_MACHINE then
+      return run.cluster.preferred ~= nil
+    end
+  end
+  return false
+end
+
 --- A leader may answer disk_full before it hands over. So calls would fail each
 --- time that a disk fills, and this fault never flaps.
 ---@param fault lasting.Fault
@@ -30,21 +44,42 @@ function excuses.fails_calls_when_it_begins(fault)
   return fault == faults.FULL
 end
 
---- A member whose syncs take over a second neither takes over as the leader nor
---- replaces a voter.
+--- A member whose syncs take over a second replaces no voter.
 ---@param run lasting.Run
 ---@param id integer
 ---@return boolean
-function excuses.is_too_slow_for_office(run, id)
+function excuses.is_too_slow_for_a_seat(run, id)
   return run.sync_ms[id] >= SYNC_STALL_MS
 end
 
---- A preferred member leads only while it is clearly below that limit, and a
---- write can wait for the sync before its own.
+--- Writes wait during a transfer, so it does not wait for a very slow disk.
+---@param run lasting.Run
+---@param id integer
+---@return boolean
+function excuses.is_too_slow_to_take_over(run, id)
+  return run.sync_ms[id] > TRANSFER_SYNC_MAX_MS
+end
+
+--- The first elections allow only for the fastest majority. So the target of a
+--- transfer can lose if a faulty voter leaves no majority without a slow disk.
 ---@param run lasting.Run
 ---@return boolean
-function excuses.preferred_is_slow(run)
-  return 2 * run.sync_ms[run.cluster.preferred] >= SYNC_STALL_MS
+function excuses.target_needs_a_slow_vote(run)
+  local healthy = run:healthy(run.voters)
+  local fast = ids.filter(healthy, function (id)
+    return not excuses.is_too_slow_to_take_over(run, id)
+  end)
+  return #healthy < #run.voters and 2 * #fast <= #run.voters
+end
+
+--- The leader keeps only retained_entries for a member that gets a snapshot. So
+--- a slow member may need one snapshot after another.
+---@param run lasting.Run
+---@param id integer? the new member
+---@param installs integer snapshots that were installed during the request
+---@return boolean
+function excuses.is_outrun_by_compaction(run, id, installs)
+  return id ~= nil and run.sync_ms[id] >= SYNC_STALL_MS and installs >= 3
 end
 
 --- A preferred member that keeps rebooting causes elections. So does any other
@@ -54,6 +89,16 @@ end
 ---@return boolean
 function excuses.a_member_flaps(run)
   return #run.flaps > 0
+end
+
+--- A faulty preferred member that reaches a majority tries again every 40 s. If
+--- it loses, a third term may pass before a server leads, as when a witness
+--- wins the second.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@return boolean
+function excuses.preferred_has_lost_again(run, terms)
+  return run.faults[run.cluster.preferred] ~= nil and terms <= 3
 end
 
 --- A witness has no machine. So it leads only until a server has caught up, and

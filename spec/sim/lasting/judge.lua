@@ -39,9 +39,11 @@ local function check_service(run)
     run:wait(run.cluster.grace_us - seen.us)
     seen = watch(run)
   end
-  run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run),
+  run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run)
+    or excuses.slow_leader_stays(run),
     "calls", "%s calls have failed", seen.failed)
-  run:demand(seen.terms <= 2 or excuses.a_member_flaps(run), "terms",
+  run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
+    or excuses.preferred_has_lost_again(run, seen.terms), "terms",
     "%s more terms have begun", seen.terms)
   return seen.committed_before
 end
@@ -52,7 +54,7 @@ local function is_a_seat_due(run)
   end)
   local ready = ids.filter(run:healthy(run.learners), function (id)
     return not excuses.is_witness(run, id)
-      and not excuses.is_too_slow_for_office(run, id)
+      and not excuses.is_too_slow_for_a_seat(run, id)
   end)
   return #gone > 0 and #ready > 0
 end
@@ -94,7 +96,8 @@ end
 
 local function check_priority(run)
   local preferred = run.cluster.preferred
-  if excuses.preferred_is_slow(run) or excuses.preferred_may_lose(run) then
+  if excuses.is_too_slow_to_take_over(run, preferred)
+     or excuses.preferred_may_lose(run) then
     return
   end
   run:demand(run:wait(run.cluster.grace_us, function ()

@@ -18,6 +18,7 @@ local UPGRADE_TIMEOUT_US = 60 * SECOND -- the longest wait of any request
 ---@field send fun(leader: integer)
 ---@field is_done (fun(): boolean)? the effect that must follow the answer "ok"
 ---@field must_not_time_out boolean? a slow member is no reason for a retry
+---@field is_excused (fun(code: string?): boolean)? a known limit explains it
 
 local function await_healthy_leader(run)
   run:wait(run.cluster.grace_us, function ()
@@ -43,15 +44,18 @@ end
 ---@param request lasting.Request
 local function ask(run, request)
   local patience_us, is_done = run.cluster.patience_us, request.is_done
-  local code, text
+  local code, text, leader
   for _ = 1, ATTEMPTS do
-    local leader = await_healthy_leader(run)
+    leader = await_healthy_leader(run)
     if is_done and is_done() then
       return true
     end
     code, text = attempt(run, request, leader)
     if code == "ok" and (not is_done or run:wait(patience_us, is_done)) then
       return true
+    end
+    if request.is_excused and request.is_excused(code) then
+      return false
     end
     if request.must_not_time_out and code == "timeout" then
       run:demand(excuses.leader_is_faulty(run, leader), request.name, "%s",
@@ -60,6 +64,7 @@ local function ask(run, request)
     run:wait(code == "busy" and patience_us or 2 * SECOND)
   end
   run:demand(excuses.a_member_flaps(run)
+    or excuses.leader_is_faulty(run, leader)
     or excuses.leader_is_faulty(run, run.sim:leader())
     or excuses.target_lost_its_seat(run, code),
     request.name, "the last answer was %s: %s", code, text)
@@ -70,7 +75,7 @@ local function transfer(run)
   local sim, terms = run.sim, run:terms()
   local target = run.pick(ids.filter(run:healthy(run.voters), function (id)
     return id ~= sim:leader() and not excuses.is_witness(run, id)
-      and not excuses.is_too_slow_for_office(run, id)
+      and not excuses.is_too_slow_to_take_over(run, id)
   end))
   if not target then
     return true
@@ -78,7 +83,10 @@ local function transfer(run)
   run:say("transfer from %s to %s", sim:leader(), target)
   ask(run, { name = "transfer", answer = "order",
     send = function (leader) sim:transfer(leader, target) end,
-    is_done = function () return sim:leader() == target end })
+    is_done = function () return sim:leader() == target end,
+    is_excused = function (code)
+      return code == "ok" and excuses.target_needs_a_slow_vote(run)
+    end })
   terms = run:terms() - terms
   run:demand(terms <= ATTEMPTS or excuses.a_member_is_faulty(run),
     "transfer_terms", "a transfer took %s terms", terms)
@@ -108,8 +116,13 @@ local function set_members(run)
   if new == run.next_spare then
     run.next_spare = new + 1
   end
+  local installed = run.sim:result().snapshots_installed
   return ask(run, { name = "members", answer = "order",
     must_not_time_out = true,
+    is_excused = function ()
+      return excuses.is_outrun_by_compaction(run, new,
+        run.sim:result().snapshots_installed - installed)
+    end,
     send = function (leader)
       run.sim:set_members(leader, voters, learners[1] and learners)
     end })
