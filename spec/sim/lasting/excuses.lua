@@ -155,4 +155,13 @@ function excuses.target_lost_its_seat(run, code)
   return run.cluster.swap_after_us ~= nil and code == "invalid"
 end
 
+--- A leader cannot tell a cut link from a member that is gone, so it may give
+--- that member's seat to a spare.
+---@param run lasting.Run
+---@param id integer
+---@return boolean
+function excuses.may_be_replaced(run, id)
+  return run.cluster.swap_after_us ~= nil and next(run.cuts[id] or {}) ~= nil
+end
+
 return excuses

@@ -78,6 +78,7 @@ local function check_catch_up(run, id, goal)
   local has_ended = run:wait(run.cluster.grace_us, function ()
     status = run.sim:status(id)
     return (status.applied or 0) >= goal or not run:is_healthy(id)
+      or status.code == "removed" and excuses.may_be_replaced(run, id)
   end)
   run:demand(has_ended, "catch_up", "%s is %s, and has %s of %s entries", id,
     status.code or status.state, status.applied, goal)
