@@ -189,7 +189,7 @@ add(6, "log_survives_restart", "known_term 1",
 
 add(7, "apply_once", "retries 2", "repeated commands are applied again",
   "if not last or entry.sequence > last.sequence then", "if true then")
-add(7, "read_latest", "retries 14", "the leader reads its own state",
+add(7, "read_latest", "stale_read 1", "the leader reads its own state",
   "  append({ term = state.term, command",
   "  if request.is_query then\n"
     .. "    return node:reply(request, execute(request.command))\n  end\n"

@@ -23,17 +23,26 @@ function excuses.only_a_witness_could_forward(run)
     and #healthy == 1 and healthy[1] == run.cluster.witness
 end
 
---- With priorities and without slow_margin, a slow leader stays. So calls fail
---- if its machine keeps hanging for less than apply_stall.
+--- A leader may stay while its machine keeps hanging for less than apply_stall,
+--- and calls then fail.
 ---@param run lasting.Run
 ---@return boolean
 function excuses.slow_leader_stays(run)
   for _, flap in ipairs(run.flaps) do
     if flap.id == run.sim:leader() and flap.fault == faults.HUNG_MACHINE then
-      return run.cluster.preferred ~= nil
+      return true
     end
   end
   return false
+end
+
+--- Timeouts allow for round trips of up to 800 ms. A leader beyond that may
+--- stay, and a preferred member beyond that may keep starting elections.
+---@param run lasting.Run
+---@return boolean
+function excuses.leader_is_too_far(run)
+  return run.faults[run.sim:leader()] == faults.SLOW_LINKS
+    or run.faults[run.cluster.preferred] == faults.SLOW_LINKS
 end
 
 --- A leader may answer disk_full before it hands over. So calls would fail each

@@ -52,6 +52,15 @@ faults.GONE = { name = "is cut off from members and clients",
   end }
 
 ---@type lasting.Fault
+faults.SLOW_LINKS = { name = "has very slow links",
+  begin = function (run, id)
+    for _, other in ipairs(others(run, id)) do
+      run.sim:slow_link(id, other, run.pick(1500) * MS)
+      run.sim:slow_link(other, id, run.pick(1500) * MS)
+    end
+  end }
+
+---@type lasting.Fault
 faults.HUNG_MACHINE = { name = "has a hung machine",
   begin = function (run, id) run.sim:stall(id, "on") end,
   undo = function (run, id) run.sim:stall(id) end }
@@ -86,13 +95,7 @@ faults.ALL = {
       cut(run, id, 30, "out")
       cut(run, id, 30, "in")
     end },
-  { name = "has very slow links",
-    begin = function (run, id)
-      for _, other in ipairs(others(run, id)) do
-        run.sim:slow_link(id, other, run.pick(1500) * MS)
-        run.sim:slow_link(other, id, run.pick(1500) * MS)
-      end
-    end },
+  faults.SLOW_LINKS,
   { name = "is cut off from the clients of a balancer",
     begin = function (run, id)
       if run.cluster.balancer > 0 then

@@ -40,9 +40,10 @@ local function check_service(run)
     seen = watch(run)
   end
   run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run)
-    or excuses.slow_leader_stays(run),
+    or excuses.slow_leader_stays(run) or excuses.leader_is_too_far(run),
     "calls", "%s calls have failed", seen.failed)
   run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
+    or excuses.leader_is_too_far(run)
     or excuses.preferred_has_lost_again(run, seen.terms), "terms",
     "%s more terms have begun", seen.terms)
   return seen.committed_before

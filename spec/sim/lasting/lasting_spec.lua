@@ -8,8 +8,9 @@ local judge = require "spec.sim.lasting.judge"
 local play = require "spec.sim.lasting.play"
 
 -- Between them, these have far and slow members, a witness, a balancer, a large
--- snapshot, transfers and changes of members.
-local SEEDS = { 7, 19, 23, 43, 71, 109, 122 }
+-- snapshot, transfers and changes of members. In the last, an election in a
+-- joint configuration needs the slow vote of an outgoing voter.
+local SEEDS = { 7, 19, 23, 43, 71, 109, 122, 201751 }
 local PLAIN = 5 -- draws three equal members, without any further feature
 
 describe("while faults last, a healthy majority", function ()
