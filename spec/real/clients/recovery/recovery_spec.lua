@@ -17,10 +17,7 @@ local DRIVERS = {
   { "asyncio with batches", PYTHON .. " batch" },
   { "JavaScript", JAVASCRIPT },
   { "JavaScript with batches", JAVASCRIPT .. " batch" },
-  -- These seeds have queries whose round trip is longer than the silence after
-  -- which raft.plain gives up a connection.
-  { "raft.plain", "scripts/lua" .. HERE .. "recovery/plain.lua",
-    failing = { [9] = true, [12] = true } },
+  { "raft.plain", "scripts/lua" .. HERE .. "recovery/plain.lua" },
 }
 
 local MACHINE = [[
@@ -49,8 +46,7 @@ describe("after a hiccup #once", function ()
   for _, driver in ipairs(DRIVERS) do
     for seed = 1, 12 do
       local tag = seed <= 2 and "#full" or "#search"
-      local add = driver.failing and driver.failing[seed] and pending or it
-      add(("%s recovers with seed %d %s"):format(driver[1], seed, tag),
+      it(("%s recovers with seed %d %s"):format(driver[1], seed, tag),
         function ()
           check(driver[2], seed)
         end)
