@@ -45,7 +45,8 @@ export class Exchange {
    *  dropped the call.
    *  @param {Members} members @param {string} address @param {Call} call
    *  @param {number} timeout @param {number} wait */
-  constructor(members, address, call, timeout, wait) {
+  constructor(members, address, call, timeout, wait,
+    carried = members.toCarry(call)) {
     this.members = members;
     this.address = address;
     this.call = call;
@@ -61,7 +62,7 @@ export class Exchange {
     let path = `${call.path}?timeout=${duration(timeout - grace)}`;
     if (call.parameters) path += call.parameters;
     if (wait > 0) path += `&wait=${duration(wait)}`;
-    this.carried = members.toCarry(call);
+    this.carried = carried;
     if (this.carried) path += "&cancel";
     this.request = http.request({ host: this.pool.host, port: this.pool.port,
       path, method: call.body ? "POST" : "GET", agent: this.pool,
@@ -249,6 +250,7 @@ export class Exchange {
     if (this.isOver || this.isLingering) return;
     const { queue } = this;
     if (queue && stop.aborted) this.maybeLeaveSilent(queue);
+    if (Number.isNaN(this.sent)) this.pool.onGivenUp(now() - this.began);
     this.report(new Error("no answer"), stop, true);
     if (this.mayLinger(stop)) this.linger(stop.aborted);
     else this.close();

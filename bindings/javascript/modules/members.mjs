@@ -147,7 +147,30 @@ export class Members {
    *  @param {string} address @param {Call} call @param {number} timeout
    *  @param {number} wait @param {Stop} stop @returns {Promise<Reply>} */
   ask(address, call, timeout, wait, stop, connect = Infinity) {
+    if (call.timeout && this.pool(address).delay(now()) > 0) {
+      return this.askInTurn(address, call, timeout, wait, stop, connect);
+    }
     return new Exchange(this, address, call, timeout, wait).run(stop, connect);
+  }
+
+  /** The keys are chosen first, since the command has not waited for /cancel.
+   *  @type {Members["ask"]} */
+  async askInTurn(address, call, timeout, wait, stop, connect = Infinity) {
+    const pool = this.pool(address), began = now();
+    const carried = this.toCarry(call);
+    const left = () => began + Math.min(timeout, connect) - now();
+    pool.waiting.add(stop);
+    while (pool.delay(began) > 0 && left() > 0 && !stop.aborted) {
+      await stop.pause(Math.min(pool.delay(began), left()));
+    }
+    pool.waiting.delete(stop);
+    if (left() > 0 && !stop.aborted) {
+      return new Exchange(this, address, call, began + timeout - now(), wait,
+        carried).run(stop, connect);
+    }
+    call.onConnected?.(); // it has given up
+    return { status: 503, isSilent: true,
+      answer: { error: "unreachable", message: "no answer" } };
   }
 
   /** Notes a command that ends without an outcome. The timer is for a caller

@@ -7,6 +7,9 @@ import http from "node:http";
 import net from "node:net";
 import { setImmediate } from "node:timers"; // a test may fake the global one
 import tls from "node:tls";
+import { BATCH_PAUSE, now } from "./constants.mjs";
+
+/** @typedef {import("./stop.mjs").Stop} Stop */
 
 /** The look-ups under way, by host. Each takes one of Node.js's few threads.
  *  @type {Map<string, Promise<{address: string, family: number}[]>>} */
@@ -45,6 +48,14 @@ export class Pool extends http.Agent {
     this.nextName = this.name;
     /** @type {Map<string, string>} "ok" or a code, by the name that was sent */
     this.handshakes = new Map();
+    /** @type {Set<net.Socket>} those whose handshake is in progress */
+    this.opening = new Set();
+    /** How long a call has waited before it gave up during a handshake. */
+    this.patience = 0;
+    this.limitedUntil = 0;
+    /** @type {Set<Stop>} of the calls that wait for their turn to connect */
+    this.waiting = new Set();
+    this.on("free", () => this.wake());
   }
 
   /** @returns {net.Socket} with the 'ip' that it tries, or has reached */
@@ -73,7 +84,37 @@ export class Pool extends http.Agent {
       socket.ip = socket.remoteAddress;
       socket.sentName = to.servername;
     }).once("secureConnect", () => this.handshakes.set(to.servername, "ok"));
+    if (this.secure) {
+      const end = () => this.opening.delete(socket) && this.wake();
+      this.opening.add(socket.once("secureConnect", end).once("close", end));
+    }
     return socket.setNoDelay();
+  }
+
+  /** A member that drowns in handshakes cannot say so, and its idle machine
+   *  reports no queue. So after a call has given up during a handshake, calls
+   *  take turns to connect, and may find a free connection meanwhile. A call
+   *  that has waited twice as long as that one has the time for a handshake.
+   *  @param {number} waited */
+  onGivenUp(waited) {
+    if (waited < this.patience && now() < this.limitedUntil) return;
+    this.patience = waited;
+    this.limitedUntil = now() + BATCH_PAUSE;
+  }
+
+  /** Returns for how much longer a call may have to wait for its turn.
+   *  @param {number} since */
+  delay(since) {
+    if (this.opening.size === 0
+        || Object.values(this.freeSockets).some((idle) => idle?.length)) {
+      return 0;
+    }
+    return Math.min(this.limitedUntil, since + 2 * this.patience) - now();
+  }
+
+  /** The newest goes first, because the oldest is about to be given up. */
+  wake() {
+    for (const stop of [...this.waiting].reverse()) stop.wake();
   }
 
   /** Returns the code to report: "denied" only with and without the name.
