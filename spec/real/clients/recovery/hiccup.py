@@ -28,7 +28,10 @@ plan = types.SimpleNamespace(
     hasty=chance.choice([0, 0.3]),  # the share of calls that must be too late
     method=chance.choice(["propose", "query"]),
     rate=chance.choice([0, 30, 50]) * has_threads)  # 0: one after the other
-deadline = plan.round_trip * (1 + plan.jitter) * plan.slack + 0.03
+slowest = plan.round_trip * (1 + plan.jitter)
+# An AsyncClient runs 32 calls at once, so more would be late without a hiccup.
+plan.rate = min(plan.rate, int(30 / slowest))
+deadline = slowest * plan.slack + 0.03
 needed = max(6, plan.rate)
 
 
