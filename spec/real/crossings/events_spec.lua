@@ -329,7 +329,7 @@ describe("a restored cluster #once", function ()
       earlier = later
     end
     cluster:start(3)
-    assert.equal(1296, select(2, cluster:ready()).features_agreed)
+    assert.equal(34064, select(2, cluster:ready()).features_agreed)
   end)
 
   it("reuses no session if it restarts before its first one", function ()

@@ -117,8 +117,7 @@ local list = {
     add_with_key(1), add(2), "backup", add(3), "restore", get(2),
     add_with_key(1), add(3), get(3) },
   { "sends a command first after a restore", to = { "single" },
-    add(1), "backup", "restore", add(2, { C = { "session_expired",
-      "it writes to its old connection first, so that attempt is in doubt" } }),
+    add(1), "backup", "restore", add(2),
     { propose = { "add", "$own again", 1 }, gives = 1 } },
 
   -- ---- followed queries ----
