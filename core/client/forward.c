@@ -79,9 +79,22 @@ void client_forward_maybe_check (struct client *client) {
   }
 }
 
+/* Each connection gets one check before the client leaves it. Otherwise a far
+** member that could forward might always be left at its first redirect. */
+static bool is_first_check_due (const struct client *client,
+                                unsigned endpoint) {
+  const struct client_endpoint *at = &client->endpoints[endpoint];
+  return client->options.leaves_early && client->forward.follower == endpoint
+         && at->checked_at < at->dialled_at
+         && client_forward_deadline (client) <= client->now;
+}
+
 bool client_forward_awaits_check (const struct client *client,
                                   unsigned endpoint) {
   const struct client_endpoint *at = &client->endpoints[endpoint];
+  if (is_first_check_due (client, endpoint)) {
+    return true;
+  }
   return at->checked != RAFT_ID_NONE
          && client->now < at->checked_at + at->check_us + 2 * at->connect_us;
 }

@@ -33,7 +33,8 @@ void client_forward_on_redirect (struct client *client, unsigned follower,
 /* Returns when client_forward_maybe_check must be called, or RAFT_TIME_MAX. */
 raft_time client_forward_deadline (const struct client *client);
 void client_forward_maybe_check (struct client *client);
-/* Returns whether a check is pending at this endpoint, and not yet overdue. */
+/* Returns whether the first check on this endpoint's connection is about to be
+** sent, or any check is pending there and not yet overdue. */
 bool client_forward_awaits_check (const struct client *client,
                                   unsigned endpoint);
 void client_forward_on_check (struct client *client, unsigned endpoint,
