@@ -110,6 +110,18 @@ function excuses.preferred_has_lost_again(run, terms)
   return run.faults[run.cluster.preferred] ~= nil and terms <= 3
 end
 
+--- A preferred member with a very slow disk hands over when one sync waits for
+--- another. The transfer back may end before its election, which it then loses,
+--- so that a third term is needed.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@return boolean
+function excuses.preferred_has_stalled(run, terms)
+  local preferred = run.cluster.preferred
+  return preferred ~= nil and 2 * run.sync_ms[preferred] >= SYNC_STALL_MS
+    and terms <= 3
+end
+
 --- A witness has no machine. So it leads only until a server has caught up, and
 --- replaces no server.
 ---@param run lasting.Run

@@ -44,7 +44,8 @@ local function check_service(run)
     "calls", "%s calls have failed", seen.failed)
   run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
     or excuses.leader_is_too_far(run)
-    or excuses.preferred_has_lost_again(run, seen.terms), "terms",
+    or excuses.preferred_has_lost_again(run, seen.terms)
+    or excuses.preferred_has_stalled(run, seen.terms), "terms",
     "%s more terms have begun", seen.terms)
   return seen.committed_before
 end
