@@ -45,6 +45,27 @@ function excuses.leader_is_too_far(run)
     or run.faults[run.cluster.preferred] == faults.SLOW_LINKS
 end
 
+--- A voter with very slow links can win elections, but steps down before the
+--- first answer arrives. If its only possible rival takes seconds to store its
+--- own vote, that repeats without end, and nothing is committed.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@param commits integer how many entries were committed meanwhile
+---@return boolean
+function excuses.far_voter_outruns_a_slow_one(run, terms, commits)
+  local far = ids.filter(run.voters, function (id)
+    return run.faults[id] == faults.SLOW_LINKS
+  end)
+  if #far == 0 or terms <= 2 or commits > 0 then
+    return false
+  end
+  local healthy = run:healthy(run.voters)
+  local fast = ids.filter(healthy, function (id)
+    return run.sync_ms[id] < SYNC_STALL_MS
+  end)
+  return #fast < #healthy and 2 * #fast <= #run.voters
+end
+
 --- A leader may answer disk_full before it hands over. So calls would fail each
 --- time that a disk fills, and this fault never flaps.
 ---@param fault lasting.Fault

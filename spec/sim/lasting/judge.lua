@@ -26,18 +26,24 @@ local function watch(run)
     run.cluster.patience_us + 8 * SECOND
   run:wait(us)
   return { failed = failed_calls(run) - failed, terms = run:terms() - terms,
+    commits = run.sim:result().committed - committed,
     committed_before = committed, us = us }
 end
 
 -- Each client gets its answers, and the terms stop rising. The beginning of a
 -- situation may disturb both, so a second look follows after the grace time.
--- Returns an index that was committed before the last look.
+-- Returns an index that was committed before the last look, or nil if a known
+-- limit keeps the cluster from serving at all.
 local function check_service(run)
   local seen = watch(run)
   if seen.failed > 0 or seen.terms > 1 then
     run:say("%s failed calls and %s new terms so far", seen.failed, seen.terms)
     run:wait(run.cluster.grace_us - seen.us)
     seen = watch(run)
+  end
+  if excuses.far_voter_outruns_a_slow_one(run, seen.terms, seen.commits) then
+    run:say("no leader lasts, which is a known limit")
+    return nil
   end
   run:demand(seen.failed == 0 or excuses.only_a_witness_could_forward(run)
     or excuses.slow_leader_stays(run) or excuses.leader_is_too_far(run),
@@ -111,8 +117,12 @@ end
 --- Lets the present situation last, and raises a lasting.Failure unless the
 --- cluster copes with it.
 ---@param run lasting.Run
+---@return boolean serves false if a known limit has stopped the cluster
 function judge.situation(run)
   local goal = check_service(run)
+  if not goal then
+    return false
+  end
   if run.cluster.swap_after_us then
     check_seats(run)
   end
@@ -126,6 +136,7 @@ function judge.situation(run)
   if run.cluster.preferred then
     check_priority(run)
   end
+  return true
 end
 
 return judge

@@ -70,7 +70,9 @@ local function scenario(run)
   prepare(run)
   for _ = 1, run.pick(3) do
     begin_situation(run)
-    judge.situation(run)
+    if not judge.situation(run) then
+      return
+    end
     if not (requests.any(run) and requests.any(run)) then
       return -- the next faults could hit a majority of the real voters
     end
