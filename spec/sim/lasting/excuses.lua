@@ -41,8 +41,8 @@ end
 ---@param run lasting.Run
 ---@return boolean
 function excuses.leader_is_too_far(run)
-  return run.faults[run.sim:leader()] == faults.SLOW_LINKS
-    or run.faults[run.cluster.preferred] == faults.SLOW_LINKS
+  return run.has_slow_links[run.sim:leader()] == true
+    or run.has_slow_links[run.cluster.preferred] == true
 end
 
 --- A voter with very slow links can win elections, but steps down before the
@@ -54,7 +54,7 @@ end
 ---@return boolean
 function excuses.far_voter_outruns_a_slow_one(run, terms, commits)
   local far = ids.filter(run.voters, function (id)
-    return run.faults[id] == faults.SLOW_LINKS
+    return run.has_slow_links[id]
   end)
   if #far == 0 or terms <= 2 or commits > 0 then
     return false

@@ -58,6 +58,7 @@ faults.SLOW_LINKS = { name = "has very slow links",
       run.sim:slow_link(id, other, run.pick(1500) * MS)
       run.sim:slow_link(other, id, run.pick(1500) * MS)
     end
+    run.has_slow_links[id] = true
   end }
 
 ---@type lasting.Fault

@@ -40,6 +40,7 @@ local STEP_US = 50000
 ---@field flaps lasting.Flap[]
 ---@field cuts table<integer, table<integer, boolean>> cut in either direction
 ---@field is_hidden table<integer, boolean> no client reaches it
+---@field has_slow_links table<integer, boolean> whatever its last fault is
 ---@field distance_ms table<integer, integer> one way
 ---@field sync_ms table<integer, integer>
 ---@field story string[]
@@ -70,8 +71,8 @@ function Run.new(seed, options)
     all = ids.up_to(drawn.members + cluster.SPARES),
     voters = ids.up_to(drawn.members), learners = {},
     next_spare = drawn.members + 1, faults = {}, earlier_faults = {},
-    flaps = {}, cuts = {}, is_hidden = {}, distance_ms = {}, sync_ms = {},
-    story = { cluster.text(drawn) } }, Run)
+    flaps = {}, cuts = {}, is_hidden = {}, has_slow_links = {},
+    distance_ms = {}, sync_ms = {}, story = { cluster.text(drawn) } }, Run)
 end
 
 -- Lua 5.1 takes neither nil nor a boolean for "%s".

@@ -43,7 +43,7 @@ end
 local function heal(run)
   local sim = run.sim
   run.earlier_faults, run.faults = run.faults, {}
-  run.cuts, run.is_hidden, run.flaps = {}, {}, {}
+  run.cuts, run.is_hidden, run.has_slow_links, run.flaps = {}, {}, {}, {}
   sim:heal()
   for _, id in ipairs(run.all) do
     if not run.sync_ms[id] or run.pick(8) == 1 then
