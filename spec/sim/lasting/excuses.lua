@@ -131,16 +131,17 @@ function excuses.preferred_has_lost_again(run, terms)
   return run.faults[run.cluster.preferred] ~= nil and terms <= 3
 end
 
---- A preferred member with a very slow disk hands over when one sync waits for
---- another. The transfer back may end before its election, which it then loses,
---- so that a third term is needed.
+--- A transfer to a preferred member with a very slow disk may end before its
+--- election, which then deposes the leader and fails. A third term follows if
+--- the winner has a low priority. One comes first if the preferred member has
+--- led until a sync stalled.
 ---@param run lasting.Run
 ---@param terms integer how many have begun while the judge watched
 ---@return boolean
-function excuses.preferred_has_stalled(run, terms)
+function excuses.preferred_campaigns_too_late(run, terms)
   local preferred = run.cluster.preferred
-  return preferred ~= nil and 2 * run.sync_ms[preferred] >= SYNC_STALL_MS
-    and terms <= 3
+  return preferred ~= nil and terms <= 3
+    and excuses.is_too_slow_to_take_over(run, preferred)
 end
 
 --- A witness has no machine. So it leads only until a server has caught up, and

@@ -51,7 +51,7 @@ local function check_service(run)
   run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
     or excuses.leader_is_too_far(run)
     or excuses.preferred_has_lost_again(run, seen.terms)
-    or excuses.preferred_has_stalled(run, seen.terms), "terms",
+    or excuses.preferred_campaigns_too_late(run, seen.terms), "terms",
     "%s more terms have begun", seen.terms)
   return seen.committed_before
 end
