@@ -41,8 +41,29 @@ end
 ---@param run lasting.Run
 ---@return boolean
 function excuses.leader_is_too_far(run)
-  return run.faults[run.sim:leader()] == faults.SLOW_LINKS
-    or run.faults[run.cluster.preferred] == faults.SLOW_LINKS
+  return run.has_slow_links[run.sim:leader()] == true
+    or run.has_slow_links[run.cluster.preferred] == true
+end
+
+--- A voter with very slow links can win elections, but steps down before the
+--- first answer arrives. If its only possible rival takes seconds to store its
+--- own vote, that repeats without end, and nothing is committed.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@param commits integer how many entries were committed meanwhile
+---@return boolean
+function excuses.far_voter_outruns_a_slow_one(run, terms, commits)
+  local far = ids.filter(run.voters, function (id)
+    return run.has_slow_links[id]
+  end)
+  if #far == 0 or terms <= 2 or commits > 0 then
+    return false
+  end
+  local healthy = run:healthy(run.voters)
+  local fast = ids.filter(healthy, function (id)
+    return run.sync_ms[id] < SYNC_STALL_MS
+  end)
+  return #fast < #healthy and 2 * #fast <= #run.voters
 end
 
 --- A leader may answer disk_full before it hands over. So calls would fail each
@@ -108,6 +129,19 @@ end
 ---@return boolean
 function excuses.preferred_has_lost_again(run, terms)
   return run.faults[run.cluster.preferred] ~= nil and terms <= 3
+end
+
+--- A transfer to a preferred member with a very slow disk may end before its
+--- election, which then deposes the leader and fails. A third term follows if
+--- the winner has a low priority. One comes first if the preferred member has
+--- led until a sync stalled.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@return boolean
+function excuses.preferred_campaigns_too_late(run, terms)
+  local preferred = run.cluster.preferred
+  return preferred ~= nil and terms <= 3
+    and excuses.is_too_slow_to_take_over(run, preferred)
 end
 
 --- A witness has no machine. So it leads only until a server has caught up, and
