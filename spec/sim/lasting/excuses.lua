@@ -102,6 +102,15 @@ function excuses.target_needs_a_slow_vote(run)
   return #healthy < #run.voters and 2 * #fast <= #run.voters
 end
 
+--- A leader with slow syncs may hand over at any time. If every majority needs
+--- a slow vote, the vote timeout then has to double a few times.
+---@param run lasting.Run
+---@param terms integer how many have begun while the judge watched
+---@return boolean
+function excuses.one_election_backed_off(run, terms)
+  return terms <= 6 and excuses.target_needs_a_slow_vote(run)
+end
+
 --- The leader keeps only retained_entries for a member that gets a snapshot. So
 --- a slow member may need one snapshot after another.
 ---@param run lasting.Run

@@ -49,6 +49,7 @@ local function check_service(run)
     or excuses.slow_leader_stays(run) or excuses.leader_is_too_far(run),
     "calls", "%s calls have failed", seen.failed)
   run:demand(seen.terms <= 2 or excuses.a_member_flaps(run)
+    or excuses.one_election_backed_off(run, seen.terms)
     or excuses.leader_is_too_far(run)
     or excuses.preferred_has_lost_again(run, seen.terms)
     or excuses.preferred_campaigns_too_late(run, seen.terms), "terms",
