@@ -127,7 +127,9 @@ describe("a built-in service", function ()
       assert(rig:apply { command = command })
       rig:run("skew", account)
       assert.equal(rig:ask "bytes", upgrade(rig, "self.fee = 1"))
-      assert.equal(0, upgrade(rig, "self." .. field .. " = service.compact()"))
+      local left = part == "rate" and 405 or 0 -- the timer of its permit
+      assert.equal(left,
+        upgrade(rig, "self." .. field .. " = service.compact()"))
     end)
   end
 end)

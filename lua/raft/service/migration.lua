@@ -8,7 +8,10 @@ local state = require "raft.service.state"
 
 -- The user's migrate, by the function that migration.wrap has made of it.
 local migrate_of = {}
-local migration = { migrate_of = migrate_of }
+local migration = { migrate_of = migrate_of,
+  --- Runs after a migrate that may have changed the field 'items'.
+  on_items = nil, ---@type fun(self: raft.Service, time: integer)?
+}
 
 local hash
 
@@ -47,10 +50,16 @@ function migration.wrap(class)
           .. " so the timers, events and waiters are lost, and all fields that"
           .. " it has not copied")
       end
-      if before and self._service == own then
-        state.count_changed(self, before, state.hash_fields(self, hash))
+      local after = before and self._service == own
+        and state.hash_fields(self, hash)
+      if after then
+        state.count_changed(self, before, after)
       else
         state.count(self)
+      end
+      if migration.on_items and type(entry) == "table"
+         and not (after and after.items == before.items) then
+        migration.on_items(self, entry.time)
       end
     end
     migrate_of[class.migrate] = migrate

@@ -11,6 +11,7 @@
 -- for nothing, until they expire or the lock is shared again.
 
 local service = require "raft.service"
+local sizes = require "raft.services.lock.sizes"
 local values = require "raft.service.values"
 
 -- An earlier library lacks this kind, so it refuses a state that has slots.
@@ -91,7 +92,10 @@ function slots.has_room(self, name, count)
   return lock.holders < count and lock.holders < tonumber(least:sub(-DIGITS))
 end
 
+-- Removes what is left of a lock whose record a user's handler has erased.
 local function remove_broken(self, name)
+  sizes.free(self, name)
+  self:cancel("unlock", name)
   local key = values.first(slots_of(self), prefix_of(name))
   while key do
     self:cancel(slots.TIMER, key)

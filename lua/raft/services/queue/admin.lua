@@ -166,15 +166,13 @@ function Admin.command:purge(name, ...)
   if options.after or options.limit
      or options.state and queues.count(self, options.state, name) < count then
     return purge_some(self, name, states, options)
-  elseif not was_sweeping then
-    self:check_timers(1, SWEEP)
   end
   jobs.purge(self, name)
   jobs.sweep(self, name)
   if not jobs.unswept(self) then
     self:cancel(SWEEP)
   elseif not was_sweeping then
-    self:after(0, SWEEP)
+    standard.after(self, 0, SWEEP)
   end
   return count
 end

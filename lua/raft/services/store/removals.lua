@@ -14,12 +14,15 @@ local attempts = require "raft.service.attempts"
 local items = require "raft.services.store.items"
 local pages = require "raft.services.store.pages"
 local service = require "raft.service"
+local standard = require "raft.services.standard"
 local values = require "raft.service.values"
 
 local removals = {
   MAP = "store.removals", -- by their revisions, as text that sorts
   TIMER = "store.remove",
-  TURN = "store.turn", -- 'last': the place of the one that had the last turn
+  -- 'last': the place of the one that had the last turn; 'count': the keys of
+  -- a page, if a full one has taken too many steps
+  TURN = "store.turn",
 }
 
 ---@class raft.services.Removal
@@ -48,6 +51,10 @@ local function set_hidden(self, removal, cause)
   lengths[#prefix] = count > 0 and count or nil
   service.map(self, items.DELETED)[items.place_of(prefix, removal.revision)]
     = ended
+end
+
+local function page_of(count)
+  return { count = count, bytes = FULL.bytes * count / FULL.count }
 end
 
 -- Removes one page of keys, and takes it from 'left'. Sets removal.after, and
@@ -92,26 +99,23 @@ end
 function removals.begin(self, removal, cause, count)
   local all = service.map(self, removals.MAP)
   local is_first = next(all) == nil
-  if is_first and removal.prefix then -- a lease has just freed its timer
-    self:check_timers(1, removals.TIMER)
-  end
   removal.revision = self:token "revisions"
-  local seen = remove_page(self, removal, removal.revision,
-    { count = count, bytes = FULL.bytes * count / FULL.count }, cause)
+  local seen = remove_page(self, removal, removal.revision, page_of(count),
+    cause)
   if removal.after then
     set_hidden(self, removal, cause)
     all[values.sortable(removal.revision)] = removal
     if is_first then
-      self:after(0, removals.TIMER)
+      standard.after(self, 0, removals.TIMER)
     end
   end
   return seen
 end
 
-local take_turns = attempts.around("write", function(self)
+local function take_turns(self, count)
   local turn = service.map(self, removals.TURN)
   local all, revision = service.map(self, removals.MAP), self:token "revisions"
-  local left = { count = FULL.count, bytes = FULL.bytes }
+  local left = page_of(count)
   while next(all) ~= nil and left.count > 0 and left.bytes > 0 do
     local last = next(all, turn.last) or next(all) --[[@as string]]
     local removal = all[last]
@@ -128,19 +132,32 @@ local take_turns = attempts.around("write", function(self)
   if next(all) ~= nil then
     self:after(0, removals.TIMER)
   else
-    turn.last = nil
+    turn.last, turn.count = nil, nil
     self:cancel(removals.TIMER) -- which may have failed
   end
   self:cancel(removals.TIMER, AGAIN)
-end)
+end
+
+local try = attempts.protected "write"
 
 --- The timer's handler: removes one page of keys. It can fail at an item that
 -- a user's handler has written, and an operator can then drop it. But a page is
 -- safe to repeat, and the keys must not stay for ever; so it tries again.
+--- A page that exceeds the user's limit on steps is halved until it fits.
 ---@param self raft.Service
 function removals.go_on(self)
   self:after(AGAIN_AFTER, removals.TIMER, AGAIN)
-  take_turns(self)
+  local turn = service.map(self, removals.TURN)
+  while true do
+    local count = turn.count or FULL.count
+    local ok, raised, is_spent = try(take_turns, self, count)
+    if ok then
+      return
+    elseif not is_spent or count == 1 then
+      error(raised, 0)
+    end
+    turn.count = math.floor(count / 2)
+  end
 end
 -- raft.atomic undoes a page that fails, but must leave the second timer.
 attempts.own[removals.go_on] = true
