@@ -153,7 +153,9 @@ describe("the keys of the library", function()
         rig:pass(600000)
         assert(rig:run("done", rig:run("take", name, "1s").receipt))
       end
-      return assert(rig:ask "stored")
+      local all = assert(rig:ask "stored")
+      all[3]["lock.sizes"] = nil -- an empty map that 93dc9ac4 lacks
+      return all
     end
     assert.same(stored(first_library.rig(source, nil, "93dc9ac4")),
       stored(Rig.new(source)))

@@ -20,9 +20,7 @@ local values = require "raft.service.values"
 local removals = {
   MAP = "store.removals", -- by their revisions, as text that sorts
   TIMER = "store.remove",
-  -- 'last': the place of the one that had the last turn; 'count': the keys of
-  -- a page, if a full one has taken too many steps
-  TURN = "store.turn",
+  TURN = "store.turn", -- 'last': the place of the one that had the last turn
 }
 
 ---@class raft.services.Removal
@@ -132,7 +130,7 @@ local function take_turns(self, count)
   if next(all) ~= nil then
     self:after(0, removals.TIMER)
   else
-    turn.last, turn.count = nil, nil
+    turn.last = nil
     self:cancel(removals.TIMER) -- which may have failed
   end
   self:cancel(removals.TIMER, AGAIN)
@@ -147,16 +145,15 @@ local try = attempts.protected "write"
 ---@param self raft.Service
 function removals.go_on(self)
   self:after(AGAIN_AFTER, removals.TIMER, AGAIN)
-  local turn = service.map(self, removals.TURN)
+  local count = FULL.count
   while true do
-    local count = turn.count or FULL.count
     local ok, raised, is_spent = try(take_turns, self, count)
     if ok then
       return
     elseif not is_spent or count == 1 then
       error(raised, 0)
     end
-    turn.count = math.floor(count / 2)
+    count = math.floor(count / 2)
   end
 end
 -- raft.atomic undoes a page that fails, but must leave the second timer.
