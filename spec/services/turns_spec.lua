@@ -134,7 +134,32 @@ describe("dead waiters", function()
     crowd:pass(2 * S)
     assert.same({ 1, 17 }, { #crowd.served, crowd.tries })
     crowd.rig:run("done", crowd.served[1].result.id)
+    crowd.rig:pass(60 * S) -- the dead one might have been only late
     assert.is_nil(crowd.rig.next_tick)
+  end)
+
+  it("may be live ones that are all slower than the claim", function()
+    local crowd = Crowd.new(QUEUE)
+    local clients = { crowd:join(TAKE), crowd:join(TAKE), crowd:join(TAKE) }
+    for _, client in ipairs(clients) do
+      client.is_silent = true
+    end
+    put(crowd, 1)
+    local asked_at = {}
+    for step = 1, 200 do -- each client answers after 1.2 s
+      crowd:pass(S / 10)
+      for i, client in ipairs(clients) do
+        if asked_at[i] == step - 12 then
+          asked_at[i] = nil
+          crowd:try(client)
+        end
+        if client.ticket and not asked_at[i]
+           and crowd.rig:ask("line.turn", client.ticket) then
+          asked_at[i] = step
+        end
+      end
+    end
+    assert.same({ clients[1] }, crowd.served)
   end)
 
   it("are found again behind the end of an earlier roll call", function()
