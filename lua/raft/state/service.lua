@@ -75,8 +75,8 @@ local function places_of(timers, kind, step)
     local id = type(key) .. tostring(key)
     if key == NO_KEY then
       id = "booleanfalse"
-    elseif type(key) == "number" and (key % 1 ~= 0 or math.abs(key) > 2 ^ 46)
-    then
+    elseif type(key) == "number" and (timers.has_fractions or key % 1 ~= 0
+                                      or math.abs(key) > 2 ^ 46) then
       return places_of(timers, kind) -- the sandbox has a tostring of its own
     elseif type(key) == "number" then
       id = string.format("number%.0f", key)
