@@ -204,6 +204,15 @@ describe("the periods of a lock", function()
     end
   end)
 
+  it("lose one run at most if the clock is set back", function()
+    assert.is_true(wins())
+    rig.time = rig.time - 24 * HOUR
+    rig:pass(HOUR)
+    assert.is_false(wins())
+    rig:pass(HOUR)
+    assert.is_true(wins())
+  end)
+
   it("are won again, and given back, only with the winner's id", function()
     assert.same({ true, false, false, true }, { wins "x", wins "y", wins(),
       wins "x" })
