@@ -146,10 +146,10 @@ describe("dead waiters", function()
     end
     put(crowd, 1)
     local asked_at = {}
-    for step = 1, 200 do -- each client answers after 1.2 s
+    for step = 1, 200 do -- each client answers after 1.1 s
       crowd:pass(S / 10)
       for i, client in ipairs(clients) do
-        if asked_at[i] == step - 12 then
+        if asked_at[i] == step - 11 then
           asked_at[i] = nil
           crowd:try(client)
         end
