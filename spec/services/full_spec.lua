@@ -116,6 +116,38 @@ describe("with random commands and tiny limits", function()
   end
 end)
 
+describe("at the limit on waiters", function()
+  it("commands that need not wait still run", function()
+    local rig = Rig.new(ALL, { waiters = 0 })
+    local acquire, take = { "acquire", "a", "ann", "1h" }, { "take", "q", "1h" }
+    local token = rig:run("line.try", acquire).result
+    assert.same({ nil, "too_many_waiters" }, { rig:run("line.try", acquire) })
+    assert.same({ nil, "too_many_waiters" }, { rig:run("line.try", take) })
+    assert(rig:run("put", "q", 1))
+    assert.is_true(rig:run("done", rig:run("line.try", take).result.receipt))
+    assert.is_true(rig:run("release", "a", token))
+    empty(rig)
+  end)
+end)
+
+describe("a waiter that has missed its turn", function()
+  it("leaves little behind, however long the name of its line", function()
+    local rig = Rig.new(ALL .. [[
+      function S.question:size()
+        local _, timer = next(self._service.timers.due)
+        return service.size(timer)
+      end
+    ]])
+    local acquire = { "acquire", ("n"):rep(10000), "ann", "1h" }
+    local token = rig:run("line.try", acquire).result
+    assert(rig:run("line.try", acquire).ticket)
+    assert(rig:run("release", acquire[2], token))
+    rig:pass(2 * S)
+    assert.same({ 0, 1 }, { rig:ask "bytes", (rig:ask "timers") })
+    assert.is_true(rig:ask "size" < 1000)
+  end)
+end)
+
 describe("permits", function()
   it("count a timer for each period", function()
     local rig = Rig.new(ALL, { bytes = 100 * 405 })
@@ -140,6 +172,16 @@ describe("a lock that a handler has taken away", function()
       empty(rig)
     end)
   end
+
+  it("counts in full if it is taken again after a recount", function()
+    local rig = Rig.new(ALL)
+    assert(rig:run("acquire", "a", "ann", "1h"))
+    local bytes = rig:ask "bytes"
+    rig:run("erase", "a")
+    rig:run "recount"
+    assert(rig:run("acquire", "a", "bob", "1h"))
+    assert.equal(bytes, rig:ask "bytes")
+  end)
 end)
 
 describe("under a low limit on steps", function()
@@ -154,6 +196,39 @@ describe("under a low limit on steps", function()
     end
     assert.equal(0, rig:ask "bytes")
     assert.matches("^1000%-", rig:ask("list").position)
+  end)
+
+  it("a purge frees all jobs, though its later pages cost more", function()
+    local rig = Rig.new('require("raft.atomic").limit(100000)' .. ALL)
+    for n = 1, 2000 do
+      assert(rig:run("put", "q", n <= 1000 and n or ("x"):rep(700)))
+    end
+    assert.equal(2000, rig:run("purge", "q"))
+    for _ = 1, 10 do
+      assert.same({}, { rig:pass(S / 10) })
+    end
+    assert.equal(0, rig:ask "bytes")
+  end)
+
+  it("smaller commands free what a first page cannot", function()
+    local rig = Rig.new('require("raft.atomic").limit(20000)' .. ALL)
+    local lease = rig:run("lease.grant", "1h")
+    for n = 100, 499 do
+      assert(rig:run("set", "k" .. n, n, { lease = lease }))
+      assert(rig:run("set", "p" .. n, n) and rig:run("put", "q", n))
+    end
+    local bytes = rig:ask "bytes"
+    assert.is_nil((rig:run("lease.revoke", lease)))
+    assert.is_nil((rig:run("delete_prefix", "p")))
+    assert.is_nil((rig:run("purge", "q")))
+    assert.equal(bytes, rig:ask "bytes")
+    assert(rig:run("lease.renew", lease, "1ms"))
+    for n = 10, 49 do
+      assert(rig:run("delete_prefix", "p" .. n))
+      assert(rig:run("purge", "q", { limit = 10 }))
+      assert.same({}, { rig:pass(S) })
+    end
+    assert.equal(0, rig:ask "bytes")
   end)
 end)
 

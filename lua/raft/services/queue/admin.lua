@@ -4,6 +4,7 @@
 -- purges, dead jobs and maximum lengths. No answer has more than a page of
 -- jobs.
 
+local attempts = require "raft.service.attempts"
 local jobs = require "raft.services.queue.jobs"
 local queues = require "raft.services.queue.queues"
 local service = require "raft.service"
@@ -168,7 +169,7 @@ function Admin.command:purge(name, ...)
     return purge_some(self, name, states, options)
   end
   jobs.purge(self, name)
-  jobs.sweep(self, name)
+  jobs.sweep(self, name, jobs.SWEPT_MAX)
   if not jobs.unswept(self) then
     self:cancel(SWEEP)
   elseif not was_sweeping then
@@ -177,13 +178,18 @@ function Admin.command:purge(name, ...)
   return count
 end
 
--- All purges share one timer, so that a tick removes only one page.
-Admin.timer[SWEEP] = function(self)
-  jobs.sweep(self, assert(jobs.unswept(self)))
+local function sweep_page(self, count)
+  jobs.sweep(self, assert(jobs.unswept(self)), count)
   if jobs.unswept(self) then
     self:after(0, SWEEP)
   end
 end
+
+-- All purges share one timer, so that a tick removes only one page.
+Admin.timer[SWEEP] = function(self)
+  standard.fit_page(self, sweep_page, jobs.SWEPT_MAX)
+end
+attempts.own[Admin.timer[SWEEP]] = true
 
 -- ---- dead jobs --------------------------------------------------------------
 

@@ -136,25 +136,13 @@ local function take_turns(self, count)
   self:cancel(removals.TIMER, AGAIN)
 end
 
-local try = attempts.protected "write"
-
 --- The timer's handler: removes one page of keys. It can fail at an item that
 -- a user's handler has written, and an operator can then drop it. But a page is
 -- safe to repeat, and the keys must not stay for ever; so it tries again.
---- A page that exceeds the user's limit on steps is halved until it fits.
 ---@param self raft.Service
 function removals.go_on(self)
   self:after(AGAIN_AFTER, removals.TIMER, AGAIN)
-  local count = FULL.count
-  while true do
-    local ok, raised, is_spent = try(take_turns, self, count)
-    if ok then
-      return
-    elseif not is_spent or count == 1 then
-      error(raised, 0)
-    end
-    count = math.floor(count / 2)
-  end
+  standard.fit_page(self, take_turns, FULL.count)
 end
 -- raft.atomic undoes a page that fails, but must leave the second timer.
 attempts.own[removals.go_on] = true
