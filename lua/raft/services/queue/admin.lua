@@ -4,6 +4,7 @@
 -- purges, dead jobs and maximum lengths. No answer has more than a page of
 -- jobs.
 
+local attempts = require "raft.service.attempts"
 local jobs = require "raft.services.queue.jobs"
 local queues = require "raft.services.queue.queues"
 local service = require "raft.service"
@@ -166,26 +167,29 @@ function Admin.command:purge(name, ...)
   if options.after or options.limit
      or options.state and queues.count(self, options.state, name) < count then
     return purge_some(self, name, states, options)
-  elseif not was_sweeping then
-    self:check_timers(1, SWEEP)
   end
   jobs.purge(self, name)
-  jobs.sweep(self, name)
+  jobs.sweep(self, name, jobs.SWEPT_MAX)
   if not jobs.unswept(self) then
     self:cancel(SWEEP)
   elseif not was_sweeping then
-    self:after(0, SWEEP)
+    standard.after(self, 0, SWEEP)
   end
   return count
 end
 
--- All purges share one timer, so that a tick removes only one page.
-Admin.timer[SWEEP] = function(self)
-  jobs.sweep(self, assert(jobs.unswept(self)))
+local function sweep_page(self, count)
+  jobs.sweep(self, assert(jobs.unswept(self)), count)
   if jobs.unswept(self) then
     self:after(0, SWEEP)
   end
 end
+
+-- All purges share one timer, so that a tick removes only one page.
+Admin.timer[SWEEP] = function(self)
+  standard.fit_page(self, sweep_page, jobs.SWEPT_MAX)
+end
+attempts.own[Admin.timer[SWEEP]] = true
 
 -- ---- dead jobs --------------------------------------------------------------
 
