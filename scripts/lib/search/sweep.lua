@@ -20,7 +20,6 @@ local core = require "raft.core"
 local scenario_result = require "raft.scenario.result"
 local settings = require "raft.sim.settings"
 local shell = require "raft.support.shell"
-local sim = require "raft.sim"
 local slice = require "scripts.lib.search.slice"
 local subjects = require "raft.cli.test.sim.subjects"
 

@@ -66,6 +66,7 @@ local function ask(run, request)
   run:demand(excuses.a_member_flaps(run)
     or excuses.leader_is_faulty(run, leader)
     or excuses.leader_is_faulty(run, run.sim:leader())
+    or code == "not_leader" and excuses.leader_is_too_far(run)
     or excuses.target_lost_its_seat(run, code),
     request.name, "the last answer was %s: %s", code, text)
   return false
