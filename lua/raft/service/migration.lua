@@ -50,15 +50,15 @@ function migration.wrap(class)
           .. " so the timers, events and waiters are lost, and all fields that"
           .. " it has not copied")
       end
-      local after = before and self._service == own
-        and state.hash_fields(self, hash)
-      if after then
+      local keeps_items = false
+      if before and self._service == own then
+        local after = state.hash_fields(self, hash)
         state.count_changed(self, before, after)
+        keeps_items = after.items == before.items
       else
         state.count(self)
       end
-      if migration.on_items and type(entry) == "table"
-         and not (after and after.items == before.items) then
+      if migration.on_items and type(entry) == "table" and not keeps_items then
         migration.on_items(self, entry.time)
       end
     end
