@@ -38,7 +38,8 @@ describe("real: luaraft erase-history", function ()
   end
 
   local function store_secret()
-    propose { "set", "card", SECRET }
+    -- The end of a snapshot's block can split one copy, and hide it from grep.
+    propose { "set", "card", SECRET .. SECRET }
     propose { "set", "other", "kept" }
     cluster:ready()
     for id = 1, cluster.count do
