@@ -80,6 +80,7 @@ struct cluster_member {
   /* The latest requests that the machine has performed, by name. */
   char performed[256];
   uint64_t blocks;           /* number of snapshot blocks sent */
+  uint64_t messages;         /* number of all messages sent */
   size_t pull_fails_in;   /* the Nth MACHINE_PULL fails; 0: none */
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;
@@ -126,6 +127,7 @@ struct cluster {
   struct raft_limits limits;
   uint64_t hash_interval;
   bool has_tls;    /* the members apply the rules of a cluster with TLS */
+  bool has_peers;  /* likewise, of one with the option 'peers' */
   raft_id witness; /* or 0 */
   enum replica_abandoned abandoned;
   struct cluster_queue messages;

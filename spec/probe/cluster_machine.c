@@ -396,6 +396,7 @@ int cluster_status_push (lua_State *L, const struct cluster_member *member) {
   field_set_number (L, "snapshot", status.snapshot);
   field_set_number (L, "queries_run", member->queries);
   field_set_number (L, "blocks_sent", member->blocks);
+  field_set_number (L, "messages_sent", member->messages);
   field_set_number (L, "snapshots_taken", status.snapshots_taken);
   field_set_boolean (L, "stalled", status.stalled);
   field_set_number (L, "syncs", status.wal.syncs);

@@ -52,7 +52,8 @@ static int push_request (lua_State *L, int status) {
 
 static int cluster_make (lua_State *L) {
   struct field_table options = field_open (L, 1, "cluster",
-    "members voters seed hash_interval traces limits tls witness abandoned ");
+    "members voters seed hash_interval traces limits tls witness abandoned "
+    "peers ");
   raft_id count = (raft_id)field_number (&options, "members", 1,
                                          CLUSTER_MEMBERS_MAX);
   struct cluster_handle *handle = lua_newuserdata (L, sizeof *handle);
@@ -73,6 +74,7 @@ static int cluster_make (lua_State *L) {
   cluster->hash_interval
     = field_number (&options, "hash_interval", 0, RAFT_INDEX_MAX);
   cluster->has_tls = field_boolean (&options, "tls");
+  cluster->has_peers = field_boolean (&options, "peers");
   cluster->witness = field_number (&options, "witness", 0, count);
   cluster->abandoned = (unsigned)field_number (&options, "abandoned", 0, 2);
   if (field_boolean (&options, "traces")) {

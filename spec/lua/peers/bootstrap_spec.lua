@@ -44,6 +44,18 @@ describe("the bootstrap #once", function ()
     check("ok", bootstrap, { wipes = 1, hosts = 4 })
   end)
 
+  it("gives no seat to a second host of the same name #all", function ()
+    for twin = 1, 2 do
+      check("ok", bootstrap, { wipes = 0, twin = twin, never_crashes = true })
+    end
+  end)
+
+  it("is safe beside such a host, with crashes and a wipe #full", function ()
+    for twin = 1, 2 do
+      check("ok", bootstrap, { wipes = 1, twin = twin })
+    end
+  end)
+
   it("lets an unlisted member capture no host of a cluster #all", function ()
     check("ok", bootstrap, { wipes = 0, greeted = 1, restored = 3 })
     check("ok", bootstrap,
@@ -90,6 +102,9 @@ describe("the bootstrap #once", function ()
       "{ opening = shown.opening or 0 }", MOVING_LOG, "two" },
     { "two rounds before that join #all", "tables.equal(before, answers)",
       "true", MOVING_LOG, "two" },
+    { "a seat needs a greeting #all", "if state.is_greeted then",
+      "if true then", { wipes = 0, twin = 2, never_crashes = true },
+      "amnesia" },
   }
 
   for _, row in ipairs(CONTROLS) do

@@ -11,6 +11,9 @@
 -- A member of an older cluster may run on an unlisted host, the greeter. Its
 -- greetings may arrive at any time, or never, and never delay a bootstrap here.
 --
+-- A twin has the address of a peer, but neither questions nor greetings reach
+-- it. Every other host is greeted as soon as a cluster exists.
+--
 --   "two"      logs of two clusters exist at once, apart from the greeter's
 --   "amnesia"  a second directory gets a seat that an earlier one had
 --   "stuck"    a minority of the disks was lost, but no steps without faults
@@ -23,6 +26,7 @@ local model = {}
 local copy, deep_copy = tables.copy, tables.deep_copy
 local DRAWN = 1000 -- numbers from here on are random, so only equality counts
 local GREETER = 4 -- the host, in a case with 'greeted'
+local TWIN = 4 -- likewise, with 'twin'
 
 -- A world has 'hosts', 'clusters' and the number of 'wipes' that are left. A
 -- host has 'offers' and 'log' on its disk, and 'state' and 'join' in memory. A
@@ -93,22 +97,29 @@ function Search:booted(offers)
   return { offers = offers, state = self.bootstrap.new(copy(offers), 0) }
 end
 
-local function seated(world, h, offer)
-  if find_cluster(world, offer).taken[h] then
+local function seated(world, h, seat, offer)
+  if find_cluster(world, offer).taken[seat] then
     return "amnesia"
   end
-  return with_host(with_cluster(world, offer, "taken", h, true), h,
+  return with_host(with_cluster(world, offer, "taken", seat, true), h,
     { log = { offer = offer, id = "seat" } })
+end
+
+function Search:is_twin(h)
+  return self.case.twin ~= nil and h == TWIN
 end
 
 function Search:decide(world, h)
   local host = deep_copy(world.hosts[h])
   self.drawn = self.drawn + 1
-  if self.peers[h] then -- its own answer is the same throughout the round
-    self.bootstrap.hear(self.fixed[h], host.state, h, self:status_of(world, h))
+  local fixed = self.fixed[h]
+  if fixed.seat then -- its own answer is the same throughout the round
+    self.bootstrap.hear(fixed, host.state, fixed.seat, self:status_of(world, h))
   end
-  local action, argument = self.bootstrap.decide(self.fixed[h], host.state, 0,
+  host.state.is_greeted = not self:is_twin(h)
+  local action, argument = self.bootstrap.decide(fixed, host.state, 0,
     self.drawn)
+  host.state.is_greeted = nil
   if action == "create" then
     local cluster = { offer = argument, voters = {}, taken = {} }
     for seat in ipairs(self.peers) do
@@ -118,10 +129,10 @@ function Search:decide(world, h)
     table.insert(world.clusters, cluster)
   end
   if action == "create" or action == "seat" then
-    return seated(world, h, argument), action
+    return seated(world, h, fixed.seat, argument), action
   elseif action == "store" and not self.case.is_volatile then
     host.offers = copy(host.state.offers)
-  elseif action == "join" then
+  elseif action == "join" and not self:is_twin(h) then -- see join.lua, evict
     host.join = { offer = -argument }
   end
   return with_host(world, h, host), action or "ends a round"
@@ -167,6 +178,7 @@ function Search:greeter_steps(world, status, h, step)
   elseif not next(host.state.round.marks) then
     maybe_step(world, h, step, "is greeted", function (state)
       self.bootstrap.greeted(fixed, state, self.fixed[GREETER].address)
+      state.is_greeted = nil
     end)
   end
 end
@@ -183,7 +195,7 @@ function Search:steps(world, statuses, h, step)
   else
     for seat in ipairs(self.peers) do
       for other, status in ipairs(statuses) do
-        if other == seat and other ~= h
+        if other == seat and seat ~= self.fixed[h].seat
            or other ~= seat and self.case.has_stale_names then
           maybe_step(world, h, step, "hears " .. other, function (state)
             self.bootstrap.hear(self.fixed[h], state, seat, status)
@@ -310,6 +322,10 @@ function Search:first_world()
       seat = self.peers[h] and h, quiet_us = 0, cluster_of = cluster_of,
       abstains = self.case.abstains }
   end
+  if self.case.twin then
+    world.hosts[TWIN], self.fixed[TWIN] = self:booted {},
+      self.fixed[self.case.twin]
+  end
   local h = self.case.restored
   if h then
     world.hosts[h] = { log = { offer = DRAWN, id = "new" } }
@@ -346,12 +362,14 @@ local function trace_of(node)
 end
 
 -- Returns a node from which no steps without faults lead to a whole cluster.
-local function find_stuck(nodes)
+function Search:find_stuck(nodes)
   local good = {}
   for _, node in ipairs(nodes) do
     node.is_good = true
     for h in ipairs(node.world.hosts) do
-      node.is_good = node.is_good and is_voter(node.world, h)
+      if not (self:is_twin(h) or is_voter(node.world, h)) then
+        node.is_good = false
+      end
     end
     good[#good + 1] = node.is_good and node or nil
   end
@@ -378,7 +396,8 @@ end
 --   'has_stale_names': any host may answer for any peer; 'is_volatile': offers
 --   are not stored; 'greeted': the host that a greeter reaches;
 --   'is_leaderless': the restored host names no leader; 'never_crashes': a host
---   restarts only when it is wiped; 'abstains': why no host bootstraps
+--   restarts only when it is wiped; 'abstains': why no host bootstraps;
+--   'twin': the peer whose address a further host has too
 function model.check(bootstrap, case)
   local self = setmetatable({ bootstrap = bootstrap, case = case, peers = {},
     fixed = {}, drawn = DRAWN }, Search)
@@ -415,7 +434,7 @@ function model.check(bootstrap, case)
   end
   -- A cluster that grows from one voter cannot afford to lose a disk.
   bad = case.wipes <= (case.greeted and 0 or 1) and not case.restored
-    and find_stuck(nodes)
+    and self:find_stuck(nodes)
   return bad and "stuck" or "ok", #nodes, bad and trace_of(bad)
 end
 

@@ -5,6 +5,7 @@
 -- a healthy member.
 
 local harness = require "spec.support.harness"
+local probe = require "raft.probe"
 
 describe("replica: positions", function ()
   it("are written by an idle cluster for two seconds at most", function ()
@@ -18,6 +19,20 @@ describe("replica: positions", function ()
     made:run(2e7)
     for id = 1, 3 do assert.equal(before[id], made:status(id).syncs) end
   end)
+
+  -- A link that died with the peer's host shows that only when it is used.
+  it("are told again to a peer that connects, with the option peers",
+    function ()
+      local made = harness.new { members = 3, peers = true }
+      local status = harness.client(made, 2):ask("status", {}).result
+      local before = made:status(1).messages_sent
+      assert(made:hear(1, probe.greeting_encode { role = "member", member = 2,
+        protocol = 1, features = status.features, cluster = status.cluster,
+        incarnation = status.incarnation_id, group = 0, machine_hash = 0,
+        vm = "C" }))
+      made:settle()
+      assert.equal(before + 1, made:status(1).messages_sent)
+    end)
 
   it("refuse no member that has lost nothing, through 100 restarts",
     function ()

@@ -186,6 +186,47 @@ describe("replica: a refusal", function ()
     assert.equal("up", (state()))
   end)
 
+  it("as a clone stops no member without the option peers", function ()
+    hear(refusal("rolled_back", own, 2), 2)
+    assert.equal("up", (state()))
+  end)
+
+  describe("as a clone, with the option peers,", function ()
+    before_each(function ()
+      made = probe.cluster { members = 3, peers = true }
+      assert(made:init())
+      made:start(1)
+      made:run(1e5)
+      own = harness.client(made, 1):ask("status", {}).result.cluster
+    end)
+
+    it("stops the member, but only until its next start", function ()
+      hear(refusal("rolled_back", own, 2), 2)
+      local _, code, text = state()
+      assert.equal("rolled_back", code)
+      assert.matches("is a copy: member 2 reaches the original", text)
+      made:kill(1)
+      made:start(1)
+      made:run(1e5)
+      assert.equal("up", (state()))
+    end)
+
+    it("needs more than a second process, and the word of that peer",
+      function ()
+        hear(refusal("exists", own, 2), 2)
+        hear(refusal("rolled_back", OTHER, 2), 2)
+        hear(refusal("rolled_back", own, 3), 2)
+        assert.equal("up", (state()))
+      end)
+
+    it("stops no member that the peer has reached", function ()
+      made:start(2)
+      made:run(1e5)
+      hear(refusal("rolled_back", own, 2), 2)
+      assert.equal("up", (state()))
+    end)
+  end)
+
   it("with arbitrary text is shown on one line", function ()
     hear(refusal("not_found", own, 2, 'a "line"\n\27[31m\\'), 2)
     assert.equal('replica.refused_by peer=2 code=not_found '

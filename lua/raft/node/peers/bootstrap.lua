@@ -34,6 +34,10 @@
 -- Rule 7: every other peer must be in the greeter's cluster or show an open
 --         room, in two rounds with the same openings. So no listed host has the
 --         log of another cluster, or is about to get it.
+--
+-- A second host may have the same name, although the address leads only to one.
+--
+-- Rule 8: a host takes its seat only while a member greets its room.
 
 local tables = require "raft.support.tables"
 
@@ -67,6 +71,7 @@ local NO_LEADER = "has a log, but no leader: if most disks are lost, use"
 ---@field offer integer? the one that the room shows
 ---@field round raft.node.peers.Round
 ---@field first { marks: number[][], ended: number }? the first round of rule 1
+---@field is_greeted boolean? a member reaches this host at its address
 ---@field greeter string? the unlisted member that this host asks too
 ---@field answers table<integer, table>? those of the first round of rule 7
 
@@ -165,7 +170,7 @@ end
 ---@param state raft.node.peers.State
 ---@param address string? nil: none does any more
 function bootstrap.greeted(host, state, address)
-  state.greeter = nil
+  state.is_greeted, state.greeter = address ~= nil, nil
   if host.seat == 1 and not tables.contains(host.peers, address) then
     state.greeter = address
   end
@@ -224,6 +229,7 @@ end
 ---   "store"           make state.offers durable
 ---   "create", offer   close the room, and then make the log of that offer
 ---   "seat", offer     make the log of that offer
+---   "unreached"       say that the seat waits for a greeting
 ---   "join", cluster   try to get a new id from that cluster's leader
 ---@param host raft.node.peers.Host
 ---@param state raft.node.peers.State
@@ -240,7 +246,10 @@ function bootstrap.decide(host, state, now, fresh)
   if state.opening and (round.stored or round.cluster) then
     state.opening, state.offer, state.first = nil, nil, nil
   elseif round.stored then
-    return "seat", round.stored
+    if state.is_greeted then
+      return "seat", round.stored
+    end
+    return "unreached"
   elseif round.cluster then
     return "join", round.cluster
   elseif not state.opening then
