@@ -58,8 +58,8 @@ local STORIES = {
   figure_10 = { nil, nil, "cluster:partition({ leader, 4, 5 }, old)",
     "cluster:partition({ leader, 4, 5 }, { old[1] })",
     'expected "to=leader"' },
-  figure_11 = { nil, nil, "cluster:set_members {",
-    "cluster:kill(5) cluster:kill(6) cluster:set_members {",
+  figure_11 = { nil, nil, "cluster:set_members(",
+    "cluster:kill(5) cluster:kill(6) cluster:set_members(",
     'expected "raft.configure.*voters=3 outgoing=3"' },
   figure_12 = { "compact_before_snapshot", "must_start",
     "retained_entries = 1,", "retained_entries = 100,",
@@ -82,7 +82,7 @@ local STORIES = {
   terms = { "stale_ack", "late_message",
     'reorder = "40%"', "reorder = false", "no vote was late" },
   transfer = { "transfer_refused", "scenario",
-    "cluster:transfer(heir)", "cluster:kill(heir) cluster:transfer(heir)",
+    "cluster:transfer(heir", "cluster:kill(heir) cluster:transfer(heir",
     'expected "to=leader"' },
   timing = { nil, nil, '"600ms"', '"100ms"',
     "elected in spite of the delay" },
@@ -198,6 +198,13 @@ describe("the paper's stories #long", function()
       local violation, seed = fails(load_story(name), nil, nil, GOOD_SEEDS)
       assert(not violation, violation and ("seed %d: %s"):format(seed,
         violation.text))
+    end)
+
+    it(name .. " holds with the newest defaults", function()
+      local story = load_story(name)
+      story.options.defaults = "1.9"
+      local result = story:run()
+      assert(result.ok, tostring(result))
     end)
   end
 end)
