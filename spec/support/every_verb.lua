@@ -44,6 +44,7 @@ script("processes", {}, function(cluster, write, _, follower)
   cluster:heal_all() -- idle_undo
   cluster:pause(follower)
   cluster:pause(follower) -- idle_step
+  cluster:sleep "1ms"
   cluster:resume(follower)
   cluster:kill(follower)
   cluster:kill(follower) -- idle_step

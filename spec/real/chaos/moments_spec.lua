@@ -33,6 +33,20 @@ describe("luaraft chaos #once", function()
     assert.equal(0, code, out)
   end)
 
+  it("is inconclusive if the fault lands after its moment", function()
+    local runs = Runs.new()
+    finally(function() runs:close() end)
+    local code, out = runs:run(runs:scenario("late", [[
+      return raft.scenario { defaults = "1.9", members = 1,
+        run = function(cluster)
+          cluster:await_moment "leader"
+          repeat until (cluster:status(1).commit or 0) > 1 -- that is no wait
+          cluster:kill(1)
+        end }]]))
+    assert.equal(3, code, out)
+    assert.matches("late.lua:4: cluster:await_moment came too late", out)
+  end)
+
   -- With spares, the script begins only after the first election.
   it("does not find the election that await_leader has returned", function()
     local runs = Runs.new()

@@ -94,7 +94,7 @@ describe("a service under the supervisor #once", function()
   end)
 
   it("sees a slow, a failing and a full disk", function()
-    check(0, [[
+    local out = check(0, [[
       local SYNCED = "os.write(os.open('log', os.O_WRONLY | os.O_DSYNC), b'a')"
       cluster:disk(1, { slow = "100ms" })
       is("True", "seconds(os.fsync, log) >= 0.1")
@@ -116,6 +116,7 @@ describe("a service under the supervisor #once", function()
       is("ENOSPC", "os.write(log, bytes(11))")
       cluster:disk(1, { full = false })
       is(11, "os.write(log, bytes(11))")]])
+    assert.matches("cluster:disk { full } may have refused no write", out)
   end)
 
   it("loses what a failed sync has not saved", function()

@@ -43,8 +43,8 @@ describe("the defaults of a release", function()
     assert.same({ "settings", "retypes", "has_all_parts" }, names["1.7"])
     assert.same({ "settings" }, names["1.8"])
     assert.same({ "settings", "short_log", "awaits_snapshot", "installs",
-      "awaits_requests", "wide_faults", "tries_edges", "refused_step",
-      "idle_step", "idle_undo" }, names["1.9"])
+      "awaits_requests", "settles_again", "wide_faults", "tries_edges",
+      "refused_step", "idle_step", "idle_undo" }, names["1.9"])
     assert.equal(5, defaults.get("1.6", "settings"))
     assert.equal(6, defaults.get("1.7", "settings"))
     assert.equal(7, defaults.get("1.8", "settings"))

@@ -1,0 +1,227 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What a verdict says of the end of a script: the final settling, code that
+-- still waits, a schedule's open requests, and what came before a failure.
+
+local doubts = require "raft.check.doubts"
+local raft = require "raft"
+local sim_command = require "spec.support.sim_command"
+local tables = require "raft.support.tables"
+
+local function run(script, more)
+  return raft.scenario(tables.copy({ defaults = "1.9", run = script }, more))
+    :run()
+end
+
+local function beside_workload(nemesis, more)
+  return raft.scenario(tables.copy({ defaults = "1.9", duration = "1s",
+    concurrency = 2, workload = raft.workload.register {}, nemesis = nemesis },
+    more))
+end
+
+-- Returns the remarks of a run that must have passed.
+local function remarks_of(result)
+  assert(result.ok, tostring(result))
+  local texts = {}
+  for i, doubt in ipairs(doubts.list(result)) do
+    texts[i] = doubt.text
+  end
+  return table.concat(texts, "\n")
+end
+
+describe("a script that has called cluster:settle", function()
+  local function kills_later(cluster)
+    cluster:settle()
+    cluster:kill(1)
+  end
+
+  it("must settle again at its end, also in a replay", function()
+    local command = sim_command.open()
+    finally(function() command:close() end)
+    command:write("forgets.lua", [[
+      local Counter = {}
+      Counter.__index = Counter
+      function Counter.new() return setmetatable({ n = 0 }, Counter) end
+      function Counter:apply() self.n = self.n + 1 end
+      function Counter:snapshot() return { n = self.n } end
+      function Counter:restore() self.n = 0 end
+      return Counter]])
+    local scenario = raft.scenario { defaults = "1.9",
+      machine = command.folder .. "/forgets.lua", run = function(cluster)
+        cluster:client():propose { "count" }
+        cluster:settle()
+        cluster:snapshot(1)
+        cluster:kill(1)
+      end }
+    local result = scenario:run { record = true }
+    assert.equal("restored_state", result.violation.name)
+    assert.equal("restored_state",
+      scenario:of_schedule(result.schedule):run().violation.name)
+  end)
+
+  it("gets a remark instead with earlier defaults", function()
+    assert.matches("endings_spec.lua:%d+: cluster:kill follows the last",
+      remarks_of(run(kills_later, { defaults = "1.8" })))
+    assert.equal("", remarks_of(run(function(cluster)
+      kills_later(cluster)
+      cluster:settle()
+    end, { defaults = "1.8" })))
+  end)
+end)
+
+describe("a nemesis that still waits when the workload ends", function()
+  local function custom(act, more)
+    return beside_workload(raft.nemesis.custom { name = "own", every = "300ms",
+      act = act }, more):run()
+  end
+
+  local function by_hand(fn)
+    return beside_workload { run = function(_, cluster) fn(cluster) end }:run()
+  end
+
+  local function waits(cluster)
+    cluster:await "never"
+  end
+
+  it("is inconclusive if it has caused no fault", function()
+    assert.matches('endings_spec.lua:%d+: %S+ "own" never struck: it still',
+      custom(waits).unknown)
+    assert.matches("endings_spec.lua:%d+: the nemesis never struck",
+      by_hand(waits).unknown)
+    assert.is_string(by_hand(function(c) c:sleep "1h" end).unknown)
+  end)
+
+  it("gets only a remark with earlier defaults", function()
+    assert.matches("never struck",
+      remarks_of(custom(waits, { defaults = "1.8" })))
+  end)
+
+  it("passes if it has caused a fault, even in another process", function()
+    local function strikes(cluster)
+      cluster:spawn(function() cluster:kill(1) end)
+      waits(cluster)
+    end
+    assert.equal("", remarks_of(custom(strikes)))
+    assert.equal("", remarks_of(by_hand(strikes)))
+  end)
+
+  it("passes if it may have acted by its own means", function()
+    local has_acted = false
+    assert.equal("", remarks_of(custom(function(cluster)
+      if has_acted then
+        waits(cluster)
+      end
+      has_acted = true
+    end)))
+    assert.matches("never struck", remarks_of(by_hand(function(cluster)
+      while cluster:is_running() do
+        cluster:sleep "300ms"
+      end
+    end)))
+  end)
+
+  it("is inconclusive if its moment never comes, despite a fault", function()
+    assert.matches('await_moment has never returned.*"idle_step"',
+      custom(function(cluster)
+        cluster:kill(1)
+        cluster:await_moment "snapshot_half_sent"
+      end).unknown)
+  end)
+end)
+
+describe("a request in a schedule", function()
+  local SHRINK = { { at = "0s", "set_members", { 1, 2 } } }
+
+  local function play(rows, more)
+    return beside_workload(raft.nemesis.schedule(rows), more):run()
+  end
+
+  it("is retried while the leader is missing or busy", function()
+    local result = play({ { at = "0s", "set_members", { 1, 2, 3, 4 } },
+      { at = "0s", "set_members", { 1, 2, 3 } } }, { members = 5 })
+    assert.equal("", remarks_of(result))
+    assert.same({ membership_changes = 2 }, result.step_counts)
+  end)
+
+  it("waits for an earlier one of the same method", function()
+    local result = play({ { at = "0s", "kill", 5 },
+      { at = "600ms", "transfer", 5 }, { at = "700ms", "transfer" } },
+      { members = 5, duration = "2s" })
+    assert.same({}, result.step_counts)
+  end)
+
+  it("may find nothing to change", function()
+    assert.matches("transfer at 600ms has found nothing to change", remarks_of(
+      play { { at = "300ms", "transfer", 2 }, { at = "600ms", "transfer", 2 } }
+    ))
+  end)
+
+  it("delays no later row, and gives up with the workload", function()
+    local result = play({ { at = "0s", "kill", 5 },
+      { at = "600ms", "transfer", 5 }, { at = "700ms", "kill", 4 } },
+      { members = 5 })
+    assert.equal(2, result.kills)
+    assert.matches("transfer at 600ms was refused: when the workload ended",
+      result.unknown)
+  end)
+
+  it("is sent once in a saved schedule, or with earlier defaults", function()
+    assert.matches("was refused",
+      remarks_of(play(SHRINK, { defaults = "1.8" })))
+    local saved = raft.scenario { defaults = "1.9", of = "original",
+      nemesis = raft.nemesis.schedule(SHRINK) }
+    saved.base = beside_workload()
+    assert.same({}, saved:run().step_counts)
+  end)
+end)
+
+describe("a failed run", function()
+  local function fails(cluster)
+    cluster:kill(1)
+    cluster:snapshot(1)
+    error "boom"
+  end
+
+  it("names a refused step, unless the script accepts that", function()
+    assert.matches("boom[^\n]*\n  before that: %S+ cluster:snapshot was ref",
+      tostring(run(fails)))
+    assert.not_matches("before that",
+      tostring(run(fails, { accept = { "refused_step" } })))
+  end)
+end)
+
+describe("a remark", function()
+  it("names cluster:events once records are gone", function()
+    local function remarks(more)
+      return remarks_of(raft.scenario { sim_options = more, run = function(c)
+        c:client():propose { "set", "x", 1 }
+        c:events()
+      end }:run { keep_traces = 10 })
+    end
+    assert.matches("endings_spec.lua:%d+: cluster:events lacks", remarks())
+    assert.equal("", remarks { keep_traces = 10000 })
+  end)
+
+  it("names a slow link without a delay, unless that ends one", function()
+    assert.matches("^%S+ cluster:slow_link got no delay[^\n]*$",
+      remarks_of(run(function(cluster)
+        cluster:slow_link(1, 2)
+        cluster:slow_link(1, { 2, 3 }, "1ms")
+        cluster:slow_link({ 2, 3 }, 1, "1ms")
+        cluster:client():propose { "set", "x", 1 }
+        cluster:slow_link(1, 2)
+      end)))
+  end)
+
+  it("names a pause without a length", function()
+    assert.matches("^%S+ cluster:pause had no length[^\n]*$",
+      remarks_of(run(function(cluster)
+        cluster:pause(1)
+        cluster:sleep "1ms"
+        cluster:pause(2)
+        cluster:pause(3)
+        cluster:kill(3)
+        cluster:heal_all()
+      end)))
+  end)
+end)
