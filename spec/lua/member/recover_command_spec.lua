@@ -77,8 +77,9 @@ describe("luaraft recover", function ()
     for word in command:gmatch "%S+" do
       words[#words + 1] = word
     end
-    code = run(unpack(words))
-    assert.equal(0, code)
+    code, out, err = run(unpack(words))
+    assert.equal(0, code, out)
+    assert.matches("chown -R USER " .. dir .. "/1.new\n", err, 1, true)
     assert.equal("1 1.new 2 3 ", names())
   end)
 

@@ -39,7 +39,7 @@ describe("commands #long", function ()
   it("send a backup through pipes, and leave no file", function ()
     assert.equal("d\ntmp\n", sh [[
       luaraft backup --to $to - 2> /dev/null |
-        luaraft restore - --id 1 --dir d --members 1=$to > /dev/null
+        luaraft restore - --id 1 --dir d --members 1=$to > /dev/null 2>&1
       grep -rq swordfish d; ls]])
     sh [[
       ln -s /proc/self/fd/1 stdout; mkfifo fifo
@@ -101,7 +101,7 @@ describe("commands #long", function ()
   it("keep the state from other users", function ()
     assert.equal("", sh [[
       luaraft backup --to $to saved > /dev/null
-      luaraft restore saved --id 1 --dir new/a --members 1=$to > /dev/null
+      luaraft restore saved --id 1 --dir new/a --members 1=$to > /dev/null 2>&1
       luaraft init --id 1 --dir new/b/ --members 1=$to > /dev/null
       find saved new/* -perm /077; find new -maxdepth 0 ! -perm 755]])
     assert.same({ 0, "" }, { Cluster.sh(("find %s -perm /077 ! -name '*.log'")

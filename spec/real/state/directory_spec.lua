@@ -132,7 +132,8 @@ describe("luaraft state", function ()
     assert.matches("luaraft backup: received 1 MiB\n", err)
     code, out, err = command_line.run({ "restore", file, "--dir", dir .. "2",
       "--id", "1", "--members", "1=127.0.0.1:7101" }, raft)
-    assert.same({ 0, true, "luaraft restore: writing 1 MiB\n" },
+    assert.same({ 0, true, "luaraft restore: writing 1 MiB\nluaraft restore: If"
+      .. " the member runs as another user: chown -R USER " .. dir .. "2\n" },
       { code, (json.decode(out)), err })
     code, out, err = run("--backup", file)
     assert.same({ 0, 200000 }, { code, #select(2, json.decode(out)).k3 })

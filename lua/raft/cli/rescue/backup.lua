@@ -8,6 +8,7 @@ local json = require "raft.support.json"
 local output = require "raft.support.output"
 local parsers = require "raft.cli.parsers"
 local progress = require "raft.support.progress"
+local shell = require "raft.support.shell"
 local target = require "raft.cli.target"
 
 ---@class raft.cli.command.backup: raft.cli.Command
@@ -41,6 +42,14 @@ end
 function command.describe(info)
   info.time = os.date("!%Y-%m-%dT%H:%M:%SZ", math.floor(info.time_us / 1e6))
   return json.encode(info) .. "\n"
+end
+
+--- A new directory is closed to all but the user who ran the command.
+---@param dir string
+---@return string line
+function command.chown_advice(dir)
+  return ("If the member runs as another user: chown -R USER %s\n")
+    :format(shell.typed(dir))
 end
 
 ---@type raft.cli.Run

@@ -12,6 +12,7 @@
 -- with 130 and leaves no new directory. After the last step, Ctrl-C is ignored.
 
 local address = require "raft.support.address"
+local backup = require "raft.cli.rescue.backup"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local list = require "raft.support.list"
@@ -182,6 +183,7 @@ local function print_made(console, found)
   console.err(DONE:format(made.dir, best.dir, number(made.member), made.cluster,
     number(best.last), number(best.last_term), number(made.used), best.dir))
   console.err(warnings(found))
+  console.err("  " .. backup.chown_advice(made.dir))
   console.out(json.encode { dir = made.dir, id = made.member,
     cluster = made.cluster, last = made.last, term = made.term } .. "\n")
 end

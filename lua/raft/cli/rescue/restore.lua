@@ -31,6 +31,7 @@ function command.run(console, given, context)
   if not ok then
     return context:fail(info, code)
   end
+  console.err("luaraft restore: " .. backup.chown_advice(given.dir))
   console.out(backup.describe(info))
   return 0
 end
