@@ -4,13 +4,14 @@ local Asking = require "raft.node.peers.asking"
 
 describe("a mismatch of the list a, b, c", function ()
   -- The member is the first of the voters, which have one letter each.
-  local function mismatch(advertise, voters)
+  local function mismatch(advertise, voters, name)
     local members = {}
     for at in voters:gmatch "." do
       table.insert(members, { id = #members + 1, address = at, voter = true })
     end
-    return Asking.mismatch({ peers = { "a", "b", "c" }, advertise = advertise },
-      { id = 1, members = members })
+    return Asking.mismatch({ peers = { "a", "b", "c" }, advertise = advertise,
+      name = name or "shop" },
+      { id = 1, members = members, cluster_name = "shop" })
   end
 
   it("is not there while a lost disk would be replaced", function ()
@@ -27,6 +28,11 @@ describe("a mismatch of the list a, b, c", function ()
 
   it("is there if the host would not find the cluster", function ()
     assert.matches("no other member", mismatch("a", "axy"))
+  end)
+
+  it("is there if the host would look for another cluster", function ()
+    assert.matches("the cluster raft, .* %-%-name shop$",
+      mismatch("a", "abc", "raft"))
   end)
 
   it("is there if the host would not find its old member", function ()

@@ -44,8 +44,8 @@ function Asking.new(node)
 end
 
 --- Returns why this host would not take its member's place if it lost its disk.
---- It would have to find the cluster at another listed address, and then the
---- old member at its own. Fewer than three voters replace no disk anyway.
+--- It would have to find a cluster of its name at another listed address, and
+--- then the old member at its own. Fewer than three voters replace no disk.
 ---@param o table the options of raft.node
 ---@param status table
 ---@return string? mismatch
@@ -61,7 +61,10 @@ function Asking.mismatch(o, status)
       voters = voters + 1
     end
   end
-  if own and own ~= o.advertise then
+  if status.cluster_name ~= o.name then
+    return ("this host expects the cluster %s, but its member is in %s: give it"
+      .. " --name %s"):format(o.name, status.cluster_name, status.cluster_name)
+  elseif own and own ~= o.advertise then
     return ("this host is %s, but its member has the address %s")
       :format(o.advertise, own)
   elseif own and voters >= 3 and not has_listed then

@@ -2,6 +2,8 @@
 --
 -- clusters.lua - says where a list of addresses does not fit one cluster.
 
+local tables = require "raft.support.tables"
+
 local clusters = {}
 
 local function warning_of(rows)
@@ -20,6 +22,33 @@ local function warning_of(rows)
   if list[2] then
     return ("warning: these addresses lead to different clusters: %s\n")
       :format(table.concat(list, "; "))
+  end
+end
+
+--- Names the voters to which no address has led.
+---@param console raft.cli.Console
+---@param rows table[] the status of each member that answered
+---@param addresses string[] all that were asked, whether or not they answered
+function clusters.name_unasked(console, rows, addresses)
+  local is_known, unasked = {}, {}
+  local function key(row, id)
+    return ("%s %.0f"):format(tostring(row.cluster), id)
+  end
+  for _, row in ipairs(rows) do
+    is_known[key(row, row.id)] = true
+  end
+  for _, row in ipairs(rows) do
+    for _, member in ipairs(row.members or {}) do
+      if member.voter and not is_known[key(row, member.id)]
+         and not tables.contains(addresses, member.address) then
+        is_known[key(row, member.id)] = true
+        table.insert(unasked, ("%.0f at %s"):format(member.id, member.address))
+      end
+    end
+  end
+  if unasked[1] then
+    console.err(("voters that were not asked: %s\n"):format(
+      table.concat(unasked, ", ")))
   end
 end
 
