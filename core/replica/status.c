@@ -118,13 +118,17 @@ static void map_last_error (const struct replica *replica,
   map_number (map, "last_error_age_us", replica->now - last->time);
 }
 
-/* Adds the numbers that the runtime provides (struct replica_extra). */
+/* Adds the values that the runtime provides (struct replica_extra). */
 static void map_extras (const struct replica *replica,
                         struct status_map *map) {
   const struct replica_extra *extra = replica->options.extras;
   uint32_t i;
   for (i = 0; i < replica->options.extra_count; i++, extra++) {
-    if (extra->count == 0) {
+    if (extra->numbers == NULL) {
+      if (extra->text[0] != '\0') {
+        map_text (map, extra->key, extra->text);
+      }
+    } else if (extra->count == 0) {
       map_number (map, extra->key, extra->numbers[0]);
     } else {
       map_numbers (map, extra->key, extra->numbers, extra->count);

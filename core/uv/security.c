@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/checksum.h"
 #include "uv/inside.h"
 
 bool real_security_start (struct real_server *server) {
@@ -24,6 +25,9 @@ bool real_security_start (struct real_server *server) {
   } else {
     tls_folder_limit (server->security.folder,
                       server->options.limits.greeting_bytes);
+    if (!server->options.has_peers && !server->options.is_waiting) {
+      server->security.unused.member = member.identity.member;
+    }
   }
   real_security_refresh (server);
   return status == RAFT_OK;
@@ -35,6 +39,27 @@ bool real_security_is_ready (const struct real_server *server) {
 
 static void call_problem (struct real_server *server, void *argument) {
   replica_warn (server->replica, argument);
+}
+
+/* Only a host with the option 'peers' chooses a certificate by its address. */
+static void look_for_unused (struct real_server *server) {
+  struct tls_unused *unused = &server->security.unused;
+  struct real_address own;
+  const char *host = NULL;
+  if (server->options.has_peers) {
+    struct replica_status member;
+    const char *address;
+    replica_get_status (server->replica, &member);
+    address = replica_address_of (server->replica, member.identity.member);
+    if (address != NULL
+        && real_address_parse (address, &own, NULL) == RAFT_OK) {
+      host = own.host;
+    }
+  }
+  if (tls_unused_refresh (unused, server->security.folder, host)
+      && unused->finding.text[0] != '\0') {
+    real_server_enter (server, call_problem, unused->finding.text);
+  }
 }
 
 void real_security_refresh (struct real_server *server) {
@@ -50,6 +75,9 @@ void real_security_refresh (struct real_server *server) {
   } else if (strcmp (problem, security->problem.text) != 0) {
     (void)raft_fail (&security->problem, RAFT_EDENIED, "%s", problem);
     real_server_enter (server, call_problem, security->problem.text);
+  }
+  if (server->state == REAL_STATE_SERVING) {
+    look_for_unused (server);
   }
 }
 
@@ -88,6 +116,22 @@ void real_security_deny (struct real_server *server, const char *format, ...) {
   if (server->state == REAL_STATE_SERVING) {
     real_server_enter (server, call_deny, why.text);
   }
+}
+
+void real_security_deny_once (struct real_server *server, const char *text) {
+  struct real_security *security = &server->security;
+  uint64_t checksum = raft_checksum (text, strlen (text), 0);
+  if (server->state != REAL_STATE_SERVING) {
+    return;
+  }
+  for (unsigned i = 0; i < REAL_STRANGERS; i++) {
+    if (security->strangers[i] == checksum) {
+      real_server_enter (server, call_deny, NULL);
+      return;
+    }
+  }
+  security->strangers[security->stranger_count++ % REAL_STRANGERS] = checksum;
+  real_security_deny (server, "%s", text);
 }
 
 bool real_security_allows_plain (const struct real_server *server,

@@ -5,7 +5,9 @@
 #ifndef RAFT_UV_SECURITY_H
 #define RAFT_UV_SECURITY_H
 
-#include "uv/tls/folder.h"
+#include "uv/tls/unused.h"
+
+#define REAL_STRANGERS 16 /* more than the hosts of one cluster */
 
 struct real_server;
 
@@ -15,6 +17,10 @@ struct real_security {
   struct tls_folder *folder;
   struct tls_facts facts;     /* expiry times that the status shows */
   struct raft_detail problem; /* the problem logged last; empty: none */
+  struct tls_unused unused;
+  /* Checksums of the latest texts that real_security_deny_once has logged. */
+  uint64_t strangers[REAL_STRANGERS];
+  unsigned stranger_count;
 };
 
 /* Loads the certificates. The member's log must already be open. On failure,
@@ -26,7 +32,7 @@ bool real_security_start (struct real_server *server);
 bool real_security_is_ready (const struct real_server *server);
 
 /* Reloads the certificate files if they have changed, and warns once about each
-** problem. */
+** problem, and about a newer certificate that is not in use. */
 void real_security_refresh (struct real_server *server);
 
 /* Calls 'add' for each figure about TLS or authentication that the member's
@@ -43,6 +49,9 @@ void real_security_describe (struct real_server *server,
 ** replica_deny, which counts and traces the denial. */
 void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
+
+/* Like real_security_deny, but only counts a 'text' that was logged before. */
+void real_security_deny_once (struct real_server *server, const char *text);
 
 /* Returns whether a connection from or to 'member' may be plain text. While a
 ** cluster migrates to TLS (option tls_allow_plain), plain text is allowed only

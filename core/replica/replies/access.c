@@ -33,7 +33,11 @@ void replica_trace_denial (struct replica *replica, const char *why) {
 
 void replica_deny (struct replica *replica, const char *why) {
   replica_enter (replica);
-  replica_trace_denial (replica, why);
+  if (why != NULL) {
+    replica_trace_denial (replica, why);
+  } else {
+    replica->replies->denials.count++;
+  }
   replica_leave (replica);
 }
 

@@ -12,6 +12,7 @@
 #ifndef RAFT_UV_TLS_FILES_H
 #define RAFT_UV_TLS_FILES_H
 
+#include <dirent.h>
 #include <limits.h>
 #include <openssl/bio.h>
 
@@ -42,6 +43,17 @@ struct tls_files {
 ** Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);
+
+/* Returns the name of the certificate's file, without its folder. */
+const char *tls_files_name (const struct tls_files *files);
+
+/* Sets *files to those of the certificate 'name' in the folder of 'own'.
+** Errors: RAFT_EDENIED. */
+int tls_files_beside (struct tls_files *files, const struct tls_files *own,
+                      const char *name);
+
+/* Lists the folder in alphabetical order, with the results of scandir(3). */
+int tls_files_list (const struct tls_files *files, struct dirent ***entries);
 
 /* Returns a number that changes when any of the files changes. */
 uint64_t tls_files_stamp (const struct tls_files *files);

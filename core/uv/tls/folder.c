@@ -289,6 +289,20 @@ const struct tls_facts *tls_folder_facts (const struct tls_folder *folder) {
   return &folder->facts;
 }
 
+const struct tls_files *tls_folder_files (const struct tls_folder *folder) {
+  return &folder->files;
+}
+
+const struct raft_detail *tls_folder_problem (const struct tls_folder *folder) {
+  return folder->has_failed ? &folder->problem : NULL;
+}
+
+bool tls_folder_names_host (const struct tls_folder *folder, const char *host) {
+  X509 *own = sk_X509_value (folder->current.own, 0);
+  return X509_check_ip_asc (own, host, 0) == 1
+         || X509_check_host (own, host, 0, 0, NULL) == 1;
+}
+
 SSL_CTX *tls_folder_context (const struct tls_folder *folder) {
   return folder->context;
 }

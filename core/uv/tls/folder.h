@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "uv/tls/identity.h"
 
+struct tls_files;
 struct tls_folder;
 struct ssl_ctx_st;    /* SSL_CTX */
 struct stack_st_X509; /* STACK_OF (X509) */
@@ -50,6 +51,15 @@ const char *tls_folder_refresh (struct tls_folder *folder);
 /* The returned pointer stays valid; the facts change when files are
 ** reloaded. */
 const struct tls_facts *tls_folder_facts (const struct tls_folder *folder);
+
+const struct tls_files *tls_folder_files (const struct tls_folder *folder);
+
+/* Returns why the files could not be reloaded, or NULL if they could. */
+const struct raft_detail *tls_folder_problem (const struct tls_folder *folder);
+
+/* Returns whether our certificate is valid for a host name or an IP address.
+** Only other TLS clients than ours check that. */
+bool tls_folder_names_host (const struct tls_folder *folder, const char *host);
 
 /* ---- for session.c ------------------------------------------------------ */
 

@@ -37,6 +37,7 @@ struct tls_session {
   raft_id expected; /* as a client: the member to expect; 0: any */
   bool has_peer;    /* the peer has proven that it has the key for 'peer' */
   bool has_read;    /* plain bytes have been read */
+  bool is_stranger; /* see tls_session_is_stranger */
   struct tls_identity peer;
   struct raft_detail problem;
 };
@@ -117,18 +118,34 @@ static const char *complaint_of (unsigned long error) {
   }
 }
 
+/* Our certificate fits our own cluster and CA, or we would not have loaded it.
+** So these alerts say that the peer expects others. */
+static bool expects_other_cluster (unsigned long error) {
+  return ERR_GET_REASON (error) == SSL_R_TLSV1_ALERT_UNKNOWN_CA
+         || ERR_GET_REASON (error) == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE;
+}
+
 static void fail_session (struct tls_session *session) {
-  const char *reason = ERR_reason_error_string (ERR_peek_error ());
-  const char *complaint = complaint_of (ERR_peek_error ());
+  unsigned long error = ERR_peek_error ();
+  const char *reason = ERR_reason_error_string (error);
+  const char *complaint = complaint_of (error);
   ERR_clear_error ();
   if (session->state == TLS_STATE_DENIED) {
     return; /* keep the more exact reason from tls_session_verify */
   }
   if (complaint != NULL && !session->has_read) {
     session->state = TLS_STATE_DENIED;
-    (void)raft_fail (&session->problem, RAFT_EDENIED, "the other side refuses "
-                     "this certificate: %s", complaint);
-    tls_folder_blame (session->folder, &session->problem);
+    session->is_stranger
+      = SSL_is_server (session->ssl) && expects_other_cluster (error);
+    if (session->is_stranger) {
+      (void)raft_fail (&session->problem, RAFT_EDENIED, "the caller may belong "
+                       "to another cluster, since it refuses this member's "
+                       "certificate: %s", complaint);
+    } else {
+      (void)raft_fail (&session->problem, RAFT_EDENIED, "the other side "
+                       "refuses this certificate: %s", complaint);
+      tls_folder_blame (session->folder, &session->problem);
+    }
   } else {
     session->state = TLS_STATE_FAILED;
     (void)raft_fail (&session->problem, RAFT_EMALFORMED, "expected TLS 1.3: %s",
@@ -158,6 +175,10 @@ const char *tls_session_problem (const struct tls_session *session) {
     default:
       return NULL;
   }
+}
+
+bool tls_session_is_stranger (const struct tls_session *session) {
+  return session->is_stranger;
 }
 
 /* ---- receiving ---------------------------------------------------------- */

@@ -62,6 +62,9 @@ enum tls_state tls_session_state (const struct tls_session *session);
 /* Returns a description of the TLS problem that ended the connection, or NULL
 ** if TLS was not the cause. */
 const char *tls_session_problem (const struct tls_session *session);
+/* Returns whether a caller has refused our certificate for its names or its
+** authority, as a host of another cluster does. */
+bool tls_session_is_stranger (const struct tls_session *session);
 /* Returns the peer's identity, or NULL if the handshake is not complete or the
 ** peer has no certificate. */
 const struct tls_identity *tls_session_peer (const struct tls_session *session);

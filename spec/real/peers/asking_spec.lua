@@ -198,6 +198,43 @@ describe("a member with the option peers", function ()
     assert.same({ "warning" }, { trouble.severity, trouble.code })
   end)
 
+  it("shows a name that its log does not have as a mismatch #all", function ()
+    site.options = { tls = false }
+    run_alone(1, { name = "shop" })
+    site:stop(1)
+    assert(site:run(1))
+    site:wait("a mismatch", function () return site:status(1).list_mismatch end)
+    assert.matches("list mismatch on member 1: [^\n]* %-%-name shop\n",
+      status_of(1))
+  end)
+
+  it("is named by a status that has not asked it #all", function ()
+    site.options = { tls = false }
+    site:found()
+    assert.is_nil(status_of(1, 2, 3):find "not asked")
+    assert(site:run(4))
+    site:await "1 2 3 4"
+    site:stop(3)
+    assert.matches(("\nvoters that were not asked: 4 at %s\n"):format(
+      site:at(4)), status_of(1, 2, 3), 1, true)
+  end)
+
+  it("logs a caller of another cluster only once #all", function ()
+    local drill = site.tls .. "-drill"
+    assert(raft.cert.authority { tls = drill, from = site.tls, name = "drill" })
+    assert(raft.cert.member { tls = drill, id = 1, any_id = true })
+    run_alone(1)
+    run_alone(4, { name = "drill", tls = drill })
+    site:traced(1, "the caller may belong to another cluster")
+    -- Another denial in between ends the suppression of equal lines.
+    assert.is_nil(site:ask(nil, "status"))
+    local wanted = site:status(1).denied + 3
+    site:wait("more denials", function ()
+      return site:status(1).denied >= wanted
+    end)
+    assert.is_nil(site.logs[1]:find "the caller may belong")
+  end)
+
   it("says that the others may be the new cluster #all", function ()
     site:found()
     for n = 1, 3 do

@@ -67,18 +67,31 @@ function identity.of_further_host(o)
     o.listen and address.parse(o.listen).port or first.port), true
 end
 
-local function is_successor(new, old)
-  return new.cluster == old.cluster and new.issuer == old.issuer
-    and (new.starts > old.starts
-      or new.starts == old.starts and new.expires > old.expires)
+local function is_newer(one, other)
+  return one.starts > other.starts
+    or one.starts == other.starts and one.expires > other.expires
 end
 
---- Finds a certificate for any id: of those with the cluster and issuer of the
---- first usable one, the newest. The operator is about to revoke the others.
+-- A newer certificate of another issuer never wins, because the other hosts may
+-- not trust that issuer yet.
+local function is_better(found, best)
+  if found.cluster ~= best.cluster then
+    return false
+  elseif found.names_host == best.names_host then
+    return found.issuer == best.issuer and is_newer(found, best)
+  end
+  return found.names_host
+    and (found.issuer == best.issuer or is_newer(best, found))
+end
+
+--- Finds a certificate for any id. Of those with the cluster and issuer of the
+--- first usable one, it prefers those that name the host, and then the newest.
+--- The member warns of a newer one that is left over (core/uv/tls/unused.h).
 ---@param path string a directory of certificates, or one certificate
+---@param host string? this host's name or IP address
 ---@return string? file
 ---@return string cluster its name; on failure: the error message
-function identity.certificate(path)
+function identity.certificate(path, host)
   local names = core.file_list(path)
   local paths, problem, best = names and {} or { path }, nil, nil
   for _, name in ipairs(names or {}) do
@@ -92,12 +105,13 @@ function identity.certificate(path)
   end
   table.sort(paths)
   for _, file in ipairs(paths) do
-    local cluster, result, issuer, starts, expires = core.cert_look(file)
+    local cluster, result, issuer, starts, expires, names_host =
+      core.cert_look(file, host)
     local found = { file = file, cluster = cluster, issuer = issuer,
-      starts = starts, expires = expires }
+      starts = starts, expires = expires, names_host = names_host }
     if not cluster then
       problem = problem or result
-    elseif result and (not best or is_successor(found, best)) then
+    elseif result and (not best or is_better(found, best)) then
       best = found
     end
   end
