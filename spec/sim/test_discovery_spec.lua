@@ -41,6 +41,34 @@ describe("luaraft test #once", function()
     assert.equal(1, (project:shell "test -e ran"))
   end)
 
+  it("runs no script of scenarios/, even if it is named", function()
+    project:write("scenarios/a.lua",
+      'require("raft").init { id = 1, dir = "ran", members = { "a:1" } }')
+    project:write("scenarios/b.lua", 'require("c").save "ran"')
+    project:write("scenarios/c.lua", [[return { save = function(path)
+      require("raft.support.output").write(path, "own", { "text" })
+    end }]])
+    local code, verdicts, err = test "scenarios"
+    assert.same({ 0, "skipped", "skipped" },
+      { code, verdicts["scenarios/a.lua"], verdicts["scenarios/b.lua"] }, err)
+    assert.equal(2, (test("scenarios", "scenarios/*.lua")))
+    assert.equal(1, (project:shell "test -e ran"))
+  end)
+
+  it("runs a scenario that uses luaraft's I/O while it loads", function()
+    local uses = 'assert(#require("raft.core").version > 0 or ...)\n'
+    project:write("scenarios/ok.lua", uses .. 'return require("raft").scenario'
+      .. " { seed = 1, run = function() end }")
+    project:write("scenarios/other.lua", 'local _ = require("raft").history\n'
+      .. 'return (require "ok")')
+    project:write("scenarios/third.lua", 'local _ = require("raft").history\n'
+      .. 'return require("raft")["scen" .. "ario"] { run = function() end }')
+    local code, verdicts, err = test "scenarios"
+    assert.same({ 0, { ["scenarios/ok.lua"] = "passed",
+      ["scenarios/other.lua"] = "passed",
+      ["scenarios/third.lua"] = "passed" } }, { code, verdicts }, err)
+  end)
+
   it("does not pass a plain machine that does not load", function()
     project:write("syntax.lua", "return { apply = function() end end }")
     project:write("typo.lua", "local M = {}\nfunction N.apply() end\nreturn M")
@@ -75,6 +103,41 @@ describe("luaraft test #once", function()
       (select(3, test("specs", "scenarios"))))
   end)
 
+  it("names a spec that leaves a stub on os.getenv", function()
+    project:write(".busted", "return {}")
+    project:write("a_spec.lua",
+      'it("a", function() stub(os, "getenv").returns "/else" end)')
+    local code, verdicts, err = test "specs"
+    assert.same({ 0, { ["a_spec.lua"] = "passed" } }, { code, verdicts }, err)
+    assert.not_matches("not tested", err)
+  end)
+
+  it("gives a scenario older rules with --defaults, but no newer", function()
+    local fails = 'return require("raft").scenario { %s run = error }'
+    project:write("scenarios/new.lua", fails:format "")
+    project:write("scenarios/own.lua", fails:format 'defaults = "1.9",')
+    for given, used in pairs { ["1.7"] = "1.7", ["1.9"] = "1.8" } do
+      local _, _, err = test("scenarios", ". --defaults " .. given)
+      assert.matches("new.lua %-%-seed 1 %-%-defaults " .. used, err)
+      assert.matches("own.lua %-%-seed 1 %-%-defaults 1.9", err)
+    end
+  end)
+
+  it("gives --defaults to a machine, but not to its kept failure", function()
+    project:write("s.lua", [[
+local S = require("raft.service").new()
+function S.command:set() self.is_set = true end
+require("raft.service").invariant(S, "unset", function(self)
+  return not self.is_set
+end)
+return S]])
+    local _, _, err = test("seeds", "--verbose --defaults 1.8")
+    assert.matches("luaraft sim s.lua [^\n]*%-%-defaults 1.8", err)
+    local code, _, again = test("seeds", "--verbose --defaults 1.6")
+    assert.equal(1, code)
+    assert.matches("small.lua [^\n]*%-%-defaults 1.8", again)
+  end)
+
   it("says that a kept failure has only guessed calls", function()
     local tally = require("raft.support.input").read "docs/examples/tally.lua"
     project:write("t.lua", (tally:gsub("function Tally.commands[^\n]*", "")))
@@ -99,5 +162,6 @@ return S]])
     local code, verdicts, err = test("lint",
       [[--time 300ms --machine-options '{"most": 9}']])
     assert.same({ 0, { ["s.lua"] = "passed" } }, { code, verdicts }, err)
+    assert.not_matches("the search was short", err)
   end)
 end)

@@ -196,7 +196,26 @@ describe("luaraft test #once", function()
         { folder .. "f.lua", SERVICE .. " end", "error" },
         { folder .. "g.lua", SERVICE:gsub("= 0", "= typo()") .. "", "error" } }
     end)
+
+    it("refuses a machine whose module is broken in ./" .. folder, function()
+      local make = 'return function() ' .. SERVICE
+      check {
+        { folder .. "lib/broken.lua", make, "untested" },
+        { folder .. "lib/make.lua", make .. " end" },
+        { folder .. "lib/size.lua", "return (" },
+        { folder .. "a.lua", 'return require "lib.broken" ()', "error" },
+        { folder .. "b.lua", 'local size = require "lib.size"\n'
+          .. 'return require "lib.make" (size)', "error" } }
+    end)
   end
+
+  it("takes no script for a machine since its module is broken", function()
+    check { { "lib/other_lua.lua", "return 1 +++ 1" },
+      { "shop.lua", SERVICE, "machines" },
+      { "a.lua", 'require "lib.other_lua"', "skipped" },
+      { "b.lua", 'require "lib.other_lua" require "shop" io.read()',
+        "skipped" } }
+  end)
 
   it("names the command for a machine that needs more", function()
     local commands = check {
@@ -323,6 +342,15 @@ return M]], "machines" } }
         .. " self.n = options.n end end" },
       { "src/shop.lua", SERVICE:gsub("return S", 'require "part" (S) %0') .. "",
         "untested" } }
+  end)
+
+  it("only names a service whose part asserts an option", function()
+    check {
+      { "src/part.lua", SERVICE:gsub("init%(%)",
+        "init(o) assert((o or {}).n)") .. "", "untested" },
+      { "src/shop.lua", BASE .. '((require "part"))', "untested" },
+      { "src/list.lua", "return { new = function(size) return size end }" },
+      { "src/typo.lua", with "list":gsub("= 0", "= typo()") .. "", "error" } }
   end)
 
   it("knows a parameter that is used, despite its underscore", function()

@@ -3,6 +3,7 @@
 -- The edges that a search tries once it is stale: constants of the source, the
 -- last moment of a timer, and high counts.
 
+local Edges = require "raft.fuzz.search.edges"
 local Guided = require "raft.fuzz.search.guided"
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
@@ -27,6 +28,15 @@ describe("the literals of a source", function()
     assert.same({ { code = "a", line = 1 }, { code = "b", line = 2 } },
       literals.refusals [[self:refuse "a" -- self:refuse "c"
         self:refuse("b", "why") self:refuse("no_" .. x) self:refuse(code)]])
+  end)
+end)
+
+describe("the edges of a search", function()
+  it("give up the numbers from the largest in a sequence", function()
+    local edges = Edges.new { commands = { text = "return a > 9 or a > 50" } }
+    assert.is_nil(edges:give_up { {} })
+    assert.same({ {} }, edges:give_up { { edge = 9 }, {}, { edge = 50 } })
+    assert.same({ 8, 9, 10, 49 }, edges.literals.limits)
   end)
 end)
 
@@ -108,6 +118,39 @@ describe("a search that tries edges #slow", function()
         for i = 1, n == 300 and 90000 or 0 do self.all[i] = false end
       end]], true)
     assert.same({ "stale", true }, { report.ended, report.is_too_large })
+  end)
+
+  describe("with an invariant that exceeds its limit", function()
+    local function run_slow(text)
+      return run(text .. [[
+
+        service.invariant(S, "slow", function(s)
+          while s.is_large do end
+        end)]], true)
+    end
+
+    it("only remarks on a number of the source", function()
+      local report = run_slow [[
+        function S.command:buy(count) self.is_large = count == 5000 end]]
+      assert.not_equal("failure", report.ended)
+      assert.equal("unchecked", report.remarks[1].kind)
+    end)
+
+    it("only remarks on a high count", function()
+      local report = run_slow [[
+        function S:init() self.n = 0 end
+        function S.command:go() self.n = self.n + 1 end
+        function S.command:check() self.is_large, self.n = self.n > 90, 0 end]]
+      assert.not_equal("failure", report.ended)
+      assert.equal("unchecked", report.remarks[1].kind)
+    end)
+
+    it("fails if the state needs no large number", function()
+      assert.equal("failure", run_slow([[
+        function S.command:send(speed)
+          self.is_large = speed == "express"
+        end]]).ended)
+    end)
   end)
 
   it("repeats no call of a generator", function()

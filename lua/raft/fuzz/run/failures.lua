@@ -14,6 +14,7 @@ local failures = {}
 ---@field traceback string?
 ---@field key string the same for the same mistake
 ---@field calls integer? how many calls a search had made by then
+---@field is_unchecked boolean? the invariant has exceeded a limit
 
 --- Returns the failures that the checks inside an instance have noted.
 ---@param handle raft.core.Machine
@@ -22,9 +23,12 @@ local failures = {}
 function failures.of(handle, has_errors)
   local notes, broken, found = handle:notes(), handle:broken(), {}
   if broken then
-    local note = warnings.broken(notes) or { key = "invariant" }
+    -- An invariant that a limit has cut off leaves no note.
+    local note = warnings.broken(notes)
+      or { key = "invariant", is_unchecked = true }
     return { { kind = "invariant", text = printable.line(broken),
-      key = note.key, traceback = note.traceback } }
+      key = note.key, traceback = note.traceback,
+      is_unchecked = note.is_unchecked } }
   end
   for _, note in ipairs(notes) do
     local is_error = note.kind == "error" or note.kind == "answer"

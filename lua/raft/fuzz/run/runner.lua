@@ -34,6 +34,7 @@ local work = require "raft.fuzz.run.work"
 ---@field bits string? the random bits from which it did
 ---@field is_ok boolean? in a search: the command has succeeded
 ---@field answer any of that command
+---@field edge number? in a search: the number or count that made it an edge
 
 ---@class raft.fuzz.Mode
 ---@field counts_lines boolean? for coverage

@@ -61,12 +61,45 @@ function Edges:maybe_repeat(step, observe)
   end
   for _ = 2, count do
     self.repeats = self.repeats + 1
-    if not player:play(player.runner:step("propose", step.value, step.caller))
-    then
+    local again = player.runner:step("propose", step.value, step.caller)
+    again.edge = count
+    if not player:play(again) then
       break
     end
   end
   observe(step, true)
+end
+
+--- Marks a step that has taken a number from the source.
+---@param step raft.fuzz.Step
+---@param arguments table[]? from Parameters:fill
+function Edges.mark(step, arguments)
+  for _, arg in ipairs(arguments or {}) do
+    local value = arg.holder[arg.key]
+    if arg.is_literal and type(value) == "number" then
+      step.edge = math.max(step.edge or 0, value)
+    end
+  end
+end
+
+--- Gives up the largest edge of a sequence, and all larger ones.
+---@param steps raft.fuzz.Step[]
+---@return raft.fuzz.Step[]? others those that are no edge; nil: none is one
+function Edges:give_up(steps)
+  local largest, others, limits = nil, {}, self.literals.limits
+  for _, step in ipairs(steps) do
+    if step.edge then
+      largest = math.max(largest or 0, step.edge)
+    else
+      table.insert(others, step)
+    end
+  end
+  for at = #limits, 1, -1 do
+    if largest and limits[at] >= largest then
+      table.remove(limits, at)
+    end
+  end
+  return largest and others
 end
 
 return Edges

@@ -29,6 +29,7 @@ local outline = {}
 ---@field is_library boolean? what it returns is unlike a plain machine
 ---@field needs_host boolean? it uses what no machine in the sandbox has
 ---@field needs_root boolean? a member would not find a module of the project
+---@field has_broken_module boolean? one that it requires does not compile
 
 local LIMIT = { instructions = 1000000, bytes = 2 ^ 28, patience = 1 }
 local ROOTS = "?.lua;?/init.lua;src/?.lua;src/?/init.lua;lua/?.lua;"
@@ -41,6 +42,7 @@ local function stub(fields)
   return setmetatable(fields, { __call = itself, __concat = itself,
     __newindex = itself, __index = get })
 end
+outline.stub = stub
 
 --- Returns the path of a user's module, and notes what finding it takes.
 ---@param self table an outline, of which only the path is read
@@ -68,8 +70,9 @@ end
 
 ---@param path string
 ---@param own_text string
+---@param goes_on boolean? a module that does not compile becomes a stub
 ---@return raft.cli.test.Outline
-function outline.of(path, own_text)
+function outline.of(path, own_text, goes_on)
   local self = { path = path, text = own_text, required = {} }
   local env, depth, has_made = scenario_file.environment "./", 0, false
   local function use_host() self.needs_host = true end
@@ -95,7 +98,14 @@ function outline.of(path, own_text)
       return service
     end } }
   local function run(text, name)
-    return assert(guard.compile(text, "@" .. path, env))(name)
+    local chunk, message = guard.compile(text, "@" .. path, env)
+    if name and not chunk then
+      self.has_broken_module = true
+      if goes_on then
+        return stub {}
+      end
+    end
+    return assert(chunk, message)(name)
   end
   function env.require(name)
     if not loaded[name] then
