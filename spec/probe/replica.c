@@ -501,6 +501,13 @@ static int cluster_l_greet (lua_State *L) {
                                          (raft_id)luaL_optnumber (L, 4, 0)));
 }
 
+/* cluster:replacement_code (id, member) returns the name of that code. */
+static int cluster_l_replacement_code (lua_State *L) {
+  lua_pushstring (L, raft_error_name (replica_replacement_code (
+    cluster_member_at (L, 2)->replica, cluster_member_at (L, 3)->id)));
+  return 1;
+}
+
 static const luaL_Reg cluster_methods[] = {
   { "init", cluster_l_init },
   { "wipe", cluster_l_wipe },
@@ -515,6 +522,7 @@ static const luaL_Reg cluster_methods[] = {
   { "settle", cluster_l_settle },
   { "state", cluster_l_state },
   { "hear", cluster_l_greet },
+  { "replacement_code", cluster_l_replacement_code },
   { "send", cluster_l_send },
   { "administer", cluster_l_administer },
   { "propose", cluster_l_propose },

@@ -85,6 +85,22 @@ describe("a host with the option peers", function ()
     assert.matches("^1 2 3 %(4%) .* %(15%)$", site:members())
   end)
 
+  -- No member connects to a host whose address is new.
+  it("takes the place of a silent joiner in a full cluster #all", function ()
+    site:found()
+    for id = 4, 15 do
+      local _, params = assert(raft.core.encode { id, "learner",
+        site:at(20 + id) })
+      site:wait("a joiner", function ()
+        return raft.core.ask(site:at(site:leader() or 1), "set_self", params,
+          60e6)
+      end)
+    end
+    assert(site:run(4))
+    site:wait("a log", function () return site:has_log(4) end)
+    assert.matches("16%)?$", site:members())
+  end)
+
   it("reads its certificates again while it waits #all", function ()
     local own = site.dir .. "/own"
     site.options = {}

@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests what member 1 concludes when two processes greet it as member 2, with
+-- the option 'peers'. Only the original answers at the address of member 2.
+
+local harness = require "spec.support.harness"
+local probe = require "raft.probe"
+
+local AGREE, POSITION, NEW = 1, 8, 2 ^ 30 -- feature bits
+local ORIGINAL, CLONE = 7, 8 -- start numbers
+
+describe("replica: a clone", function ()
+  local made, second
+
+  local function status(id)
+    return harness.client(made, id):ask("status", {}).result
+  end
+
+  -- Member 2 runs an older build than the others.
+  local function start(has_peers)
+    made = probe.cluster { members = 3, peers = has_peers }
+    assert(made:init())
+    for id = 1, 3 do
+      made:set_version(id, 1, 1, AGREE + POSITION + (id == 2 and 0 or NEW))
+      made:start(id)
+    end
+    made:run(3e6)
+    second = status(2)
+  end
+
+  local function greet(id, number, dialled)
+    assert(made:hear(id, probe.greeting_encode { role = "member", member = 2,
+      protocol = 1, features = AGREE + POSITION + NEW, start = number,
+      cluster = second.cluster, incarnation = second.incarnation_id,
+      group = 0, machine_hash = 0, vm = "C" }, dialled))
+  end
+
+  local function code_after(answered, greeted)
+    greet(1, answered, 2)
+    greet(1, greeted)
+    return made:replacement_code(1, 2)
+  end
+
+  it("is named as one only when the original has connected", function ()
+    start(true)
+    assert.equal("exists", code_after(ORIGINAL, CLONE))
+    assert.equal("rolled_back", code_after(ORIGINAL, ORIGINAL))
+    assert.equal("exists", code_after(0, 0), "builds without start numbers")
+    made:link_down(1, 2, "ended")
+    assert.equal("exists", code_after(ORIGINAL, ORIGINAL), "a late greeting")
+  end)
+
+  it("is not named without the option peers", function ()
+    start(false)
+    assert.equal("exists", code_after(ORIGINAL, ORIGINAL))
+  end)
+
+  -- Each argument is a greeting: on our link to member 2, or else incoming.
+  local function agreed_after(...)
+    start(true)
+    made:kill(2)
+    for _, way in ipairs { ... } do
+      greet(1, CLONE, way == "link" and 2 or nil)
+      greet(3, CLONE, way == "link" and 2 or nil)
+    end
+    made:run(5e6)
+    return status(1).features_agreed
+  end
+
+  it("brings no features until the address leads to it", function ()
+    assert.equal(0, agreed_after "incoming")
+    assert.equal(NEW, agreed_after("incoming", "link"))
+    assert.equal(NEW, agreed_after("link", "incoming"))
+  end)
+end)
