@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "uv/tls/certificate.h"
 #include "uv/tls/files.h"
@@ -26,16 +27,24 @@ static bool is_candidate (const char *name, raft_id member) {
   return fnmatch (pattern, name, 0) == 0 || strcmp (name, "tls.crt") == 0;
 }
 
-static bool is_newer (const X509 *certificate, const struct tls_facts *own) {
+/* If the certificate in use has left the folder, any other is meant to succeed
+** it, even one that was issued earlier, as for a long-planned change of CA. */
+static bool is_newer (const X509 *certificate, const struct tls_folder *folder,
+                      bool is_own_file) {
+  const struct tls_facts *own = tls_folder_facts (folder);
+  const char *own_path = tls_folder_files (folder)->paths[TLS_FILE_CERTIFICATE];
   uint64_t starts = tls_certificate_starts (certificate);
+  uint64_t expires = tls_certificate_expires (certificate);
   struct tls_identity identity;
   if (tls_certificate_identity (certificate, &identity, NULL) == RAFT_OK
       && identity.client.member == RAFT_ID_NONE) {
     return false; /* a client's tls.crt */
   }
+  if (is_own_file || access (own_path, F_OK) != 0) {
+    return starts != own->starts || expires != own->expires;
+  }
   return starts > own->starts
-         || (starts == own->starts
-             && tls_certificate_expires (certificate) > own->expires);
+         || (starts == own->starts && expires > own->expires);
 }
 
 /* Writes to *why what speaks against the certificate at 'path'. */
@@ -68,6 +77,7 @@ static void explain (const char *path, raft_id member, const char *host,
 static void examine (struct tls_unused *unused, const struct tls_files *files,
                      const struct tls_folder *folder, const char *host) {
   const char *name = tls_files_name (files);
+  bool is_own = strcmp (name, tls_files_name (tls_folder_files (folder))) == 0;
   STACK_OF (X509) *chain = NULL;
   struct raft_detail why;
   BIO *in;
@@ -76,8 +86,8 @@ static void examine (struct tls_unused *unused, const struct tls_files *files,
       || tls_read_certificates (in, &chain, &why) != RAFT_OK) {
     (void)raft_fail (&unused->finding, RAFT_OK, "cannot tell whether %s is "
                      "newer: %s", name, why.text);
-  } else if (is_newer (sk_X509_value (chain, 0), tls_folder_facts (folder))) {
-    if (strcmp (name, tls_files_name (tls_folder_files (folder))) == 0) {
+  } else if (is_newer (sk_X509_value (chain, 0), folder, is_own)) {
+    if (is_own) {
       why = *tls_folder_problem (folder);
     } else {
       explain (files->paths[TLS_FILE_CERTIFICATE], unused->member, host, folder,

@@ -5,6 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
+local identity = require "raft.node.peers.identity"
 local raft = require "raft"
 
 local it_as_root = select(2, Cluster.sh "id -u") == "0\n" and it or pending
@@ -81,6 +82,19 @@ describe("a host with several certificates", function ()
     site:traced(1, "/member-2.crt", "member.address")
   end)
 
+  it("takes no newer one of another issuer for its name #all", function ()
+    local new = new_authority()
+    local function chosen()
+      return identity.certificate(site.tls, "db.test"):match "(%d)%.crt$"
+    end
+    issue(2, { tls = new, hosts = "db.test" })
+    sh("cat %s/ca.crt >> ca.crt; cp %s/member-2.* .", new, new)
+    assert.equal("1", chosen())
+    issue(3, { hosts = "db.test" })
+    issue(4)
+    assert.equal("3", chosen())
+  end)
+
   it("says why it does not use one that appears", function ()
     local new = new_authority "shop"
     run_alone()
@@ -98,6 +112,7 @@ describe("a host with several certificates", function ()
     await_warning(1, "cannot tell whether member%-2.crt is newer")
     assert(site:client_of(1):propose { "set", "x", 1 })
     sh("curl --fail -sk --noproxy '*' https://%s/health", site:at(1))
+    sh("cp %s tls.crt", (site:issue("ann", "read", "900d"))) -- never counts
     sh "rm member-[2-5].crt"
     site:wait("its end", function () return not unused(1) end)
   end)
@@ -114,6 +129,18 @@ describe("a host with several certificates", function ()
     await_warning(1, "newer member%-1.crt .* got another key")
     sh "mv tls.key member-1.key"
     site:wait("its end", function () return not unused(1) end)
+  end)
+
+  it("counts an earlier one as newer once its own is gone", function ()
+    local new = new_authority()
+    issue(3, { tls = new })
+    issue(2)
+    sh("cat %s/ca.crt >> ca.crt; rm member-1.*", new)
+    run_alone()
+    sh("cp %s/member-3.crt member-2.crt", new)
+    await_warning(1, "newer member%-2.crt .* got another key")
+    sh("cp %s/member-3.* .; rm member-2.*", new)
+    await_warning(1, "newer member%-3.crt .* another issuer")
   end)
 
   it("follows the manual to a new key, and then to a new CA", function ()
@@ -166,16 +193,33 @@ describe("a host with several certificates", function ()
     check(4)
   end)
 
+  it("tells both sides who lacks the other's CA", function ()
+    local new = new_authority()
+    assert(raft.cert.client { tls = new, name = "ann", role = "read" })
+    run_alone()
+    assert.is_nil(site:ask(new, "status"))
+    site:traced(1, "this member's certificate: it was signed by another CA")
+    sh("cat ca.crt >> %s/ca.crt", new)
+    assert.matches("client%-ann.crt: .* the other side refuses this",
+      (select(2, site:ask(new, "status"))))
+  end)
+
   it_as_root("names the owner of a directory that it cannot open", function ()
     local dir = site:dir_of(1)
     assert(raft.init { id = 1, dir = dir, members = { site:at(1) } })
-    for _, path in ipairs { dir .. "/log-0000000001", dir } do
-      sh("chown -R 0 %s; chown 65534 %s", dir, path)
+    local function refusal()
       local code, out = Cluster.sh(("setpriv --bounding-set=-all"
         .. " --inh-caps=-all %s serve raft.kv --dir %s"):format(Cluster.COMMAND,
         dir))
       assert.equal(1, code)
-      assert.matches("its owner is uid 65534, but this process has uid 0", out)
+      return out
     end
+    for _, path in ipairs { dir .. "/log-0000000001", dir } do
+      sh("chown -R 0 %s; chown 65534 %s", dir, path)
+      assert.matches("owner is uid 65534, but this process has uid 0: run it",
+        refusal())
+    end
+    sh("chown 0 %s; chmod 0 %s", dir, dir)
+    assert.matches("permission denied (denied)", refusal(), 1, true)
   end)
 end)
