@@ -120,6 +120,23 @@ describe("a nemesis that still waits when the workload ends", function()
     end)))
   end)
 
+  it("passes if it floods the cluster, but not if it then waits", function()
+    local function floods(pause)
+      return function(cluster)
+        local client = cluster:client()
+        cluster:sleep "1ms"
+        while true do
+          client:propose { "set", "junk", 1 }
+          pause(cluster)
+        end
+      end
+    end
+    assert.matches("never struck", remarks_of(by_hand(floods(function() end))))
+    assert.matches("never struck",
+      remarks_of(custom(floods(function(c) c:sleep "1h" end))))
+    assert.is_string(custom(floods(waits)).unknown)
+  end)
+
   it("is inconclusive if its moment never comes, despite a fault", function()
     assert.matches('await_moment has never returned.*"idle_step"',
       custom(function(cluster)
