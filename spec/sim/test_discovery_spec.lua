@@ -43,7 +43,8 @@ describe("luaraft test #once", function()
 
   it("runs no script of scenarios/, even if it is named", function()
     project:write("scenarios/a.lua",
-      'require("raft").init { id = 1, dir = "ran", members = { "a:1" } }')
+      'require("raft").init { id = 1, dir = "ran", members = { "a:1" } }'
+      .. " local _ = ({}).scenario")
     project:write("scenarios/b.lua", 'require("c").save "ran"')
     project:write("scenarios/c.lua", [[return { save = function(path)
       require("raft.support.output").write(path, "own", { "text" })
@@ -67,6 +68,20 @@ describe("luaraft test #once", function()
     assert.same({ 0, { ["scenarios/ok.lua"] = "passed",
       ["scenarios/other.lua"] = "passed",
       ["scenarios/third.lua"] = "passed" } }, { code, verdicts }, err)
+  end)
+
+  it("skips no scenario that a module makes, nor a broken one", function()
+    project:write("scenarios/make.lua", [[return { of = function(run)
+      return require("raft").scenario { seed = 1, run = run }
+    end }]])
+    project:write("scenarios/fails.lua", [[
+      assert(tonumber(require("raft").core.version:match "^%d+") > 0)
+      return require("make").of(error)]])
+    project:write("scenarios/typo.lua",
+      'require("raft.history").new {} return require "mkae" (error)')
+    local _, verdicts, err = test "scenarios"
+    assert.same({ "failed", "error" },
+      { verdicts["scenarios/fails.lua"], verdicts["scenarios/typo.lua"] }, err)
   end)
 
   it("does not pass a plain machine that does not load", function()

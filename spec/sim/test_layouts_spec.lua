@@ -207,11 +207,24 @@ describe("luaraft test #once", function()
         { folder .. "b.lua", 'local size = require "lib.size"\n'
           .. 'return require "lib.make" (size)', "error" } }
     end)
+
+    it("refuses a service whose module raises in ./" .. folder, function()
+      local make = 'return function() ' .. SERVICE .. " end"
+      check {
+        { folder .. "lib/broken.lua", "typo()\n" .. make, "untested" },
+        { folder .. "lib/make.lua", make },
+        { folder .. "lib/name.lua", "return typo.name" },
+        { folder .. "a.lua", 'return require "lib.broken" ()', "error" },
+        { folder .. "b.lua", 'local name = require "lib.name"\n'
+          .. 'return require "lib.make" (name)', "error" } }
+    end)
   end
 
   it("takes no script for a machine since its module is broken", function()
     check { { "lib/other_lua.lua", "return 1 +++ 1" },
       { "shop.lua", SERVICE, "machines" },
+      { "lib/flags.lua", "return arg[1]" },
+      { "c.lua", 'require "lib.flags" require "shop"', "skipped" },
       { "a.lua", 'require "lib.other_lua"', "skipped" },
       { "b.lua", 'require "lib.other_lua" require "shop" io.read()',
         "skipped" } }
@@ -351,6 +364,13 @@ return M]], "machines" } }
       { "src/shop.lua", BASE .. '((require "part"))', "untested" },
       { "src/list.lua", "return { new = function(size) return size end }" },
       { "src/typo.lua", with "list":gsub("= 0", "= typo()") .. "", "error" } }
+  end)
+
+  it("refuses a broken service whose part can do without options", function()
+    check {
+      { "src/part.lua", SERVICE:gsub("init%(%)", "init(o)") .. "", "untested" },
+      { "src/shop.lua", 'local S = require("raft.service").new(require "part")'
+        .. "\nfunction S:init() typo() end return S", "error" } }
   end)
 
   it("knows a parameter that is used, despite its underscore", function()

@@ -14,6 +14,7 @@ local scenario_file = require "raft.scenario.file"
 local scenario_program = require "raft.scenario.program"
 local semantics = require "raft.machine.semantics"
 local source = require "raft.support.user_code.source"
+local words = require "raft.cli.test.test.words"
 
 local outline = {}
 
@@ -68,9 +69,18 @@ function outline.find_module(self, name)
   return in_project
 end
 
+-- Runs a module. If it does not load, a stub stands for its value.
+local function run_or_stub(run, text, name, service)
+  local ok, value = pcall(run, text, name)
+  if ok then
+    return value or true
+  end
+  return words.hints(text).service and service or stub {}
+end
+
 ---@param path string
 ---@param own_text string
----@param goes_on boolean? a module that does not compile becomes a stub
+---@param goes_on boolean? a module that does not load becomes a stub
 ---@return raft.cli.test.Outline
 function outline.of(path, own_text, goes_on)
   local self = { path = path, text = own_text, required = {} }
@@ -101,9 +111,6 @@ function outline.of(path, own_text, goes_on)
     local chunk, message = guard.compile(text, "@" .. path, env)
     if name and not chunk then
       self.has_broken_module = true
-      if goes_on then
-        return stub {}
-      end
     end
     return assert(chunk, message)(name)
   end
@@ -115,7 +122,8 @@ function outline.of(path, own_text, goes_on)
         local text = assert(source.read(found))
         self.required[select(2, core.file_look(found))] = text
         depth = depth + 1
-        loaded[name] = run(text, name) or true
+        loaded[name] = goes_on and run_or_stub(run, text, name, service)
+          or run(text, name) or true
         depth = depth - 1
       end
     end

@@ -20,31 +20,52 @@ local WITH_IO = set_of("admin backup cert chaos cli client core history init"
   .. " inspect join lint move node plain recover report state support trace")
 local FOR_SCENARIOS = set_of "drive lab maelstrom scenario"
 
---- Returns whether a file uses luaraft's I/O, and makes no scenario. It is
---- loaded as a scenario would be, but with stubs for that I/O.
+-- Returns a stand-in for a value of luaraft, which has its data, but calls
+-- 'instead' in place of each of its functions.
+local function disarm(value, instead)
+  if type(value) == "table" then
+    return setmetatable({}, { __call = instead, __index = function(_, key)
+      return disarm(value[key], instead)
+    end })
+  end
+  return type(value) == "function" and instead or value
+end
+
+--- Gives a verdict to a file that calls luaraft's I/O, and makes no scenario.
+--- It is loaded as a scenario would be, but with stubs for that I/O.
 ---@param path string
----@return boolean
-function script.is(path)
+---@return "skipped"|"error"|nil verdict "error": it may be a broken scenario;
+--- nil: it is no such file
+function script.verdict(path)
   local text = source.read(path) or ""
   local env = scenario_file.environment(path:match "^.*/" or "./")
   local require_real, has_io, has_scenario = env.require, false, false
-  local function stub_for(name)
-    has_io = has_io or WITH_IO[name] ~= nil
-    has_scenario = has_scenario or FOR_SCENARIOS[name] ~= nil
-    return (WITH_IO[name] or FOR_SCENARIOS[name]) and outline.stub {}
+  local function call_io()
+    has_io = true
+    return outline.stub {}
+  end
+  local function stand_in(name, value)
+    if FOR_SCENARIOS[name] then
+      has_scenario = true
+      return outline.stub {}
+    end
+    return WITH_IO[name] and disarm(value, call_io) or value
   end
   local raft = setmetatable({}, { __index = function(_, name)
-    return stub_for(name) or require_real("raft")[name]
+    return stand_in(name, require_real("raft")[name])
   end })
   function env.require(name)
-    return name == "raft" and raft or stub_for(name:match "^raft%.([^.]*)")
-      or require_real(name)
+    return name == "raft" and raft
+      or stand_in(name:match "^raft%.([^.]*)", require_real(name))
   end
   local chunk = guard.compile(text, "@" .. path, env)
-  if chunk then
-    limits.call(limits.LIMITS.run, "@" .. path, chunk)
+  local has_ended = chunk and limits.call(limits.LIMITS.run, "@" .. path, chunk)
+  if has_scenario or not has_io then
+    return nil
+  elseif has_ended then
+    return "skipped"
   end
-  return has_io and not has_scenario and not words.hints(text).scenario
+  return not words.hints(text).scenario and "error" or nil
 end
 
 return script
