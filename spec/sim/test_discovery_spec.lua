@@ -57,12 +57,12 @@ describe("luaraft test #once", function()
   end)
 
   it("runs a scenario that uses luaraft's I/O while it loads", function()
-    local uses = 'assert(#require("raft.core").version > 0 or ...)\n'
+    local uses = 'assert(require("raft.core").now() > 0)\n'
     project:write("scenarios/ok.lua", uses .. 'return require("raft").scenario'
       .. " { seed = 1, run = function() end }")
-    project:write("scenarios/other.lua", 'local _ = require("raft").history\n'
-      .. 'return (require "ok")')
-    project:write("scenarios/third.lua", 'local _ = require("raft").history\n'
+    project:write("scenarios/other.lua", 'require("raft").core.now()\n'
+      .. 'return require("raft").scenario { run = function() end }')
+    project:write("scenarios/third.lua", 'require("raft").core.now()\n'
       .. 'return require("raft")["scen" .. "ario"] { run = function() end }')
     local code, verdicts, err = test "scenarios"
     assert.same({ 0, { ["scenarios/ok.lua"] = "passed",

@@ -203,6 +203,8 @@ describe("luaraft test #once", function()
         { folder .. "lib/broken.lua", make, "untested" },
         { folder .. "lib/make.lua", make .. " end" },
         { folder .. "lib/size.lua", "return (" },
+        { folder .. "lib/plain.lua", PLAIN .. " M.commands = f", "untested" },
+        { folder .. "c.lua", 'return (require "lib.plain")', "error" },
         { folder .. "a.lua", 'return require "lib.broken" ()', "error" },
         { folder .. "b.lua", 'local size = require "lib.size"\n'
           .. 'return require "lib.make" (size)', "error" } }

@@ -205,6 +205,18 @@ describe("a failed run", function()
     assert.not_matches("before that",
       tostring(run(fails, { accept = { "refused_step" } })))
   end)
+
+  it("names no line beside a workload that has also succeeded", function()
+    local result = beside_workload { run = function(_, cluster)
+      cluster:kill(1)
+      for id = 1, 2 do
+        cluster:snapshot(id)
+      end
+      error "boom"
+    end }:run()
+    assert.matches("boom", result.violation.text)
+    assert.is_nil(result.violation.refusals)
+  end)
 end)
 
 describe("a remark", function()
