@@ -137,12 +137,12 @@ describe("a nemesis that still waits when the workload ends", function()
     assert.is_string(custom(floods(waits)).unknown)
   end)
 
-  it("is inconclusive if its moment never comes, despite a fault", function()
-    assert.matches('await_moment has never returned.*"idle_step"',
-      custom(function(cluster)
+  it("gets a remark if its moment never comes after a fault", function()
+    assert.matches("await_moment has never returned",
+      remarks_of(custom(function(cluster)
         cluster:kill(1)
         cluster:await_moment "snapshot_half_sent"
-      end).unknown)
+      end)))
   end)
 end)
 
