@@ -40,9 +40,9 @@ local function encoded(value)
 end
 
 -- Takes a snapshot as a member does. Calls between(n) before it reads the nth
--- part of the snapshot.
-local function take(machine, between)
-  local _, is_forked = assert(machine:snapshot(true))
+-- part of the snapshot. With 'blocks', no command can run meanwhile.
+local function take(machine, between, blocks)
+  local _, is_forked = assert(machine:snapshot(not blocks))
   local pieces, parts = {}, 0
   while true do
     parts = parts + 1
@@ -51,7 +51,7 @@ local function take(machine, between)
     end
     local piece, progress, hash, evidence = assert(machine:pull())
     pieces[#pieces + 1] = piece ~= "" and piece or nil
-    if piece == "" and progress == "end" then
+    if piece == "" and (blocks or progress == "end") then
       return { bytes = table.concat(pieces), parts = parts, hash = hash,
         evidence = evidence, is_forked = is_forked }
     end
@@ -88,6 +88,23 @@ describe("a snapshot that runs concurrently with commands", function()
       local plain = taken.bytes:gsub("\128", "\144")
       assert.equal(seen[taken.hash] or plain, plain)
       seen[taken.hash] = plain
+    end)
+  end)
+
+  it("has the same bytes if large maps are sorted at once", function()
+    local machine = open(nil, { sandbox = false })
+    local LETTERS = { "\0", "a", "b", "\255", "12345678" }
+    helper.check(60, function(random)
+      local map, prefix = {}, random:pick { "", "a", "a prefix of all keys" }
+      for n = 1, random:integer(60, 300) do
+        local key = prefix .. table.concat(random:list(0, 5, function()
+          return random:pick(LETTERS)
+        end))
+        map[random:one_in(9) and random:integer(-99, 99) or key] = n
+      end
+      apply(machine, { map })
+      assert.equal("v" .. encoded(map), take(machine, nil, true).bytes)
+      assert.equal("v" .. encoded(map), take(machine).bytes)
     end)
   end)
 
