@@ -12,8 +12,8 @@ local peers = require("lib.peers")
 local shell = require("raft.support.shell")
 
 local SECONDS = 2 -- duration of one measurement
-local SYSTEMS = { "luaraft", "luaraft_kv", "etcd", "redis", "redis_pipelined",
-  "tarantool", "libraft", "libraft_batched", "relay" }
+local SYSTEMS = { "luaraft", "luaraft_plain", "luaraft_kv", "etcd", "redis",
+  "redis_pipelined", "tarantool", "libraft", "libraft_batched", "relay" }
 local CASES = {
   { title = "transfers", method = "transfer", outstanding = 1 },
   { title = "transfers", method = "transfer", outstanding = 64 },
@@ -58,12 +58,23 @@ local round_count = arguments.count(arg[2] or 3, "rounds")
 assert(shell.run("scripts/setup bench"))
 local cluster = load.cluster { dir = arg[1] }
 local bank = load.cluster { dir = arg[1] .. "/bank",
+  machine = "scripts/bench.d/lib/accounts_service.lua" }
+local plain_bank = load.cluster { dir = arg[1] .. "/plain",
   machine = "scripts/bench.d/lib/accounts.lua" }
 local client, teller = cluster:client("10s"), bank:client("10s")
+local plain_teller = plain_bank:client("10s")
 local loads = {}
 
 function loads.luaraft(method, ...)
-  return load.run(method == "transfer" and teller or client, method, ...)
+  if method == "transfer" then
+    return load.run(teller, "named_transfer", ...)
+  end
+  return load.run(client, method, ...)
+end
+
+-- Shows what a service with rollback costs.
+function loads.luaraft_plain(method, ...)
+  return method == "transfer" and load.run(plain_teller, method, ...) or nil
 end
 
 -- Shows what a machine in Lua costs, by the puts of raft.kv in the same round.
@@ -83,5 +94,7 @@ for _, case in ipairs(CASES) do
 end
 client:close()
 teller:close()
+plain_teller:close()
 bank:stop()
+plain_bank:stop()
 cluster:stop()
