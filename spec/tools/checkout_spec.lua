@@ -152,8 +152,8 @@ describe("a checkout #once", function ()
 
   it("refuses a group that it does not know", function ()
     assert.same(
-      { 2, "usage: scripts/setup [--check]"
-        .. " [demo|build|quick|test|all|full|bench|platforms|kernel]\n" },
+      { 2, "usage: scripts/setup [--check] [demo|build|quick|test|all|full|"
+        .. "bench|platforms|kernel|upload]\n" },
       { sh "scripts/setup --check tests" })
   end)
 
