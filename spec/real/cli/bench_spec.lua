@@ -67,6 +67,14 @@ describe("scripts/bench records #once #full", function ()
   end)
 end)
 
+describe("scripts/bench rollback #once #full", function ()
+  it("prints the cost of each handler with and without it", function ()
+    local code, out = Cluster.sh "scripts/bench rollback 1"
+    assert.equal(0, code, out)
+    assert.equal(4, select(2, out:gsub("%a +[%d.]+ +[%d.]+ +[%d.]+\n", "")))
+  end)
+end)
+
 describe("scripts/bench services #once #full", function ()
   it("prints the cost of each command at two sizes", function ()
     local code, out = Cluster.sh "scripts/bench services costs 1000"
