@@ -2,6 +2,7 @@
 --
 -- Members close the same sessions, whatever results and options they have.
 
+local core = require "raft.core"
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
@@ -257,6 +258,43 @@ describe("replica: session limits before version 1", function ()
     for id = 1, 3 do
       assert.equal(2, made:status(id).sessions)
     end
+  end)
+
+  -- A leader that is still replaying logs the limits of version 1.
+  it("do not count in a snapshot that has a version", function ()
+    local made = probe.cluster { members = 1, limits = LOW }
+    local client = harness.client(made, 1)
+    assert(made:init())
+    start(made, 1, NEW)
+    made:run(3 * SECOND)
+    client:apply "before version 1"
+    made:set_source(1, "one")
+    restart(made, 1)
+    client:order("upgrade",
+      { { code = select(2, assert(core.encode { name = "next" })),
+        limits = HIGH } })
+    made:run(3 * SECOND)
+    local session = client:open_session()
+    for sequence = 1, 25 do -- they fill the snapshot's first block
+      client:apply("big", session, sequence, 1)
+    end
+    client:open_session()
+    made:kill(1)
+    for _, name in ipairs(harness.snapshots(made, 1)) do
+      made:remove(1, name)
+    end
+    harness.start_held(made, 1)
+    made:run(SECOND)
+    client:send("open_session", {})
+    made:run(SECOND)
+    made:hold_machine(1, false)
+    made:run(SECOND)
+    made:snapshot(1)
+    made:run(SECOND)
+    assert.equal(3, made:status(1).sessions)
+    restart(made, 1)
+    assert.equal(3, made:status(1).sessions)
+    assert.is_nil(client:apply("next", session, 26, 1).code)
   end)
 
   it("are this start's for the entries of an older release", function ()
