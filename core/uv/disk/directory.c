@@ -281,9 +281,12 @@ static int sync_parent (const char *path) {
   int directory = parent == NULL ? -1
                                  : open (parent, O_RDONLY | O_DIRECTORY
                                                    | O_CLOEXEC);
-  int status = directory >= 0 && os_sync (directory) == 0
-                 ? RAFT_OK
-                 : real_disk_sync_error (parent == NULL ? ENOMEM : errno);
+  int status = RAFT_OK;
+  if (directory < 0 || os_sync (directory) != 0) {
+    int number = parent == NULL ? ENOMEM : errno;
+    /* The directory has just changed, so EROFS means that the disk failed. */
+    status = number == EROFS ? RAFT_EIO : real_disk_sync_error (number);
+  }
   if (directory >= 0) {
     (void)close (directory);
   }

@@ -252,7 +252,8 @@ describe("a backup over an earlier file", function ()
 
   it("works where a directory cannot be synced #once", function ()
     cluster:preload("file_calls", "SPEC_CALLS=/dev/null")
-    for name, expected in pairs { EINVAL = 0, ENOTSUP = 0, failing = 1 } do
+    for name, expected in pairs { EINVAL = 0, ENOTSUP = 0, failing = 1,
+                                  EROFS = 1 } do
       new_folder(name)
       write(file, other[1])
       assert.equal(expected, (Cluster.sh(("%s%s backup --dir %s %s"):format(
