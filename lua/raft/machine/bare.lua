@@ -3,6 +3,7 @@
 -- bare.lua - opens a machine without a member. Every tool that runs a machine
 -- by itself does so here, and thus with a limit that ends an endless loop.
 
+local advice = require "raft.machine.advice"
 local core = require "raft.core"
 
 local bare = {}
@@ -26,10 +27,17 @@ function bare.open(options, version)
   for name, value in pairs(options) do
     all[name] = value
   end
+  local machine, message, code
   if version then
-    return core.machine_open(all, version.code, version.number)
+    machine, message, code =
+      core.machine_open(all, version.code, version.number)
+  else
+    machine, message, code = core.machine_open(all)
   end
-  return core.machine_open(all)
+  if not machine then
+    return nil, advice.added_to(message), code
+  end
+  return machine
 end
 
 --- Opens a machine, reads one value from it, and closes it.

@@ -12,7 +12,8 @@ local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local CHANGE = "a restore would change the state: "
-local UNSTORABLE = "no snapshot can be taken: "
+local UNSTORABLE = "no snapshot can be taken: %s; to save such a state, see"
+  .. " docs/libraries.md"
 local SHARE = "local r = {} self.a.x, self.b.y = r, r"
 local SPLIT = "state.a.x and state.b.y are one table, and become two"
 local OBJECT = "self.a[17] = setmetatable({}, Class)"
@@ -67,15 +68,17 @@ describe("a watched machine", function()
     { machine(SHARE), CHANGE .. SPLIT },
     { machine(OBJECT), CHANGE .. UNNAMED },
     { service "self.a.user = { orders = { self.a } }",
-      UNSTORABLE .. "state.a.user.orders[1]: a table that contains itself" },
+      UNSTORABLE:format(
+        "state.a.user.orders[1]: a table that contains itself") },
     { machine "self.a.me = self.a",
-      UNSTORABLE .. "state.a.me: a table that contains itself" },
+      UNSTORABLE:format("state.a.me: a table that contains itself") },
     { service "self.a.f = print",
-      UNSTORABLE .. "state.a.f: a function cannot be encoded" },
+      UNSTORABLE:format("state.a.f: a function cannot be encoded") },
     { service "self.a[ADMIN] = 1",
-      UNSTORABLE .. "state.a: a table cannot be a key" },
+      UNSTORABLE:format("state.a: a table cannot be a key") },
     { service "for _ = 1, 63 do self.b = { b = self.b } end",
-      UNSTORABLE .. "state" .. (".b"):rep(64) .. ": deeper than 64 tables" },
+      UNSTORABLE:format("state" .. (".b"):rep(64)
+        .. ": deeper than 64 tables") },
   } do
     it("names the command after which " .. case[2]:sub(1, 70), function()
       assert.equal('{"act"}: ' .. case[2], warnings_of(case[1], case[3]))

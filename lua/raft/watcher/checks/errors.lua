@@ -8,6 +8,8 @@
 -- assert, error with a position, and a complaint of the service library about
 -- the way it is used. A timer has no client, so it cannot refuse.
 
+local advice = require "raft.machine.advice"
+
 local errors = {}
 
 local find, format, match, sub = string.find, string.format, string.match,
@@ -60,7 +62,7 @@ local function warn(watcher, where, text, origin, handler, timer)
     file, line = watcher.place_of(handler)
   end
   watcher:warn { kind = "error", file = file, line = line,
-    text = format("Lua error in %s: %s", where, text),
+    text = format("Lua error in %s: %s", where, advice.added_to(text)),
     traceback = origin.traceback, timer = timer }
 end
 

@@ -102,7 +102,8 @@ function restores.new(watcher, first)
     if why then
       is_unstorable = true
       warn(watcher, "unstorable", match(why, "[^:]*$"),
-        "no snapshot can be taken: " .. gsub(why, "^value", "state"))
+        "no snapshot can be taken: " .. gsub(why, "^value", "state")
+          .. "; to save such a state, see docs/libraries.md")
     elseif change then
       warn(watcher, "restore_changes", match(change, "%S+ %S+$"),
         "a restore would change the state: " .. change)

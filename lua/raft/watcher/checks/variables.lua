@@ -29,6 +29,7 @@ local LOADING = getinfo(loading.run, "S").source
 ---@class raft.watch.Variable an upvalue, or a table that the files have made
 ---@field name string
 ---@field user function the first one that was found to reach it
+---@field file string? that has made it, if that is known
 ---@field number integer? of the upvalue in that function
 ---@field value any
 ---@field copy table? of that table
@@ -39,12 +40,26 @@ end
 
 -- ---- finding the variables --------------------------------------------------
 
-local function add(search, value, name, user)
+-- Returns the files of the modules, by the tables that they have returned.
+local function files_of_modules(loader)
+  local files = {}
+  for _, name in ipairs(walk.keys(loader.loaded)) do
+    if loader.sources[name] then
+      ---@cast name string
+      files[loader.loaded[name]] = sub(loading.chunk_of(loader, name), 2)
+    end
+  end
+  return files
+end
+
+-- 'owner' is the variable or the table through which the value was reached.
+local function add(search, value, name, owner)
   local kind = type(value)
   search.count = search.count + 1
   if (kind == "table" or kind == "function") and not search.seen[value] then
     search.seen[value] = true
-    table.insert(search.queue, { value = value, name = name, user = user })
+    table.insert(search.queue, { value = value, name = name,
+      user = owner.user, file = search.files[value] or owner.file })
   end
 end
 
@@ -57,9 +72,10 @@ local function search_function(search, user)
   for number = 1, info.nups do
     local name, value = getupvalue(user, number)
     if name ~= "_ENV" then
-      search.found[#search.found + 1]
-        = { name = name, user = user, number = number, value = value }
-      add(search, value, name, user)
+      local variable = { name = name, user = user, file = info.short_src,
+        number = number, value = value }
+      search.found[#search.found + 1] = variable
+      add(search, value, name, variable)
     end
   end
 end
@@ -71,26 +87,28 @@ local function search_table(search, item)
   end
   item.copy, search.found[#search.found + 1] = copy, item
   for i = 1, #keys do
-    add(search, copy[keys[i]], item.name .. walk.step(keys[i]), item.user)
+    add(search, copy[keys[i]], item.name .. walk.step(keys[i]), item)
   end
   if search.is_full then
     add(search, debug.getmetatable(item.value), item.name .. "(metatable)",
-      item.user)
+      item)
   end
 end
 
 -- Returns the variables that the machine's functions reach, and how many values
 -- they have. The tables of the state are left out, unless they are constants.
-local function find(watcher, instance, constants)
+local function find(watcher, instance, constants, loader)
   local search = { found = {}, queue = {}, count = 0, next = watcher.host.next,
     is_full = watcher.host.is_atomic,
+    files = loader and files_of_modules(loader) or {},
     seen = { [instance] = true, [watcher.library or instance] = true } }
   for _, value in search.next, instance do
     if type(value) == "table" and not constants[value] then
       search.seen[value] = true
     end
   end
-  add(search, debug.getmetatable(instance), "(machine)")
+  add(search, debug.getmetatable(instance), "(machine)",
+    { file = loader and loader.origin.name })
   local at = 1
   while search.queue[at] and (search.is_full or search.count < VALUES_MAX) do
     local item = search.queue[at]
@@ -142,8 +160,9 @@ local function warn(watcher, kind, name, variable, text)
   end
   watcher:warn { kind = kind, subject = variable.name, is_anywhere = true,
     is_once = true, file = file, line = line, text = format("%s %s, but it"
-      .. " belongs to the file, and a restart resets it; keep it in self", name,
-      text) }
+      .. " belongs to %s, and a restart resets it; keep it in self or, if it"
+      .. " only passes a value on, set it back before the handler returns",
+      name, text, variable.file or "the file") }
 end
 
 local function report(watcher, instance, variable, value, key, constants)
@@ -186,7 +205,7 @@ end
 function variables.new(watcher, first)
   local links = debug.getregistry()["raft.links"]
   local constants = links and links.constant_names or {}
-  local found, count = find(watcher, first, constants)
+  local found, count = find(watcher, first, constants, links and links.loader)
   local credit = FIRST_VALUES
   local earned = VALUES_PER_CALL
   if watcher.host.is_atomic then
