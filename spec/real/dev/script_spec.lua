@@ -79,6 +79,44 @@ describe("luaraft dev #long", function ()
     assert.equal(0, code)
   end)
 
+  it("says once that the state cannot be saved, and why", function ()
+    Runner.edit(file, "return S", [[
+      function S.command:loop() self.a = {} self.a.b = self.a end
+      function S.command:keep() self.a = { f = print } end
+      function S.command:clear() self.a = nil end
+      return S]])
+    local code, out = pipe("remind\nloop\nremind\nclear\nkeep\n:reset\nloop\n",
+      { "--strict" })
+    local said = "\nnull\nthe state cannot be saved: [^\n]*"
+    assert.matches("> loop" .. said .. "a%.b: a table that contains itself.*"
+      .. "> keep" .. said .. "a%.f: a function.*> loop" .. said, out)
+    assert.equal(3, select(2, out:gsub("cannot be saved", "")), out)
+    assert.equal(0, code)
+  end)
+
+  it("tries to save a large state only once no line waits", function ()
+    Runner.edit(file, "return S", [[
+      function S.command:fill()
+        self.list = { print }
+        for i = 2, 300000 do self.list[i] = i end
+      end
+      return S]])
+    local _, out = pipe "fill\nremind\n"
+    assert.matches("> remind\nnull\nthe state cannot be saved", out)
+  end)
+
+  it("adds advice to the sandbox's errors", function ()
+    Runner.edit(file, "return S", [[
+      function S.command.now() return os.time() end
+      function S.command:soon() self:after(0, "ring") end
+      function S.timer.ring() Class = {} end
+      return S]])
+    dev = Runner.start(dir)
+    assert.matches("self:time()", dev:type "now", 1, true)
+    dev.child:write "soon\n"
+    dev:expect "error: [^\n]*'Class'[^\n]*docs/libraries.md"
+  end)
+
   it("checks invariants on one copy of the machine, until a reset", function ()
     Runner.edit(file, "return S", [[
       local checks = 0

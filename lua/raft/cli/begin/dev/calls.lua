@@ -2,8 +2,9 @@
 --
 -- calls.lua - does what a typed line asks for, and shows the answer.
 
+local advice = require "raft.machine.advice"
+local checks = require "raft.cli.begin.dev.checks"
 local core = require "raft.core"
-local invariants = require "raft.cli.begin.dev.invariants"
 local json = require "raft.support.json"
 local line = require "raft.cli.begin.dev.line"
 local messages = require "raft.support.messages"
@@ -53,7 +54,8 @@ local function show(session, label, ok, result, code, detail)
     text = ("refused (%s): %s"):format(code, result)
   elseif code == "apply_failed" then
     local logged = session.messages.traceback or ""
-    text = "error: " .. (logged:find ", from " and logged or tostring(result))
+    text = "error: " .. advice.added_to(logged:find ", from " and logged
+      or tostring(result))
   else
     text = ("failed (%s): %s"):format(code, result)
   end
@@ -74,7 +76,7 @@ local function wait(session, command, text)
     session.waiting = session.waiting - 1
     if not client.handle:is_closed() then
       show(session, text .. ": ", ...)
-      invariants.check(session)
+      checks.run(session)
     end
   end)
   client:step() -- sends it before the next line
@@ -131,7 +133,7 @@ local function send(session, forced, text)
     return wait(session, value, text)
   end
   show(session, "", is_done, result, code, detail)
-  invariants.check(session)
+  checks.run(session)
 end
 
 --- Runs a line.

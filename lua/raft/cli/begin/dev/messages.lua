@@ -3,6 +3,7 @@
 -- messages.lua - shows what the members log about the machine: each print,
 -- error and warning once, although every member logs it.
 
+local advice = require "raft.machine.advice"
 local json = require "raft.support.json"
 
 ---@class raft.dev.Messages
@@ -62,7 +63,7 @@ function Messages:error(text)
   if answered and text:sub(1, #answered) == answered then
     self.traceback = text
   elseif not self.errors[text] then
-    self.terminal:fail("error: %s", text)
+    self.terminal:fail("error: %s", advice.added_to(text))
   end
   self.errors[text] = true
 end

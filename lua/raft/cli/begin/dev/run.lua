@@ -7,6 +7,7 @@ local Session = require "raft.cli.begin.dev.session"
 local Source = require "raft.cli.begin.dev.source"
 local Terminal = require "raft.cli.begin.dev.terminal"
 local calls = require "raft.cli.begin.dev.calls"
+local checks = require "raft.cli.begin.dev.checks"
 local core = require "raft.core"
 local editing = require "raft.cli.begin.dev.editing"
 local reload = require "raft.cli.begin.dev.reload"
@@ -46,6 +47,8 @@ local function serve(session)
     end
     if text then
       interruptibly(calls.run, session, text)
+    elseif session.is_saving_due then
+      interruptibly(checks.run, session, true)
     elseif terminal.has_ended and (terminal.is_typed or session.waiting == 0)
     then
       return

@@ -6,9 +6,9 @@
 local Members = require "raft.cli.begin.dev.members"
 local Messages = require "raft.cli.begin.dev.messages"
 local bare = require "raft.machine.bare"
+local checks = require "raft.cli.begin.dev.checks"
 local client = require "raft.client"
 local core = require "raft.core"
-local invariants = require "raft.cli.begin.dev.invariants"
 local version = require "raft.upgrade.version"
 
 ---@class raft.dev.Session
@@ -25,8 +25,10 @@ local version = require "raft.upgrade.version"
 ---@field is_behind boolean? the files may differ from the version in force
 ---@field complaint string? what was last said against the files
 ---@field waiting integer how many typed commands wait
----@field checked integer? invariants are checked after this entry; nil: never
----@field copy raft.state.Replay? the machine on which they are checked
+---@field checked integer? checks.lua goes on after this entry; nil: never
+---@field copy raft.state.Replay? the machine that it checks
+---@field is_unstorable boolean? it has said that the state cannot be saved
+---@field is_saving_due boolean? it has put off that check until no line waits
 ---@field has_quit boolean?
 ---@field failure string? why it cannot go on
 local Session = {}
@@ -149,8 +151,8 @@ function Session:start()
   end
   self.messages:begin(last == 0 and 0 or last + 1)
   self.in_force, self.page, self.is_behind = nil, nil, true
-  invariants.close(self)
-  self.checked = last
+  checks.close(self)
+  self.checked, self.is_unstorable = last, false
   members:start(members, { machine = code and source.machine,
     machine_options = source.options, format = 2 })
   members:await(function()
@@ -181,7 +183,7 @@ function Session:close_clients()
 end
 
 function Session:close()
-  invariants.close(self)
+  checks.close(self)
   self:close_clients()
   self.members:close()
 end

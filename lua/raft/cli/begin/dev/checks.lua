@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- invariants.lua - prints a broken invariant after a typed command. Members
--- never check invariants, so this keeps a copy of the machine, and applies the
--- leader's new entries to it.
+-- checks.lua - prints a broken invariant, or why the state cannot be saved,
+-- after a typed command. Members never check invariants and rarely save, so
+-- this keeps a copy of the machine, and applies the leader's new entries to it.
+--
+-- What it prints does not change the exit code, even under --strict.
 
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
@@ -10,12 +12,15 @@ local printable = require "raft.support.printable"
 local replay = require "raft.state.replay"
 local source = require "raft.state.source"
 
-local invariants = {}
+local checks = {}
 
 local BYTES_MAX = 16 * 1024 * 1024 -- of the machine's memory
+local QUICK_BYTES = 4 * 1024 * 1024 -- saving takes about 10 ms
 local SNAPSHOT_GROWTH = 8 -- when it is restored
 local SECONDS_MAX = 0.5 -- of CPU time
 local TOO_COSTLY = {}
+local UNSTORABLE = "the state cannot be saved: %s\n(backups and upgrades now"
+  .. " fail: fix the file as docs/libraries.md shows, and type :reset)"
 
 -- Raises TOO_COSTLY beyond BYTES_MAX, or after the CPU time 'ends'.
 local function limit(bytes, ends)
@@ -57,7 +62,8 @@ local function find_broken(session, leader)
   while playing.index < last do
     local entries = leader:operate("read_log", { playing.index + 1 })
     for _, bytes in ipairs(player.need(entries, "the log cannot be read")) do
-      if playing.index >= session.checked then
+      if playing.index >= session.checked and session.handlers.has_invariants
+      then
         playing.machine:watch(true)
       end
       playing:apply(core.survey_entry(bytes))
@@ -68,9 +74,36 @@ local function find_broken(session, leader)
   return playing.machine:broken()
 end
 
+-- Takes a snapshot of the copy. Of several failures in a row, only the first is
+-- printed, since later commands merely move the value.
+local function check_saving(session)
+  local ends = os.clock() + SECONDS_MAX
+  local ok, failure = pcall(player.save, session.copy.player.machine)
+  if not ok and not player.is_failure(failure) then
+    error(failure, 0)
+  elseif not ok and not session.is_unstorable then
+    ---@cast failure raft.upgrade.Failure
+    session.terminal:say(UNSTORABLE, printable.line(failure.message))
+  end
+  session.is_unstorable = not ok
+  limit(0, ends)
+end
+
+local function check(session, leader, is_idle)
+  local broken = find_broken(session, leader)
+  if broken then
+    session.terminal:say("invariant: %s", printable.line(broken))
+  end
+  if is_idle or session.copy.player.machine:status().bytes <= QUICK_BYTES then
+    check_saving(session)
+  else
+    session.is_saving_due = true
+  end
+end
+
 --- Discards the copy of the machine. The next check makes a new one.
 ---@param session raft.dev.Session
-function invariants.close(session)
+function checks.close(session)
   if session.copy then
     replay.close(session.copy)
     source.close(session.copy.source)
@@ -79,30 +112,31 @@ function invariants.close(session)
 end
 
 --- Checks the entries since the last call. If the log cannot be read just now,
---- the next call checks them.
+--- the next call checks them. A large state is saved only once no line waits,
+--- so that a script does not pay for that at each of its lines.
 ---@param session raft.dev.Session
-function invariants.check(session)
-  local leader = session.checked and session.handlers.has_invariants
-    and session.members:leader()
+---@param is_idle boolean? no line waits
+function checks.run(session, is_idle)
+  session.is_saving_due = false
+  local leader = session.checked and session.members:leader()
   if not leader then
     return
   end
   local had_copy = session.copy ~= nil
-  local ok, result = pcall(find_broken, session, leader)
+  local ok, result = pcall(check, session, leader, is_idle)
   if not ok then
-    invariants.close(session)
+    checks.close(session)
   end
-  if ok and result then
-    session.terminal:say("invariant: %s", printable.line(result))
-  elseif result == TOO_COSTLY then
+  if result == TOO_COSTLY then
     session.checked = nil
-    session.terminal:say("invariants are no longer checked here, since that"
-      .. " takes too long; use luaraft state --check")
+    session.terminal:say("snapshots and invariants are no longer checked here,"
+      .. " since that takes too long; use luaraft snapshot and luaraft state"
+      .. " --check")
   elseif not ok and not player.is_failure(result) then
     error(result, 0)
   elseif not ok and had_copy then -- a snapshot may have replaced its next entry
-    invariants.check(session)
+    checks.run(session, is_idle)
   end
 end
 
-return invariants
+return checks
