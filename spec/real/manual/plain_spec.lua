@@ -86,7 +86,7 @@ describe("the manual #once #all", function()
   for path in paths:gmatch "[^\n]+" do
     for source in lua_blocks(path) do
       local name = source:match "\nreturn (%u%w*)\n$"
-      -- The machine of that page needs rocks in lua_modules.
+      -- The machines of that page need other files.
       if name and path ~= "docs/libraries.md" then
         it(("passes lint with %s of %s"):format(name, path), function()
           assert.equal(0, lint(source))
