@@ -88,13 +88,15 @@ end
 --- has now.
 ---@param id integer
 ---@param other integer
-function Script:await_log(id, other)
+---@param timeout string? default: "2s"
+function Script:await_log(id, other, timeout)
   local members = self.monitor.members
   local last = #members[other].log
   local entry = members[other].log[last]
   self:await(function()
     return last == 0 or self.monitor.is_same(members[id].log[last], entry)
-  end, nil, ("member %d to get entry %d of member %d"):format(id, last, other))
+  end, timeout,
+    ("member %d to get entry %d of member %d"):format(id, last, other))
 end
 
 --- Fails the run for a rule, unless the Raft has done what every correct one
