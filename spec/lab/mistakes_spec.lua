@@ -9,6 +9,7 @@ local learner = require "spec.lab.learner"
 local lesson = require "raft.lab.lesson"
 local mistakes = require "spec.lab.mistakes"
 local monitor = require "raft.lab.monitor"
+local story = require "raft.lab.story"
 
 describe("the course", function()
   local own
@@ -54,6 +55,20 @@ describe("the course", function()
     end
     assert.is_nil(broken_rule { { term = 1 } })
     assert.equal("log_survives_restart", broken_rule {})
+  end)
+
+  it("calls the clients by their name when they are cut off", function()
+    local function told(links)
+      local records = {}
+      for i, link in ipairs(links) do
+        records[i] = { kind = "sim.cut", time = 1,
+          fields = { from = link[1], to = link[2] } }
+      end
+      return story.tell({}, { records = records, nodes = 3 }, nil, 1)[1].text
+    end
+    assert.equal("The network blocks messages from the clients to 1, 1 to the"
+      .. " clients, 1 to 2 and 2 to 1.",
+      told { { 0, 1 }, { 1, 0 }, { 1, 2 }, { 2, 1 } })
   end)
 
   describe("with a lone leader", function()

@@ -120,15 +120,22 @@ local function entries(step)
     or ("entries %d to %d"):format(step.first, step.last)
 end
 
+local function end_of_link(id)
+  return id == 0 and "the clients" or ("%d"):format(id)
+end
+
 local function links(step, count)
   local involved, items = {}, {}
   for i, link in ipairs(step.links) do
     involved[link.from] = (involved[link.from] or 0) + 1
     involved[link.to] = (involved[link.to] or 0) + 1
-    items[i] = i <= 6 and ("%d to %d"):format(link.from, link.to) or nil
+    if i <= 6 then
+      items[i] = end_of_link(link.from) .. " to " .. end_of_link(link.to)
+    end
   end
   for id = 1, count do
-    if involved[id] == #step.links and #step.links == 2 * (count - 1) then
+    if involved[id] == #step.links and #step.links == 2 * (count - 1)
+       and not involved[0] then
       return ("between member %d and all others"):format(id)
     end
   end
