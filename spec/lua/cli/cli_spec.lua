@@ -72,8 +72,6 @@ describe("luaraft", function()
       { { "propose", "--to", "a:1", '["reset"]', "5s" },
         'too many arguments: expected a name before the word 5s, got ["re' },
       { { "propose", "--to", "a:1", "-", "x" }, "too many arguments: " },
-      { { "query", "--to", "a:1", "free" },
-        "a single argument must be JSON: write '[\"free\"]'" },
       { { "propose", "--to", "a:1,", "1" }, "--to: expected an address" },
       { { "propose", "--to", "a:1", "--timeout", "5", "1" },
         '--timeout: expected a duration such as "150ms"' },

@@ -97,7 +97,7 @@ describe("luaraft", function()
   end)
 
   for _, name in ipairs { "propose", "query" } do
-    it(name .. " takes words, but a single argument as JSON", function()
+    it(name .. " takes words, a name alone, or JSON", function()
       local function sent(...)
         assert.equal(0, (run(name, "--to", "a:1", ...)))
         return fake.asked[2][2]
@@ -110,6 +110,8 @@ describe("luaraft", function()
       assert.same({ "f", "10min", "1.2.3" }, sent("f", "10min", "1.2.3"))
       assert.same({ "f", "--to" }, sent("--", "f", "--to"))
       assert.same({ "f", 1 }, sent ' ["f", 1]')
+      assert.same({ "flushdb" }, sent "flushdb")
+      assert.same({ "kv.flush-all" }, sent "kv.flush-all")
       assert.equal(-5, sent "-5")
       assert.equal("f", sent '"f"')
       assert.is_false(sent "false")

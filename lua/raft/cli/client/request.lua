@@ -44,8 +44,8 @@ end
 ---@return raft.cli.Flag[]
 function request.flags(noun)
   return {
-    { "json", ("The %s as JSON, or its name if words follow. `-` reads JSON"
-      .. " from stdin."):format(noun), read = read_word },
+    { "json", ("The %s as JSON, or its name. `-` reads JSON from stdin.")
+      :format(noun), read = read_word },
     { "words WORD", "Its arguments, as in `book A3 ann`. Each is JSON, or else"
       .. " a string.", args = "*", read = read_word },
   }
@@ -56,18 +56,17 @@ end
 ---@return string? mistake
 function request.read(given)
   local first, message = given.json.text, nil
+  -- A value that equals its text is no JSON: true and null are not names.
+  local is_name = given.json.value == first and first:find "^[%a_]%S*$"
   if given.words[1] and (first == "-" or first:find "^%s*[%[{]") then
     message = ("too many arguments: expected a name before the word %s, got %s")
       :format(given.words[1].text, first)
-  elseif given.words[1] then
+  elseif given.words[1] or is_name then
     local list = { given.json.value }
     for i, word in ipairs(given.words) do
       list[i + 1] = word.value
     end
     given.request = { value = list }
-  elseif given.json.value == first and first:find "^[%a_][%w_.]*$" then
-    message = ("a single argument must be JSON: write '[\"%s\"]' for a call"
-      .. " without arguments"):format(first)
   else
     given.request, message = parsers.request(first)
   end
