@@ -54,7 +54,8 @@ describe("the rock #once", function ()
         "scripts/gallery/install", "spec/tla/Raft.tla", "docs/clients",
         "bindings/python", "bindings/javascript", "lua/raft/lab/stages/01",
         "lua/raft/cli/begin/template", "docs/examples/exchange",
-        "docs/examples/registry", "docs/examples/quota" }
+        "docs/examples/registry", "docs/examples/quota",
+        "spec/fixture/services/1.8.0.tar.gz" }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,
         table.concat(files, " "), dir)
       write(dir .. "/checkout/lua/raft/page.md", "not a module")
@@ -98,7 +99,8 @@ describe("the rock #once", function ()
       run("cd %s/tree/lib/luarocks/rocks-5.4/luaraft/scm-1/doc; test -e LICENSE"
         .. " -a -e scripts/paper/terms.lua -a -e core/wal/record.h"
         .. " -a -s docs/examples/quota/haproxy.cfg"
-        .. " -a -s docs/examples/registry/.busted -a ! -e core/base", dir)
+        .. " -a -s docs/examples/registry/.busted -a ! -e core/base"
+        .. " -a ! -e spec/fixture/services/1.8.0.tar.gz", dir)
     end)
 
     it("passes a directory's name to the compiler as it is", function ()
