@@ -7,6 +7,20 @@ local here = os.getenv "LUARAFT_BUSTED" -- this directory
 if not here then -- luaraft test has not started this process
   return {}
 end
+
+-- A project's own .busted may name no paths, and Lua may not know the tree of
+-- this rock. If Lua knows it, the order of the user's paths stays.
+local tree = here:match "^(.*)/share/lua/[%d.]+/raft/"
+if tree then
+  local version = _VERSION:match "%d%.%d"
+  local modules = tree .. "/share/lua/" .. version
+  if not package.path:find(modules .. "/?.lua", 1, true) then
+    package.path = modules .. "/?.lua;" .. modules .. "/?/init.lua;"
+      .. package.path
+    package.cpath = tree .. "/lib/lua/" .. version .. "/?.so;" .. package.cpath
+  end
+end
+
 local config = dofile(os.getenv "LUARAFT_BUSTED_CONFIG")
 if type(config) ~= "table" then
   error(".busted: expected the file to return a table, got " .. type(config), 0)
