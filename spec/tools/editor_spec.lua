@@ -69,6 +69,24 @@ end
 
 local write = whole_file.write
 
+-- Adds the tutorial's code to the project, and keeps a copy in old/ as it does.
+local function follow_tutorial(project)
+  local seats = whole_file.read(project .. "/seats.lua")
+  local page = whole_file.read "docs/tutorial.md"
+  for before, block in page:gmatch "([^\n]*)\n\n```lua\n(.-)```" do
+    local verb, name = before:match "(%a+) `([^`]+)`:$"
+    if verb == "as" then
+      write(project .. "/" .. name, block)
+    elseif verb ~= "in" then
+      seats = seats:match "^(.*)return Seats\n$" .. block .. "return Seats\n"
+    end
+  end
+  assert.matches("Seats.timer:expire", seats, 1, true)
+  write(project .. "/seats.lua", seats)
+  assert.equal(0, (Cluster.sh(("cd %s; mkdir old; cp seats.lua old")
+    :format(project))))
+end
+
 describe("a user's editor #once #all", function ()
   if Cluster.sh(SERVER .. "command -v lua-language-server") ~= 0 then
     pending "needs lua-language-server, which scripts/types installs"
@@ -80,6 +98,7 @@ describe("a user's editor #once #all", function ()
     finally(function () Cluster.sh("rm -r " .. dir) end)
     assert.equal(0, (Cluster.sh(("%s new %s/p"):format(Cluster.COMMAND, dir))))
     write(dir .. "/p/slips.lua", SLIPS)
+    follow_tutorial(dir .. "/p")
     local _, output = Cluster.sh((SERVER .. "d=%s;"
       .. " cp -r docs/examples scripts/chaos $d/p; rm $d/p/examples/*_nvim.lua;"
       .. " rm -r $d/p/examples/quota;" -- it uses the globals of HAProxy
