@@ -156,7 +156,7 @@ describe("the README's installation #once", function ()
     local expected = packages_in "docs/install.md"
     expected.git, expected["lua-busted"] = nil, true
     assert.same(expected, packages_in "README.md")
-    assert.matches(read "README.md":match "\n(luarocks [^\n]+\n)",
+    assert.matches(read "README.md":match "\n(%S+ luarocks %-%-[^\n]+\n)",
       read "docs/install.md", 1, true)
   end)
 end)
@@ -216,6 +216,7 @@ describe("links #once", function ()
     for page in pages "docs/*.md docs/reference/*.md docs/reference/*/*.md" do
       local text = OF_CHECKOUT[page:match "([^/]*)%.md$"] and "" or read(page)
       text = text:gsub("<!%-%-.-%-%->", "")
+        :gsub("LUAROCKS_CONFIG=scripts/", "") -- the install runs in a clone
       for name in text:gmatch "[^%w/]scripts/([%w_]+)" do
         assert(SHIPPED[name], page .. " names scripts/" .. name)
       end
