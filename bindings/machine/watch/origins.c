@@ -35,9 +35,10 @@ static void read_thrower (lua_State *L, struct machine_origin *origin,
                           int error) {
   lua_Debug at;
   bool is_thrown;
-  if (!lua_getstack (L, 1, &at) || !lua_getinfo (L, "f", &at)) {
+  if (!lua_getstack (L, 1, &at) || !lua_getinfo (L, "fn", &at)) {
     return;
   }
+  origin->is_assert = at.name != NULL && strcmp (at.name, "assert") == 0;
   is_thrown = lua_rawequal (L, -1, error);
   lua_pop (L, 1);
   if (is_thrown && lua_getstack (L, 2, &at) && lua_getinfo (L, "S", &at)) {
@@ -69,6 +70,9 @@ void machine_origins_push (lua_State *L, const struct machine_origins *origins,
   lua_newtable (L);
   if (origin != NULL && origin->thrower[0] != '\0') {
     field_set_string (L, "thrower", origin->thrower);
+  }
+  if (origin != NULL && origin->is_assert) {
+    field_set_boolean (L, "is_assert", true);
   }
   if (origin != NULL && origin->file[0] != '\0') {
     field_set_string (L, "file", origin->file);

@@ -19,6 +19,7 @@ struct machine_origin {
   char thrower[LUA_IDSIZE]; /* the file that has called error(), or "" */
   char file[LUA_IDSIZE];   /* the innermost of the user's files, or "" */
   int line;
+  bool is_assert; /* the raising function was called as assert; for advice */
   char traceback[1024];
 };
 

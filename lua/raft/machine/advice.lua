@@ -18,6 +18,10 @@ local ROWS = {
   { ending = "; state belongs into the machine",
     text = ". If that is no state, use a local variable, as docs/libraries.md"
       .. " shows" },
+  { ending = ": random numbers come with the entry",
+    text = ". Remove this call, since math.random needs no seed" },
+  { ending = ": they can be drawn in apply only",
+    text = ". In a service, draw them in a command or a timer" },
 }
 
 --- Returns the text of an error, with the advice for it if there is any.

@@ -123,7 +123,7 @@ function Watcher:warn(warning)
   end
   local record = { kind = warning.kind, text = cut(warning.text, TEXT_BYTES),
     file = file, line = line, traceback = warning.traceback,
-    timer = warning.timer,
+    timer = warning.timer, advice = warning.advice,
     key = format("%s %s:%d %s", warning.kind, file or "", line or 0,
       warning.subject or "") }
   if warning.is_anywhere then

@@ -23,6 +23,7 @@ local warnings = {}
 ---@field index integer? the entry of that command
 ---@field seed integer? the seed of the run that has shown it
 ---@field traceback string? a traceback through the user's files
+---@field advice string? what to do if the error is intended
 ---@field key string the same for the same warning in another run
 
 local SHOWN_MAX = 50
@@ -339,11 +340,11 @@ local function details(warning)
   if warning.index or warning.call then
     text = "  first: " .. table.concat(parts, ", ") .. "\n"
   end
-  if warning.traceback == ("at %s:%s"):format(tostring(warning.file),
+  if warning.traceback ~= ("at %s:%s"):format(tostring(warning.file),
                                               tostring(warning.line)) then
-    return text
+    text = text .. warnings.indented(warning.traceback)
   end
-  return text .. warnings.indented(warning.traceback)
+  return text .. warnings.indented(warning.advice)
 end
 
 local function each_shown(list, show)

@@ -6,6 +6,7 @@
 local bare = require "raft.machine.bare"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
+local warnings = require "raft.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 
 local service = watched.service
@@ -39,6 +40,45 @@ describe("the advice", function()
       end
     end)
   end
+
+  for body, says in pairs {
+    ["math.randomseed(1)"] = "needs no seed",
+    ["function S.init() math.random() end"] = "in a command or a timer",
+  } do
+    it("is given for " .. body, function()
+      local _, message = bare.open { sandbox = true,
+        machine = folder:write("s.lua", service(body)) }
+      assert.matches(says, message, 1, true)
+    end)
+  end
+
+  for body, is_advised in pairs {
+    ["function S.command.run() assert(false, 'full') end"] = true,
+    ["function S.command.run() error 'full' end"] = true,
+    ["function S.command:run() return self.a.b end"] = false,
+    ["function S.command.run() os.time() end"] = false,
+  } do
+    it("suggests a refusal only for an intended error: " .. body, function()
+      local machine = watched.open(service(body))
+      machine:propose "run"
+      local text = warnings.text(machine:warnings())
+      assert.matches("Lua error", text)
+      assert.equal(is_advised, text:find "refuse instead" ~= nil, text)
+    end)
+  end
+
+  it("is given by lint for a global of another host", function()
+    folder:write("s.lua", service "function S.command.run() syslog() end")
+    local _, out = folder:shell "luaraft lint s.lua --commands 1"
+    assert.matches("syslog is not declared[^\n]*docs/libraries.md", out)
+  end)
+
+  it("is given once by serve", function()
+    folder:write("s.lua", service "Class = {}")
+    folder:shell "luaraft init --id 1 --dir data --members 1=127.83.7.1:7101"
+    local _, _, err = folder:shell "luaraft serve s.lua --dir data"
+    assert.equal(1, select(2, err:gsub("docs/libraries.md", "")), err)
+  end)
 
   for name, source in pairs {
     last = "local last = 0 return { draw = function() last = last + 1 end }",

@@ -105,6 +105,21 @@ describe("luaraft dev #long", function ()
     assert.matches("> remind\nnull\nthe state cannot be saved", out)
   end)
 
+  it("gives up on a snapshot whose pieces do not end", function ()
+    Runner.edit(file, "return S", [[
+      local piece = ("x"):rep(65536)
+      function S.snapshot() return function () return piece end end
+      return S]])
+    local code, out = pipe("remind\necho a\n", { "--strict" })
+    assert.matches('no longer checked.*\n"a"', out)
+    assert.equal(0, code)
+  end)
+
+  it("adds advice to an error in init, which stops the members", function ()
+    Runner.edit(file, "return S", "function S.init() os.time() end return S")
+    assert.matches("has stopped: [^\n]*docs/libraries.md", (select(2, pipe "")))
+  end)
+
   it("adds advice to the sandbox's errors", function ()
     Runner.edit(file, "return S", [[
       function S.command.now() return os.time() end

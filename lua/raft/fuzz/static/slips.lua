@@ -32,7 +32,8 @@ local function describe_global(node)
     return node.name .. " is not declared, and the sandbox refuses to set a"
       .. " global; write local before it, or keep it in self"
   end
-  return node.name .. " is not declared, so it is always nil"
+  return node.name .. " is not declared, so it is always nil; if it is a"
+    .. " global of another host, see docs/libraries.md"
 end
 
 -- A file that tests a name while it loads knows that it may be missing.

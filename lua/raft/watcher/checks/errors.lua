@@ -16,6 +16,8 @@ local find, format, match, sub = string.find, string.format, string.match,
   string.sub
 
 local REFUSAL = "^refused%([a-z][a-z0-9_]*%): "
+local TO_REFUSE = "if this rejects a request, refuse instead, as"
+  .. " docs/libraries.md shows"
 
 -- The errors that fail lint. Lua tells them apart only by their text. Each row
 -- is { part of that text, kind of failure, explanation }.
@@ -53,7 +55,13 @@ local function is_refusal(text, origin)
   return split(text, origin) == nil
 end
 
-local function warn(watcher, where, text, origin, handler, timer)
+local function is_users_error(origin)
+  return origin.thrower and not begins(origin.thrower, "raft/")
+end
+
+-- 'more' may have the warning's fields 'timer' and 'advice'.
+local function warn(watcher, where, text, origin, handler, more)
+  more = more or {}
   local file, line = origin.file, origin.line
   local named, number, rest = split(text, origin)
   if named and not begins(named, "raft/") then
@@ -63,7 +71,7 @@ local function warn(watcher, where, text, origin, handler, timer)
   end
   watcher:warn { kind = "error", file = file, line = line,
     text = format("Lua error in %s: %s", where, advice.added_to(text)),
-    traceback = origin.traceback, timer = timer }
+    traceback = origin.traceback, timer = more.timer, advice = more.advice }
 end
 
 local function name_of(call)
@@ -79,7 +87,7 @@ end
 
 -- The user's own call of error() is none of those, whatever its text.
 local function note_mistake(watcher, text, origin)
-  if origin.thrower and not begins(origin.thrower, "raft/") then
+  if is_users_error(origin) then
     return
   end
   for _, row in ipairs(MISTAKES) do
@@ -96,7 +104,11 @@ local function check_result(watcher, call)
     call.is_refused = not call.handler or is_refusal(call.result, origin)
   end
   if not call.is_refused then
-    warn(watcher, name_of(call), call.result, origin, call.handler)
+    local more = {}
+    if call.kind ~= "tick" and (origin.is_assert or is_users_error(origin)) then
+      more.advice = TO_REFUSE
+    end
+    warn(watcher, name_of(call), call.result, origin, call.handler, more)
     if call.kind == "command" then
       note_mistake(watcher, call.result, origin)
     end
@@ -109,9 +121,10 @@ local function check_caught(watcher, caught)
   local text = watcher.host.error_text(caught.error)
   local origin = origin_of(watcher, caught.error)
   if caught.noun == "timer" then
+    local timer = { kind = caught.name,
+      has_refused = find(text, REFUSAL) ~= nil }
     warn(watcher, "the timer " .. caught.name, text, origin,
-      watcher.class.timer[caught.name],
-      { kind = caught.name, has_refused = find(text, REFUSAL) ~= nil })
+      watcher.class.timer[caught.name], { timer = timer })
   elseif caught.noun == "access" then
     warn(watcher, "the rule for " .. caught.name, text, origin)
   elseif caught.noun == "rule" then

@@ -14,7 +14,7 @@ local source = require "raft.state.source"
 
 local checks = {}
 
-local BYTES_MAX = 16 * 1024 * 1024 -- of the machine's memory
+local BYTES_MAX = 16 * 1024 * 1024 -- of the machine's memory, or its snapshot
 local QUICK_BYTES = 4 * 1024 * 1024 -- saving takes about 10 ms
 local SNAPSHOT_GROWTH = 8 -- when it is restored
 local SECONDS_MAX = 0.5 -- of CPU time
@@ -78,7 +78,8 @@ end
 -- printed, since later commands merely move the value.
 local function check_saving(session)
   local ends = os.clock() + SECONDS_MAX
-  local ok, failure = pcall(player.save, session.copy.player.machine)
+  local ok, failure = pcall(player.save, session.copy.player.machine,
+    function(bytes) limit(bytes, ends) end)
   if not ok and not player.is_failure(failure) then
     error(failure, 0)
   elseif not ok and not session.is_unstorable then

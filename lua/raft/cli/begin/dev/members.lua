@@ -3,6 +3,7 @@
 -- members.lua - the three member processes of luaraft dev. The kernel kills
 -- them when this process ends (bindings/system/process.c).
 
+local advice = require "raft.machine.advice"
 local certificates = require "raft.chaos.certificates"
 local chaos_process = require "raft.chaos.process"
 local chaos_records = require "raft.chaos.records"
@@ -149,7 +150,7 @@ function Members:look()
     self.records:read(id)
     if has_ended and member:has_ended() then
       self.terminal:fail("member %d has stopped: %s", id,
-        member.detail or "its process has ended")
+        advice.added_to(member.detail or "its process has ended"))
       if #self:running() == 0 then
         self.terminal:say("%s", ALL_STOPPED)
       end
