@@ -61,6 +61,7 @@ local LIBRARY = "raft/service/"
 ---@field file string? default: where the call's handler is defined
 ---@field line integer?
 ---@field traceback string?
+---@field advice string? a further line of the report
 ---@field subject string? tells apart warnings of one kind at one line
 ---@field timer { kind: string, has_refused: boolean }? for a dry run
 ---@field is_anywhere boolean? it is the same warning at any line
