@@ -15,8 +15,17 @@ build = { type = "command", install_command = "cp -R lua/raft '$(LUADIR)'",
     lib = { ["raft.core"] = %q } } }
 ]]
 
+local SHIM = [[
+#!/bin/sh
+[ -z "$ONCE" ] || { echo "started again"; exit 1; }
+tree=%q
+export ONCE=yes LUA_CPATH_5_4="$tree/lib/lua/5.4/?.so"
+exec "$tree/lib/luarocks/rocks-5.4/luaraft/scm-1/bin/luaraft" "$@"
+]]
+
 local SPEC = [[
 it("has the luaraft of the tree", function()
+  require "raft.cli"
   local files = require "raft.support.files"
   assert.equal(%q .. "/share/lua/" .. _VERSION:match "%%d.%%d",
     (files.path "library"))
@@ -61,6 +70,24 @@ describe("a luaraft in lua_modules #once", function ()
         { "LUA_PATH=" .. dir .. "/other/?.lua;;" }):match "[^\n]*")
   end)
 
+  it("leaves the order of paths that already lead to it", function ()
+    local modules_dir = tree .. "/share/lua/5.4"
+    finally(function () os.remove(modules_dir .. "/argparse.lua") end)
+    whole_file.write(modules_dir .. "/argparse.lua", "error 'hides the first'")
+    assert.equal(modules_dir, run("lua_modules/bin/luaraft files library",
+      { ("LUA_PATH=;;%s/?.lua;%s/?/init.lua"):format(modules_dir, modules_dir) }
+    ):match "[^\n]*")
+  end)
+
+  it("starts through a script that has replaced the wrapper", function ()
+    local wrapper = tree .. "/bin/luaraft"
+    local original = whole_file.read(wrapper)
+    finally(function () whole_file.write(wrapper, original) end)
+    whole_file.write(wrapper, SHIM:format(tree))
+    assert.equal(tree .. "/share/lua/5.4",
+      run "lua_modules/bin/luaraft files library":match "[^\n]*")
+  end)
+
   it("runs specs, although the PATH leads to another", function ()
     assert.matches("1 of 1 tests passed",
       run "lua_modules/bin/luaraft test spec")
@@ -70,7 +97,9 @@ describe("a luaraft in lua_modules #once", function ()
     finally(function () os.remove(dir .. "/shop/.busted") end)
     whole_file.write(dir .. "/shop/.busted",
       "return { _all = { lua = 'lua5.4' } }")
+    local path = ("LUA_PATH=%s/other/?.lua;;%s/share/lua/5.4/?.lua")
+      :format(dir, tree)
     assert.matches("1 of 1 tests passed",
-      run "lua_modules/bin/luaraft test spec")
+      run("lua_modules/bin/luaraft test spec", { path }))
   end)
 end)

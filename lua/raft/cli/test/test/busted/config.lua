@@ -8,16 +8,21 @@ if not here then -- luaraft test has not started this process
   return {}
 end
 
--- A project's own .busted may name no paths, and Lua may not know the tree of
--- this rock. If Lua knows it, the order of the user's paths stays.
+-- A project's own .busted may name no paths, and Lua may find no luaraft, or
+-- another. If it finds this one, the order of the user's paths stays.
 local tree = here:match "^(.*)/share/lua/[%d.]+/raft/"
 if tree then
   local version = _VERSION:match "%d%.%d"
   local modules = tree .. "/share/lua/" .. version
-  if not package.path:find(modules .. "/?.lua", 1, true) then
+  local libraries = tree .. "/lib/lua/" .. version
+  require "pl.compat" -- busted has it, and it gives Lua 5.1 a searchpath
+  local search = rawget(package, "searchpath")
+  if search("raft.cli", package.path) ~= modules .. "/raft/cli.lua" then
     package.path = modules .. "/?.lua;" .. modules .. "/?/init.lua;"
       .. package.path
-    package.cpath = tree .. "/lib/lua/" .. version .. "/?.so;" .. package.cpath
+  end
+  if search("raft.core", package.cpath) ~= libraries .. "/raft/core.so" then
+    package.cpath = libraries .. "/?.so;" .. package.cpath
   end
 end
 
