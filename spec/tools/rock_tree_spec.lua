@@ -51,6 +51,7 @@ describe("a luaraft in lua_modules #once", function ()
     assert(shell.run("cd %s; mkdir -p shop/spec other/raft", dir))
     whole_file.write(dir .. "/other/luaraft", "#!/bin/sh\necho /absent\n")
     whole_file.write(dir .. "/other/raft/cli.lua", "error 'another luaraft'")
+    whole_file.write(dir .. "/other/raft/init.lua", "error 'another luaraft'")
     whole_file.write(dir .. "/shop/spec/tree_spec.lua", SPEC:format(tree))
     whole_file.write(dir .. "/luaraft-scm-1.rockspec",
       ROCKSPEC:format(modules.core()))
@@ -65,9 +66,13 @@ describe("a luaraft in lua_modules #once", function ()
   end)
 
   it("loads its own modules beside those of another", function ()
-    assert.equal(tree .. "/share/lua/5.4",
-      run("lua_modules/bin/luaraft files library",
-        { "LUA_PATH=" .. dir .. "/other/?.lua;;" }):match "[^\n]*")
+    local own, other = tree .. "/share/lua/5.4", dir .. "/other"
+    for _, path in ipairs { other .. "/?.lua;",
+      other .. "/?.lua;" .. own .. "/?/init.lua;",
+      other .. "/?/init.lua;" .. own .. "/?.lua;" } do
+      assert.equal(own, run("lua_modules/bin/luaraft files library",
+        { "LUA_PATH=" .. path .. ";" }):match "[^\n]*")
+    end
   end)
 
   it("leaves the order of paths that already lead to it", function ()
@@ -91,6 +96,14 @@ describe("a luaraft in lua_modules #once", function ()
   it("runs specs, although the PATH leads to another", function ()
     assert.matches("1 of 1 tests passed",
       run "lua_modules/bin/luaraft test spec")
+  end)
+
+  it("finds a busted that only the tree has", function ()
+    finally(function () os.remove(tree .. "/bin/busted") end)
+    run("mkdir ../few; ln -s /usr/bin/* ../few; rm ../few/busted;"
+      .. " ln -s /usr/bin/busted lua_modules/bin")
+    assert.matches("1 of 1 tests passed",
+      run "PATH=$HOME/few lua_modules/bin/luaraft test spec")
   end)
 
   it("runs specs whose .busted names no paths", function ()

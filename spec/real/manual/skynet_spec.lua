@@ -67,6 +67,11 @@ describe("the call from Skynet #once", function ()
     assert.equal("denied", failure(client:query { "get", "c" }))
     faults = { "lost" }
     assert.equal("apply_failed", failure(client:propose({ "absent" }, "d")))
+    local key = "luaraft-series-0123456789abcdef0123456789abcdef."
+    assert(client:propose({ "add", "c", 1 }, key .. 2))
+    faults = { "lost" }
+    assert.equal("result_lost",
+      failure(client:propose({ "add", "c", 1 }, key .. 1)))
   end)
 
   it("repeats a command whose fields come in another order", function ()
