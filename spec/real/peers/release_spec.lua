@@ -144,7 +144,7 @@ describe("release 1.7.0 and peers #full", function ()
   end)
 
   it("opens a cluster that peers have founded", function ()
-    start_all(as_peer)
+    start_all(as_peer, "--hold-features") -- it lacks the features of 1.10
     for _, host in ipairs(hosts) do
       fleet:stop(host, "TERM")
     end
