@@ -13,4 +13,4 @@ from .holds import Hold, Job, Lease, Lock
 from .streams import Follow, Watch
 from .threads import Cancel
 
-__version__ = "1.9.0"
+__version__ = "1.10.0"

@@ -10,7 +10,7 @@ local helper = require "spec.support.helper"
 local shell = require "raft.support.shell"
 
 local V1_3, V1_4 = "3ca9a472", "a11bd9f7"
-local PREVIOUS = "f3504978"
+local PREVIOUS = "90845af8"
 -- Lines of a release that were wrong, and what later releases print instead.
 local CORRECTED = { [V1_4] = {
   ['import\t{"problem":"more than 10000000 steps: a loop without end?"}'] =
