@@ -9,17 +9,22 @@ local probe = require "raft.probe"
 local SECOND = 1e6
 local PROBE, STANDING = 64, 2048
 
--- Returns a cluster of three with databases, its leader and its followers.
-local function three(limits, source)
-  local made = probe.cluster { members = 3, limits = limits }
+local function with_databases(count, limits, source)
+  local made = probe.cluster { members = count, limits = limits }
   assert(made:init())
-  for id = 1, 3 do
+  for id = 1, count do
     made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE + STANDING)
     made:set_source(id, source or "one")
     made:keep_machine(id, true)
     made:start(id)
   end
   made:run(2 * SECOND)
+  return made
+end
+
+-- Returns a cluster of three with databases, its leader and its followers.
+local function three(limits, source)
+  local made = with_databases(3, limits, source)
   local leader = harness.leader(made, 3)
   return made, leader, leader % 3 + 1, (leader + 1) % 3 + 1
 end
@@ -142,6 +147,36 @@ describe("replica: a database that is ahead", function ()
     assert(made:flip(leader, harness.snapshots(made, leader)[1], 520))
     made:start(behind)
     made:run(30 * SECOND)
+    assert.equal(105, #harness.applied(made, behind))
+  end)
+
+  it("makes a leader step down if it includes its demotion", function ()
+    local made = with_databases(4, { retained_entries = 1,
+      segment_bytes = 4096 })
+    local demoted = harness.leader(made, 4)
+    local one, two, behind = demoted % 4 + 1, (demoted + 1) % 4 + 1,
+      (demoted + 2) % 4 + 1
+    made:kill(behind)
+    harness.fill(made, demoted, 100)
+    assert(made:snapshot(demoted))
+    harness.client(made, demoted):order("set_members",
+      { { voters = { one, two, behind }, learners = { demoted } } })
+    made:run(5 * SECOND)
+    harness.fill(made, made:status(one).leader, 5)
+    made:run(SECOND)
+    made:kill(one)
+    made:kill(two)
+    restart_without_record(made, demoted)
+    assert(made:flip(demoted, harness.snapshots(made, demoted)[1], 520))
+    -- Only the demoted member reaches a majority, so it is elected again.
+    made:cut(one, behind, true)
+    made:start(one)
+    made:start(behind)
+    made:run(30 * SECOND)
+    assert.is_true(made:status(demoted).commit > 105)
+    made:cut(one, behind, false)
+    made:run(10 * SECOND)
+    assert.equal(one, made:status(demoted).leader)
     assert.equal(105, #harness.applied(made, behind))
   end)
 
