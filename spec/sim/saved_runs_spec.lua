@@ -152,3 +152,10 @@ describe("a run of 1.9.0 #all #once", function()
     assert.matches('{"let", "c"}: it returned false', out, 1, true)
   end)
 end)
+
+describe("a run of 1.10.0 #all #once", function()
+  it("replays: results-1-small", function()
+    assert.matches("the log has 1208 entries (at 3.455 s)",
+      replay("1.10.0", "results-1-small"), 1, true)
+  end)
+end)
