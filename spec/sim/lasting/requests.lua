@@ -63,6 +63,9 @@ local function ask(run, request)
     end
     run:wait(code == "busy" and patience_us or 2 * SECOND)
   end
+  if is_done and is_done() then
+    return true
+  end
   run:demand(excuses.a_member_flaps(run)
     or excuses.leader_is_faulty(run, leader)
     or excuses.leader_is_faulty(run, run.sim:leader())
