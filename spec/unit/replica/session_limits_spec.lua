@@ -7,6 +7,7 @@ local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
 local KEEP_SESSIONS, LOGGED_LIMITS = 32768, 65536 -- core/wire/version.h
+local FORMAT_1 = 15
 local OLD = harness.FORMAT_2
 local NEW = OLD + KEEP_SESSIONS + LOGGED_LIMITS
 
@@ -227,6 +228,29 @@ describe("replica: session limits before version 1", function ()
     restart(made, 1, 2)
     expect_same(made, 1, 2)
   end)
+
+  -- 280 MB exceed the member's own limit by more than one batch can add.
+  it("may fill a snapshot beyond the member's own, in format 1 #full",
+    function ()
+      local made = probe.cluster { members = 1, traces = true,
+        limits = { session_bytes = 2 ^ 30 } }
+      local client = harness.client(made, 1)
+      assert(made:init())
+      start(made, 1, FORMAT_1 + LOGGED_LIMITS)
+      made:run(3 * SECOND)
+      local session = client:open_session()
+      made:set_limits { session_bytes = 5000 }
+      restart(made, 1)
+      for sequence = 1, 280 do
+        client:apply("big" .. ("."):rep(997), session, sequence, 1)
+      end
+      made:snapshot(1)
+      made:run(3 * SECOND)
+      assert.equal(1, #harness.snapshots(made, 1))
+      restart(made, 1)
+      assert.is_nil(made:traces():match "[^\n]*is damaged")
+      assert.is_true(made:status(1).session_bytes > 280e6)
+    end)
 
   it("are not sent to an older member, which cannot read them", function ()
     local made = cluster({ NEW, NEW }, { sessions = 2, retained_entries = 0 })
