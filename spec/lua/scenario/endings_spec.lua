@@ -120,6 +120,14 @@ describe("a nemesis that still waits when the workload ends", function()
     end)))
   end)
 
+  it("passes if it has run a custom fault to its end", function()
+    local own = raft.nemesis.custom { name = "own", act = function() end }
+    assert.equal("", remarks_of(by_hand(function(cluster)
+      own:once(cluster)
+      waits(cluster)
+    end)))
+  end)
+
   it("passes if it floods the cluster, but not if it then waits", function()
     local function floods(pause)
       return function(cluster)
@@ -144,6 +152,18 @@ describe("a nemesis that still waits when the workload ends", function()
         cluster:await_moment "snapshot_half_sent"
       end)))
   end)
+
+  -- Lua 5.1 cannot wait inside pcall.
+  if coroutine.wrap(function() return pcall(coroutine.yield, true) end)() then
+    it("gets none if it has caught the timeout of that wait", function()
+      assert.equal("", remarks_of(custom(function(cluster)
+        cluster:kill(1)
+        assert.is_false(pcall(function()
+          cluster:await_moment("snapshot_half_sent", "1ms")
+        end))
+      end)))
+    end)
+  end
 end)
 
 describe("a request in a schedule", function()
@@ -182,6 +202,14 @@ describe("a request in a schedule", function()
       result.unknown)
   end)
 
+  it("counts if it happens after its last attempt", function()
+    local result = play { { at = "900ms", "set_members", { 1, 2 } },
+      { at = "904ms", "kill", 1 }, { at = "904ms", "kill", 2 },
+      { at = "904ms", "kill", 3 } }
+    assert.equal("", remarks_of(result))
+    assert.same({ membership_changes = 1 }, result.step_counts)
+  end)
+
   it("is sent once in a saved schedule, or with earlier defaults", function()
     assert.matches("was refused",
       remarks_of(play(SHRINK, { defaults = "1.8" })))
@@ -189,6 +217,10 @@ describe("a request in a schedule", function()
       nemesis = raft.nemesis.schedule(SHRINK) }
     saved.base = beside_workload()
     assert.same({}, saved:run().step_counts)
+    local recording = raft.scenario { defaults = "1.9", of = "saved",
+      live = true, schedule = {} }
+    recording.base = saved
+    assert.same({}, recording:run().step_counts)
   end)
 end)
 
