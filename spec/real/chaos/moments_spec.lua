@@ -41,6 +41,8 @@ describe("luaraft chaos #once", function()
         run = function(cluster)
           cluster:await_moment "leader"
           repeat until (cluster:status(1).commit or 0) > 1 -- that is no wait
+          -- Another thread of the member has yet to write that commit's record.
+          for _ = 1, 500 do cluster:status(1) end
           cluster:kill(1)
         end }]]))
     assert.equal(3, code, out)
