@@ -53,6 +53,8 @@ export class Pool extends http.Agent {
     /** How long a call has waited before it gave up during a handshake. */
     this.patience = 0;
     this.limitedUntil = 0;
+    /** The least time that an answer has taken. */
+    this.quickest = Infinity;
     /** @type {Set<Stop>} of the calls that wait for their turn to connect */
     this.waiting = new Set();
     this.on("free", () => this.wake());
