@@ -190,8 +190,9 @@ describe("a costly invariant in a dry run #long", function()
       function S.timer:ring() self.has_rung = true self.n = 0 end
       service.invariant(S, "costly", function(self)
         checks = checks + 1
-        for _ = 1, 10000000 do end
-        return checks < 900 and %s, "n is " .. self.n
+        local x = 1 -- LuaJIT would run an empty loop within the budget
+        for i = 1, 3000000 do x = i / x + 1 end
+        return x > 0 and checks < 900 and %s, "n is " .. self.n
       end)
       service.invariant(S, "cheap", function(self) return %s end)]])
       :format(costly, cheap))
