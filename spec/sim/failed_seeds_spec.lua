@@ -43,12 +43,16 @@ local FAILED_AS_IS = {
     "a snapshot was restored with the code of a discarded version 1" },
   { "swarm", 214772089300011, "an older process's greeting arrived late" },
   { "swarm", 214772089300824, "a client still skipped the only voter" },
+  { "full_disks", 280090096403223,
+    "the quiet phase began before a log had retried its write",
+    { heal = "some", real_clients = 1, wide_faults = 1, settings = 9 } },
 }
 
 describe("a seed that failed once", function ()
   for _, row in ipairs(FAILED_AS_IS) do
     it(("%s %.0f: %s"):format(row[1], row[2], row[3]), function ()
-      local result = sim.run(sim.mix(sim.profiles[row[1]], { seed = row[2] }))
+      local options = sim.mix(sim.profiles[row[1]], row[4] or {})
+      local result = sim.run(sim.mix(options, { seed = row[2] }))
       assert(result.ok, result.violation and result.violation.text)
     end)
   end
