@@ -49,14 +49,14 @@ describe("luaraft chaos #once", function()
     assert.matches("late.lua:4: cluster:await_moment came too late", out)
   end)
 
-  -- With spares, the script begins only after the first election.
+  -- A spare delays the script until member 1 answers, which is usually after
+  -- the first election. The result must be the same if it is not.
   it("does not find the election that await_leader has returned", function()
     local runs = Runs.new()
     finally(function() runs:close() end)
     local code, out = runs:run(runs:scenario("early", [[
       return raft.scenario { defaults = "1.9", members = 1,
         sim_options = { spares = 1 }, run = function(cluster)
-          assert(cluster:leader() == 1)
           cluster:await_leader()
           cluster:await_moment("leader", "100ms")
         end }]]))
