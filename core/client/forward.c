@@ -31,8 +31,7 @@ static void set_forwarding (struct client *client, unsigned endpoint,
 
 void client_forward_on_redirect (struct client *client, unsigned follower,
                                  unsigned leader, raft_id member) {
-  if (client->options.hosts_change && !client->options.no_forward
-      && leader != follower) {
+  if (!client->options.no_forward && leader != follower) {
     client->forward = (struct client_forward){ leader, member, follower,
                                                client->now + PROBE_US };
   }
@@ -84,8 +83,7 @@ void client_forward_maybe_check (struct client *client) {
 static bool is_first_check_due (const struct client *client,
                                 unsigned endpoint) {
   const struct client_endpoint *at = &client->endpoints[endpoint];
-  return client->options.leaves_early && client->forward.follower == endpoint
-         && at->checked_at < at->dialled_at
+  return client->forward.follower == endpoint && at->checked_at < at->dialled_at
          && client_forward_deadline (client) <= client->now;
 }
 

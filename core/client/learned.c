@@ -66,7 +66,6 @@ unsigned client_learn (struct client *client, struct wire_view address) {
   at = &client->endpoints[client->newest[position]];
   memset (at, 0, sizeof *at);
   memcpy (at->address, address.data, address.size);
-  at->is_in_round = !client->options.hosts_change;
   return make_newest (client, position);
 }
 
@@ -78,7 +77,7 @@ static bool is_given (const struct client *client, unsigned endpoint) {
 }
 
 bool client_must_check (const struct client *client, unsigned endpoint) {
-  return client->options.hosts_change && !is_given (client, endpoint);
+  return !is_given (client, endpoint);
 }
 
 void client_ask_status (struct client *client, unsigned endpoint) {
@@ -93,7 +92,7 @@ void client_ask_status (struct client *client, unsigned endpoint) {
 
 void client_maybe_ask_status (struct client *client, unsigned endpoint) {
   const struct client_endpoint *at = &client->endpoints[endpoint];
-  if (client->options.hosts_change && client->now >= at->status_due
+  if (client->now >= at->status_due
       && (at->cluster[0] == '\0' || client->options.is_own)) {
     client_ask_status (client, endpoint);
   }

@@ -21,8 +21,7 @@ static void maybe_park (struct client *client, unsigned endpoint,
          && client->endpoints[parked].state != ENDPOINT_IDLE) {
     parked++;
   }
-  if (!client->options.leaves_early || endpoint >= CLIENT_PARKED
-      || parked == CLIENT_ENDPOINTS_MAX) {
+  if (endpoint >= CLIENT_PARKED || parked == CLIENT_ENDPOINTS_MAX) {
     return;
   }
   for (; request != NULL; request = client_next (client, request)) {
@@ -76,8 +75,7 @@ bool client_finish_leaving (struct client *client, unsigned endpoint) {
   for (; request != NULL; request = client_next (client, request)) {
     bool is_recent = request->endpoint == endpoint
                      && client->now < request->sent_at + DRAIN_US;
-    if (request->kind != CLIENT_QUERY
-        && (is_recent || !client->options.leaves_early)) {
+    if (request->kind != CLIENT_QUERY && is_recent) {
       return false;
     }
   }
@@ -88,19 +86,12 @@ unsigned client_kind_of (const struct client_call *request) {
   return request->kind == CLIENT_QUERY ? request->query.read : CLIENT_WRITES;
 }
 
-static raft_time *refused_at (struct client *client, unsigned kind) {
-  return &client->refused_at[client->options.leaves_early ? kind : 0];
-}
-
 void client_on_served (struct client *client, unsigned kind) {
-  if (client->options.leaves_early || kind != WIRE_READ_STALE) {
-    *refused_at (client, kind) = 0;
-  }
+  client->refused_at[kind] = 0;
 }
 
 static bool may_be_balancer (const struct client *client, unsigned endpoint) {
-  return client->options.hosts_change && !client->options.is_own
-         && endpoint < client->options.address_count;
+  return !client->options.is_own && endpoint < client->options.address_count;
 }
 
 static void begin_leaving (struct client *client, unsigned endpoint) {
@@ -114,15 +105,14 @@ static void begin_leaving (struct client *client, unsigned endpoint) {
 void client_on_unserved (struct client *client, unsigned endpoint,
                          unsigned kind) {
   const struct client_endpoint *at = &client->endpoints[endpoint];
-  raft_time *since = refused_at (client, kind);
+  raft_time *since = &client->refused_at[kind];
   bool is_due;
   if (*since == 0) {
     *since = client->now;
   }
   if (client_forward_awaits_check (client, endpoint)
       || client->now < at->dialled_at + STAY_US
-      || (client->options.leaves_early
-          && client->now < client->left_at + STAY_US)) {
+      || client->now < client->left_at + STAY_US) {
     return;
   }
   is_due
@@ -138,7 +128,7 @@ void client_on_unserved (struct client *client, unsigned endpoint,
 }
 
 void client_on_slow (struct client *client, unsigned endpoint) {
-  if (client->options.leaves_early && may_be_balancer (client, endpoint)
+  if (may_be_balancer (client, endpoint)
       && client->now >= client->left_at + SLOW_STAY_US
       && (client->options.address_count == 1
           || client->endpoints[endpoint].forwards_to != RAFT_ID_NONE)) {

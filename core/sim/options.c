@@ -45,7 +45,6 @@ void sim_options_default (struct sim_options *options) {
   raft_limits_default (&options->limits);
   options->limits.segment_bytes = SIM_SEGMENT_BYTES;
   options->limits.batch_bytes = 32 * RAFT_KIB;
-  options->limits.snapshot_work_us = 0; /* as in runs recorded without it */
 }
 
 int sim_options_set (struct sim_options *options, const char *name,

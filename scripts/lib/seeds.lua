@@ -12,7 +12,6 @@
 -- options of the command line.
 
 local read_list = require("raft.support.list").read
-local settings = require "raft.sim.settings"
 
 local CHUNK = 1000
 local TWICE = 100          -- every hundredth seed runs twice
@@ -46,9 +45,8 @@ local function done_chunks(given)
 end
 
 local function replay_of(given, seed, duration)
-  return ("sim.run(sim.mix(sim.profiles.%s, { seed = %d, duration_us = %d,"
-    .. " settings = %d }))"):format(given.profile, seed, duration,
-    settings.NEWEST)
+  return ("sim.run(sim.mix(sim.profiles.%s, { seed = %d, duration_us = %d }))")
+    :format(given.profile, seed, duration)
 end
 
 -- Adds each numeric field of 'counts' to 'sums'. The key in 'sums' is 'prefix'
@@ -72,8 +70,7 @@ local function run_chunk(given, sim, first, last)
   local sums = { seeds = 0, failed = 0, simulated = 0, twice = 0 }
   local cpu = os.clock()
   for seed = first, last do
-    local options = sim.mix(profile, { seed = seed, duration_us = duration,
-      settings = settings.NEWEST })
+    local options = sim.mix(profile, { seed = seed, duration_us = duration })
     local result = sim.run(options)
     if not result.ok then
       sums.failed = sums.failed + 1

@@ -88,19 +88,6 @@ describe("tidy: sizes", function ()
       .. "}\n"
   end
 
-  it("bounds files by their kind", function ()
-    for _, case in ipairs {
-      { "core/raft/log.c", 600 }, { "core/raft/log.h", 300 },
-      { "core/raft/raft.h", 400 }, { "lua/raft/kv.lua", 400 },
-      { "spec/unit/log_spec.lua", 500 },
-    } do
-      accepts(text.file_size, case[1], ("x\n"):rep(case[2]))
-      refuses(text.file_size, case[1], ("x\n"):rep(case[2] + 1),
-        ("%d lines, the limit is %d"):format(case[2] + 1, case[2]))
-    end
-    accepts(text.file_size, "docs/architecture.md", ("x\n"):rep(9999))
-  end)
-
   it("bounds lines at 80 columns, not bytes", function ()
     accepts(text.line_length, "a.c", ("é"):rep(80) .. "\n")
     refuses(text.line_length, "a.c", "x\n" .. ("é"):rep(81) .. "\n",

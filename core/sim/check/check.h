@@ -125,8 +125,8 @@ bool sim_check_has_met (const struct simulation *sim, raft_id id,
 /* Returns whether the durable log of 'member' has the incarnation of 'other'.
 ** Two followers store each other's when they connect. */
 bool sim_check_disk_has_met (const struct sim_member *member, raft_id other);
-/* To be called before a member is wiped. With the option wide_faults, all
-** members whose logs have its incarnation must refuse it from then on. */
+/* To be called before a member is wiped. All members whose logs have its
+** incarnation must refuse it from then on. */
 void sim_check_wiped (struct simulation *sim, raft_id wiped);
 
 /* Returns whether member 'id' must refuse 'other' as wiped: 'other' presents a

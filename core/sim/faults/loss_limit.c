@@ -33,11 +33,9 @@ bool sim_loss_may_damage (const struct simulation *sim, raft_id member) {
 static bool would_notice (const struct simulation *sim, raft_id id,
                           raft_id member) {
   const struct sim_member *other = sim->members[id];
-  return sim_check_has_met (sim, id, member)
-         || (sim->options.wide_faults != 0
-             && (other->is_wiped || other->must_halt
-                 || sim_member_has_halted (other)
-                 || sim_check_disk_has_met (other, member)));
+  return sim_check_has_met (sim, id, member) || other->is_wiped
+         || other->must_halt || sim_member_has_halted (other)
+         || sim_check_disk_has_met (other, member);
 }
 
 const char *sim_loss_obstacle (const struct simulation *sim, raft_id member,
@@ -60,7 +58,7 @@ bool sim_loss_may_wipe (const struct simulation *sim, raft_id member) {
 void sim_loss_on_lie (struct sim_member *member) {
   struct simulation *sim = member->sim;
   member->has_lied = true;
-  if (sim->options.wide_faults != 0 && !simulation_runs_program (sim)) {
+  if (!simulation_runs_program (sim)) {
     if (!member->may_forget && !member->is_wiped && !member->is_damaged) {
       sim_loss_count (sim);
     }

@@ -10,11 +10,11 @@
 ** lost data it needs must refuse to start and name the damaged file; otherwise
 ** the check must_halt fails.
 **
-** With the option wide_faults, a lying disk counts as damaged, but nothing
-** limits their number. Its member may refuse to start, or forget its votes and
-** entries. That is safe as long as a peer tells it so before it takes part
-** again (replica/members/position.c). Otherwise even a correct Raft can lose a
-** write, and lua/raft/scenario/verdict/amnesia.lua judges it. */
+** A lying disk counts as damaged, but nothing limits their number. Its member
+** may refuse to start, or forget its votes and entries. That is safe as long as
+** a peer tells it so before it takes part again (replica/members/position.c).
+** Otherwise even a correct Raft can lose a write, and
+** lua/raft/scenario/verdict/amnesia.lua judges it. */
 
 #ifndef RAFT_SIM_FAULTS_LOSS_LIMIT_H
 #define RAFT_SIM_FAULTS_LOSS_LIMIT_H

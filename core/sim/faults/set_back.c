@@ -118,7 +118,7 @@ static bool is_noticed (const struct simulation *sim, raft_id id,
 
 void sim_set_back_on_open (struct sim_member *member) {
   const struct simulation *sim = member->sim;
-  if (sim->options.wide_faults != 0 && member->is_set_back
+  if (member->is_set_back
       && (may_greet_too_late (&sim->options)
           || !is_noticed (sim, member->id, member->copy_batch))) {
     member->is_set_back = member->is_wiped = false;

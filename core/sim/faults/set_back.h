@@ -17,8 +17,8 @@
 void sim_set_back_on_message (struct simulation *sim,
                               struct sim_member *member,
                               const struct sim_event *event);
-/* To be called when it has opened its log. With the option wide_faults, a
-** rollback that may go unnoticed counts as a lying disk (loss_limit.h). */
+/* To be called when it has opened its log. A rollback that may go unnoticed
+** counts as a lying disk (loss_limit.h). */
 void sim_set_back_on_open (struct sim_member *member);
 /* To be called when the member's process has ended. */
 void sim_set_back_on_end (struct sim_member *member);

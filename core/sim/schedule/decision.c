@@ -83,20 +83,13 @@ uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
   return value;
 }
 
-/* With the option wide_faults, settling sets all rates to 0 instead, so that a
-** script can raise them again. */
-static bool ignores_rates (const struct simulation *sim) {
-  return sim->is_settling && sim->options.wide_faults == 0;
-}
-
 /* Returns an additional delay for a few messages, and 0 for the others. The
 ** option 'tail' is the share of delayed messages, in permille. The delay
 ** follows a Pareto distribution that is cut off at 'tail_us': a delay above 2d
 ** is half as likely as a delay above d. */
 static raft_time tail_of (const struct simulation *sim, uint64_t bits) {
   const struct sim_options *options = &sim->options;
-  if (options->tail == 0 || ignores_rates (sim)
-      || below (raft_mix (bits), 1000) >= options->tail) {
+  if (options->tail == 0 || below (raft_mix (bits), 1000) >= options->tail) {
     return 0;
   }
   return options->tail_us / (1 + below (raft_mix (bits + 1), 1000));
@@ -136,7 +129,7 @@ uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
   if (sim_decisions_are_replayed (sim)) {
     return replayed (sim, kind, subject);
   }
-  if (permille == 0 || ignores_rates (sim)) {
+  if (permille == 0) {
     return 0;
   }
   bits = sim_decisions_bits (&sim->decisions, kind, subject);

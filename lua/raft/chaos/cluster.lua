@@ -48,7 +48,6 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field settings table? lease and priority settings that the cluster has yet
 --- to commit
 ---@field tries_wrong_index boolean?
----@field has_wide_faults boolean?
 ---@field has_changed boolean? a change of the members was requested
 local RealCluster = {}
 
@@ -328,7 +327,6 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field member table options of raft.node
 ---@field duration_us integer?
 ---@field keeps_copies boolean?
----@field has_wide_faults boolean? as the option wide_faults of the simulator
 ---@field witnesses integer? as the option of the simulator
 ---@field tls boolean?
 ---@field is_plain boolean? the clients are those of raft.plain
@@ -348,7 +346,7 @@ function chaos_cluster.new(given)
     cuts = {}, slow_links = {}, hit_counts = {}, hosts = given.hosts,
     founders = given.founders or given.nodes, settings = given.settings,
     tries_wrong_index = given.tries_wrong_index,
-    duration_us = given.duration_us, has_wide_faults = given.has_wide_faults,
+    duration_us = given.duration_us,
   }, { __index = RealCluster })
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0

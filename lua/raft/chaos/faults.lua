@@ -256,7 +256,7 @@ function RealCluster:fill(id, bytes)
   local member = self.members[id]
   local was = member.set_faults.left
   local line = bytes and ("left %.0f"):format(bytes)
-  if bytes == 0 and self.has_wide_faults then
+  if bytes == 0 then
     line = "left 0 1"
   end
   member:set_fault("left", line, "left -1")
@@ -283,11 +283,7 @@ function RealCluster:lie(id, word)
   local lies = word == "on"
   local member = self.members[id]
   member:set_fault("lie", lies and "lie 1", "lie 0")
-  if self.has_wide_faults then
-    member.has_lied = member.has_lied or lies
-  else
-    member.is_lost = member.is_lost or lies
-  end
+  member.has_lied = member.has_lied or lies
   self.records:note(self:now(), "sim.lie", id, { on = lies })
 end
 

@@ -34,7 +34,7 @@ function RealCluster:may_lose(id)
   end
   if self.members[id].is_lost or self.members[id].has_lied then
     return false, "lost"
-  elseif self.has_changed and self.has_wide_faults then
+  elseif self.has_changed then
     return false, "changed"
   elseif (at_risk + 1) * 2 >= self.founders then
     return false, "quorum"
@@ -118,7 +118,7 @@ function RealCluster:set_back(id)
   local member = self.members[id]
   assert(os.rename(member.dir, member.dir .. ".own"))
   assert(os.rename(member.dir .. ".older", member.dir))
-  member.is_lost, member.has_forgotten = true, self.has_wide_faults
+  member.is_lost, member.has_forgotten = true, true
   self.counts.set_backs = self.counts.set_backs + 1
   self.records:note(self:now(), "sim.set_back", id)
 end

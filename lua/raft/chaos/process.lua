@@ -30,7 +30,7 @@ local sim_options = require "raft.sim.options"
 ---@field within fun(fn: function): ... calls fn in its network namespace
 ---@field wall integer? offset of its wall clock, in microseconds
 ---@field is_lost boolean? a fault has destroyed data on its disk
----@field has_lied boolean? its disk has skipped syncs, under wide_faults
+---@field has_lied boolean? its disk has skipped syncs
 ---@field promised table? its last status before a lying disk lost power
 ---@field has_forgotten boolean? its directory lacks a term or entry that it had
 ---@field has_returned boolean? and yet it has taken part again

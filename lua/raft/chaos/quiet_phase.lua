@@ -110,7 +110,7 @@ local function end_faults(self)
     self:slow(id, 0)
     self:fill(id)
     local ongoing = self.members[id].set_faults
-    if self.has_wide_faults and (ongoing.drift or ongoing.lie) then
+    if ongoing.drift or ongoing.lie then
       self:drift(id, 0)
       self:lie(id)
     end

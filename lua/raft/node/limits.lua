@@ -33,7 +33,8 @@ function bounds.copy_timings(from, to)
   return to
 end
 
-local IDLE_AFTER = quantity.duration "5s"
+--- The default of idle_after, for a member that is given no timing.
+bounds.IDLE_AFTER = quantity.duration "5s"
 
 -- Raises an error for an option whose value conflicts with another option.
 local function refuse(name, relation, bound, value, level)
@@ -62,7 +63,7 @@ function bounds.check_timings(o, level)
       level)
   end
   if not next(bounds.copy_timings(o, {})) then
-    o.idle_after = IDLE_AFTER
+    o.idle_after = bounds.IDLE_AFTER
   end
   o.check_quorum = o.check_quorum
     or math.max(rows.check_quorum.default, 2 * election)

@@ -43,7 +43,7 @@ function opening.open(node)
   bug.set(o.bug)
   local handle, message, code = core.node_start(bounds.copy_timings(o, {
     addresses = o.addresses, replace_state = o.replace_state,
-    dir = o.dir, format = o.format,
+    dir = o.dir,
     hold_features = o.hold_features, awaits_upgrade = o.awaits_upgrade,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
     tls = o.tls, tls_allow_plain = o.tls_allow_plain,

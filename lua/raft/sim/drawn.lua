@@ -81,16 +81,15 @@ local function draw_members(generator, options)
     options.renamed = generator:number(options.members)
   end
   if generator:number(5) == 1 then
+    options.features = 32
     options.older = 2 * generator:number(2 ^ options.members - 1)
-  else
-    options.tls_start = pick(generator, { 0, 1 })
   end
 end
 
 local function birth(generator)
   local limits = { segment_bytes = 8192, batch_bytes = 1024,
     catch_up_us = 1000 * MS }
-  local options = { limits = limits, format = 2, editions = 1,
+  local options = { limits = limits, editions = 1,
     heartbeat_us = 20 * MS, election_us = 60 * MS, election_spread_us = 50 * MS,
     redial_us = 10 * MS, calm_us = 50 * MS, tail_us = 100 * MS,
     slow_sync_us = 60 * MS, slow_apply_us = 60 * MS }
@@ -205,13 +204,9 @@ local function sessions(generator)
   draw_some(generator, SESSION_FAULTS, options)
   -- Members that differ from their first start on get no version of the code.
   options.varied_limits = pick(generator, { 1, 2, 2 })
-  if generator:number(5) == 1 then
-    options.format = 1
-  else
-    options.databases = pick(generator, { 0, 1, 1 })
-    options.sessionless = pick(generator, { 0, 400 })
-    options.keyed = 1
-  end
+  options.databases = pick(generator, { 0, 1, 1 })
+  options.sessionless = pick(generator, { 0, 400 })
+  options.keyed = 1
   return options
 end
 

@@ -125,7 +125,7 @@ local function draw_uses(generator, options)
     options.renamed = generator:number(3)
   end
   if generator:number(2) == 1 then
-    options.format, options.editions = 2, 1
+    options.editions = 1
     options.upgrade, options.short_memory = generator:number(12), 1
   end
 end

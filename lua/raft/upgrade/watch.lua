@@ -105,13 +105,11 @@ local function compare(self, ask, now)
 end
 
 -- Warns once if the log stays without a machine version. Only the leader warns,
--- since a follower may just not have received the entry yet. A member with
--- format = 1 does not warn: its operator chose a format without versions.
+-- since a follower may just not have received the entry yet.
 ---@param self raft.upgrade.Watch
 ---@param status table
 local function check_unversioned(self, status)
-  if status.leader ~= status.id or self.given.format == 1
-     or status.machine_version_deferred then
+  if status.leader ~= status.id or status.machine_version_deferred then
     return
   end
   self.warn_at = self.warn_at or core.now() + UNVERSIONED_US

@@ -35,45 +35,14 @@ end
 
 -- ---- sizes ---------------------------------------------------------------
 
-local LARGE_HEADERS = { ["core/raft/raft.h"] = true,
-  ["core/wal/wal.h"] = true }
-
--- Size limits. The headers in LARGE_HEADERS, the public interfaces of the
--- engine and the log, may have more lines than other headers. dispatch_lines is
--- the limit for a C function that consists mostly of one switch.
+-- dispatch_lines is the limit for a C function that consists mostly of one
+-- switch. A file has no limit, because it ends where its subject ends.
 local LIMITS = {
-  c_file = 600,
-  header = 300,
-  large_header = 400,
-  lua_module = 400,
-  spec = 500,
   function_lines = 70,
   dispatch_lines = 100,
   parameters = 6,
   columns = 80,
 }
-
-local function file_limit(file)
-  local kind = language(file)
-  if kind == "h" then
-    return LARGE_HEADERS[file.path] and LIMITS.large_header or LIMITS.header
-  elseif kind == "c" then
-    return LIMITS.c_file
-  elseif kind == "lua" then
-    return starts(file.path, "spec/") and LIMITS.spec or LIMITS.lua_module
-  end
-  return nil
-end
-
-function text.file_size(file)
-  local limit = file_limit(file)
-  local count = #source.lines(file.text)
-  if limit and count > limit then
-    return { { line = count, text = ("%d lines, the limit is %d: split it by"
-      .. " noun"):format(count, limit) } }
-  end
-  return {}
-end
 
 -- Counts characters, skipping UTF-8 continuation bytes.
 local function columns(line)
@@ -272,7 +241,7 @@ function text.ignored_sources(file)
 end
 
 text.rules = {
-  "file_size", "line_length", "function_size", "parameters", "licence",
+  "line_length", "function_size", "parameters", "licence",
   "banned_words", "white_space", "clock_in_spec", "ignored_sources",
 }
 

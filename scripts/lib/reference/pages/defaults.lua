@@ -2,7 +2,7 @@
 --
 -- defaults.lua - generates docs/reference/defaults.md.
 
-local defaults = require "raft.support.defaults"
+local doubts = require "raft.check.doubts"
 local input = require "raft.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 
@@ -34,17 +34,13 @@ local INCONCLUSIVE = "scripts/lib/reference/texts/inconclusive.md"
 
 ---@return table<string, string> texts by path
 function page.pages()
-  local rules, doubts = { HEAD }, {}
-  for _, row in ipairs(defaults.ROWS) do
-    if row.doubt then
-      table.insert(doubts, { "`" .. row.doubt .. "`", row.text })
-    elseif row.rule ~= "settings" then -- HEAD has the newest of these
-      table.insert(rules, "- " .. row.text)
-    end
+  local rules, rows = { HEAD }, {}
+  for _, row in ipairs(doubts.ROWS) do
+    table.insert(rows, { "`" .. row[1] .. "`", row[2] })
   end
   return { ["docs/reference/defaults.md"] = table.concat(rules, "\n") .. "\n\n"
     .. assert(input.read(INCONCLUSIVE)) .. "\n"
-    .. markdown.table({ "doubt", "meaning" }, doubts) }
+    .. markdown.table({ "doubt", "meaning" }, rows) }
 end
 
 return page

@@ -11,7 +11,6 @@ local ordered = require "raft.ordered"
 local profile_names = require "raft.sim.profile_names"
 local schedule = require "raft.schedule"
 local sentences = require "scripts.lib.reference.sentences"
-local settings = require "raft.sim.settings"
 local shell = require "raft.support.shell"
 local sim = require "raft.sim"
 
@@ -112,23 +111,6 @@ function parts.heals(read)
     rows[i] = { code(word), meaning(name, source:match(word .. ',.-"(.-)"')) }
   end
   return markdown.table({ "value", "meaning" }, rows)
-end
-
-function parts.settings(read)
-  local rows = {}
-  local comments = comments_of(read "lua/raft/sim/settings.lua")
-  comments.NEWEST = nil -- another name for the last one
-  for name, text in pairs(comments) do
-    local number, values = settings[name], {}
-    for option, value in ordered.pairs(settings.fill { settings = number }) do
-      if option ~= "settings" then
-        values[#values + 1] = code(option .. " = " .. value_text(option, value))
-      end
-    end
-    rows[number] = { code(number), meaning(name, text),
-      table.concat(values, ", ") }
-  end
-  return markdown.table({ "settings", "meaning", "changed defaults" }, rows)
 end
 
 function parts.profiles(read)

@@ -154,7 +154,7 @@ function Session:start()
   checks.close(self)
   self.checked, self.is_unstorable = last, false
   members:start(members, { machine = code and source.machine,
-    machine_options = source.options, format = 2 })
+    machine_options = source.options })
   members:await(function()
     self:ask_version()
     return self.in_force and have_code(members)
