@@ -74,7 +74,7 @@ function kafka.generate(draw, run, o, own)
     local before = own.positions or {}
     own.positions = {}
     for _ = 1, draw(4) do
-      local key = ("%d"):format(run:fresh_key(draw, o) + o.shift)
+      local key = ("%d"):format(run:fresh_key(draw, o) - 1)
       own.positions[key] = before[key] or 0
     end
     local keys = ordered.keys(own.positions)
@@ -83,7 +83,7 @@ function kafka.generate(draw, run, o, own)
   elseif draw(2) == 1 then
     return poll(own)
   end
-  local key = ("%d"):format(run:fresh_key(draw, o, true) + o.shift)
+  local key = ("%d"):format(run:fresh_key(draw, o, true) - 1)
   local value = run:unique()
   local function on_ok(offset)
     run.unread[key] = math.max(run.unread[key] or offset, offset)

@@ -177,11 +177,11 @@ local function set(verb, argument, list)
   end
   return { model = "set", judge = judge_set, final = read_once, add_type = verb,
     seen = { read = field(list, "table") }, fields = { read = list }, add = add,
-    generate = function(draw, run, o)
+    generate = function(draw, run)
       if draw(2) == 1 then
         return READ
       end
-      return add(run:unique() + o.shift)
+      return add(run:unique() - 1)
     end }
 end
 
@@ -220,14 +220,13 @@ kinds["lin-kv"] = {
     cas = function(answer) return answer.type == "cas_ok" end },
   generate = function(draw, run, o)
     local f = draw { "read", "read", "write", "cas" }
-    local body = { type = f,
-      key = run:fresh_key(draw, o, f ~= "read") + o.shift }
+    local body = { type = f, key = run:fresh_key(draw, o, f ~= "read") - 1 }
     local value
     if f == "write" then
-      body.value = draw(5) + o.shift
+      body.value = draw(5) - 1
       value = body.value
     elseif f == "cas" then
-      body.from, body.to = draw(5) + o.shift, draw(5) + o.shift
+      body.from, body.to = draw(5) - 1, draw(5) - 1
       value = { body.from, body.to }
     end
     return { f = f, key = body.key, value = value, is_read = f == "read",
@@ -291,7 +290,7 @@ local function transactions(verb)
       local steps = {}
       for i = 1, draw(o.max_txn_length) do
         local writes = draw(2) == 2
-        local key = run:fresh_key(draw, o, writes) + o.shift
+        local key = run:fresh_key(draw, o, writes) - 1
         steps[i] = writes and { verb, key, run:unique() } or { "r", key, NULL }
       end
       return { f = "txn", value = steps,
