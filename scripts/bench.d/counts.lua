@@ -47,7 +47,7 @@ local CASES = {
   { name = "search", unit = "a call of lint's search", size = 2000,
     words = function(size)
       return { "scripts/luaraft", "lint", SEATS, "--commands=100",
-        "--limit-time=1h", "--search-calls=" .. size }
+        "--limit-time=1h", "--search-steps=" .. size }
     end },
 }
 

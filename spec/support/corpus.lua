@@ -12,7 +12,7 @@ local DIRECTORY = "spec/fixture/corpus/"
 local TOOLS = {
   lint = "lint --commands 200 --limit-time 1h --save",
   -- With one command, the usual tests leave the work to the search.
-  search = "lint --commands 1 --limit-time 1h --search-calls 8000",
+  search = "lint --commands 1 --limit-time 1h --search-steps 8000",
   sim = "sim --seeds 1..3 --no-shrink",
   chaos = "chaos --seed 1 --time 5s",
 }

@@ -83,12 +83,9 @@ local function vocabulary_of(texts)
   return latest.vocabulary
 end
 
---- Makes a generator of commands.
----@param name string a module name, or the path of the machine's file
----@param options table 'seed', 'sandbox', 'instructions' and 'machine_options'.
---- With 'retypes', a guess that is always refused changes its type
+-- Makes a generator that keeps its first guesses for the types of arguments.
 ---@return raft.fuzz.Commands
-function Commands.new(name, options)
+local function new_guessing(name, options)
   local machine, path = assert(subject.find(name))
   local self = setmetatable({ generator = random.new(options.seed),
     text = input.read(path), given = 0 }, Commands)
@@ -116,12 +113,22 @@ function Commands.new(name, options)
     self.source = source
   elseif source then
     source:close()
-    if options.retypes then
-      limits.uncounted(function()
-        retype.correct(self, options, latest.key, Commands.new)
-        return true
-      end)
-    end
+  end
+  return self
+end
+
+--- Makes a generator of commands. A guess that the machine always refuses
+--- changes its type.
+---@param name string a module name, or the path of the machine's file
+---@param options table 'seed', 'sandbox', 'instructions' and 'machine_options'
+---@return raft.fuzz.Commands
+function Commands.new(name, options)
+  local self = new_guessing(name, options)
+  if not self.source then
+    limits.uncounted(function()
+      retype.correct(self, options, latest.key, new_guessing)
+      return true
+    end)
   end
   return self
 end

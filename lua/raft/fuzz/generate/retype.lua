@@ -142,7 +142,7 @@ end
 ---@param commands raft.fuzz.Commands
 ---@param options { sandbox: boolean?, machine_options: any }
 ---@param sources string the text of the machine's files
----@param new_commands function Commands.new
+---@param new_commands function makes a generator that keeps its first guesses
 function retype.correct(commands, options, sources, new_commands)
   if not suspects_of(commands)[1] then
     return

@@ -40,7 +40,6 @@ local function propose(runner, commands, tally)
   if message then
     return runner:fail("commands", "commands() raised: " .. message)
   end
-  commands:random_bits() -- a seed keeps the commands that it gave in 1.1.0
   local step = runner:step("propose", command, commands:caller())
   local index = #runner.log + 1
   table.insert(tally.commands, step)

@@ -137,7 +137,7 @@ end
 ---@param handle raft.core.Machine
 ---@return raft.fuzz.Failure?
 function Runner:failure_of(handle)
-  return failures.of(handle, self.mode.stops_at_errors)[1]
+  return failures.first(handle, self.mode.stops_at_errors)
 end
 
 --- Looks for a failure after a query.
