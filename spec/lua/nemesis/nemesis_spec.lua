@@ -124,6 +124,16 @@ describe("nemesis: composition", function ()
   local kill = nemesis.kill { target = 1, every = "1s", lasts = "100ms" }
   local crash = nemesis.crash { target = 2, every = "2s", lasts = "100ms" }
 
+  it("mix: each fault once, before any is repeated", function ()
+    for seed = 1, 10 do
+      local log = attack(nemesis.mix { kill, crash, weights = { 1000, 1 },
+        every = "1s" }, { lasts = "2050ms", seed = seed })
+      local text = table.concat(without_targets(log), " ")
+      assert.matches("kill", text)
+      assert.matches("crash", text)
+    end
+  end)
+
   it("mix: by weight, one at a time", function ()
     local log = attack(nemesis.mix { kill, crash, weights = { 3, 1 },
       every = "200ms" }, { lasts = "200s" })
