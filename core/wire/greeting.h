@@ -38,14 +38,13 @@ struct wire_greeting {
   uint64_t incarnation;  /* id of the data directory; 0 from a client */
   uint64_t machine_hash; /* hash of the machine's code; 0: unknown */
   /* The highest version of the sandbox rules that the sender supports
-  ** (machine_version.h), or 0 if the sender does not support machine
-  ** versions. */
+  ** (machine_version.h). */
   uint64_t semantics;
   /* Not 0: the cluster must not begin to use any further feature or semantics,
   ** although the sender supports them. */
   uint64_t holds_features;
   /* The random number that identifies this start of the member's process
-  ** (wal/record.h), or 0 from a release that has no such number. */
+  ** (wal/record.h). */
   uint64_t start;
   /* Set only in the answer to a greeting. The sender reports the last position
   ** (start number and batch number) that it has recorded for the receiver's
@@ -54,6 +53,7 @@ struct wire_greeting {
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
+  char release[32];      /* such as "2.0.0"; empty for a client, and for 1.10 */
   bool bulk;             /* the connection is for snapshots (NET_BULK) */
   /* Set by a client that can only display errors that are strings (rpc.h).
   ** Such a client sends errors = "text" in its greeting. wire_greeting_encode

@@ -11,7 +11,6 @@ void wire_message_scratch_init (struct wire_message_scratch *scratch,
                                 struct raft_memory *memory) {
   memset (scratch, 0, sizeof *scratch);
   scratch->memory = memory;
-  scratch->version = wire_version_own ();
 }
 
 void wire_message_scratch_free (struct wire_message_scratch *scratch) {

@@ -15,7 +15,7 @@ local WORKFLOW = whole_file.read ".github/workflows/release.yml"
 
 -- luarocks takes long over each file, so below --full the copy has only a few.
 -- Its command is then a stub, and so is the compiler, which makes empty files.
-local FEW = [[bindings/module.c bindings/python bindings/javascript LICENSE \
+local FEW = [[core/base/release.h bindings/python bindings/javascript LICENSE \
   README.md luaraft-scm-1.rockspec scripts/release scripts/rock scripts/lib \
   scripts/luarocks-offline.lua scripts/chaos/bridge.lua core/base/slice.c \
   scripts/machines/plain.lua scripts/gallery/install scripts/paper/terms.lua \

@@ -333,7 +333,7 @@ bool replica_replay_begin (struct replica *replica) {
   raft_buffer_init (&self->request.bytes, &raft_memory_plain);
   raft_buffer_init (&self->request.signals.woken, &raft_memory_plain);
   self->request.results = self->results;
-  self->request.asks_offer = replica_starts_by_majority (replica);
+  self->request.asks_offer = replica_awaits_offer (replica);
   replica_digest_init (&self->digest, 1);
   replica_claim (replica, ACTIVITY_REBUILD);
   return true;

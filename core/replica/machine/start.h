@@ -11,38 +11,20 @@
 #ifndef RAFT_REPLICA_MACHINE_START_H
 #define RAFT_REPLICA_MACHINE_START_H
 
-#include "wire/rpc.h"
+#include "replica/machine/versions.h"
 
 struct replica;
 
-/* A row of the table in start.c. */
-struct start_rule {
-  /* Version 1 needs only a majority of the voters to run the leader's code,
-  ** instead of all members. The others take the code from the log. */
-  bool is_majority_enough;
-  /* The leader delays commands, so that version 1 can precede them. */
-  bool holds_commands;
-  /* The semantics that a member is assumed to support until it is heard, along
-  ** with stored format 2. 0: nothing is assumed. */
-  uint64_t unheard_semantics;
-};
-
-struct start_choice {
-  struct wire_view code;
-  uint64_t semantics;
-  /* The choice could be newer once the unheard members are heard. */
-  bool may_improve;
-};
-
 /* Returns whether the cluster is new at this member's applied index. */
 bool replica_is_new (const struct replica *replica);
-/* Returns whether it is also known to be new at the end of the log. */
-bool replica_is_log_new (const struct replica *replica);
-const struct start_rule *replica_start_rule (const struct replica *replica);
-/* Returns whether this is a new cluster without a version, which can get
-** format 2 and version 1 while members are absent. */
-bool replica_starts_by_majority (const struct replica *replica);
+/* Returns whether the whole log is known to have neither a command nor a
+** version. Such a cluster gets all features of this release, even while members
+** are absent. */
+bool replica_is_first_start (const struct replica *replica);
+/* Returns whether the cluster is new and has no version at the applied index,
+** so that its state will be the one that the offer creates. */
+bool replica_awaits_offer (const struct replica *replica);
 /* Returns the code that this member would now propose as version 1. */
-struct start_choice replica_start_choice (const struct replica *replica);
+struct machine_offer replica_start_choice (const struct replica *replica);
 
 #endif

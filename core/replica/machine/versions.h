@@ -30,7 +30,7 @@ struct machine_versions {
   struct decoded_version proposed;
 };
 
-/* The member's source file with the newest raft.kv, under one semantics. */
+/* The member's source file as a version, and the semantics of that version. */
 struct machine_offer {
   struct wire_view code;
   uint64_t semantics;
@@ -41,11 +41,9 @@ struct machine_code {
   struct raft_slice bytes;         /* the views here point into it */
   /* running.number is 0 if the code is from the local source file. */
   struct decoded_version running;
-  /* The candidates for version 1 of a new cluster, by ascending semantics. The
-  ** first suits every member that can load the file. */
-  struct machine_offer offers[WIRE_SEMANTICS];
-  size_t offer_count;
-  bool begins_with_timer;          /* the offered machine wants a tick */
+  /* Version 1 of a new cluster: that file with the newest raft.kv and the
+  ** newest semantics. Its code is empty if it would equal 'running'. */
+  struct machine_offer offer;
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing; /* the member was started without a source file */
   void (*done) (struct replica *replica); /* called when it is opened */

@@ -77,10 +77,10 @@ void replica_rejection_forget (struct replica_rejections *rejections,
 }
 
 int replica_rejection_code (const struct replica_rejections *rejections,
-                            raft_id member) {
+                            raft_id member, bool is_theirs) {
   for (uint32_t i = 0; i < rejections->count; i++) {
     const struct replica_rejection *one = &rejections->list[i];
-    if (one->member == member && one->is_theirs) {
+    if (one->member == member && one->is_theirs == is_theirs) {
       return one->code;
     }
   }

@@ -49,8 +49,9 @@ void replica_rejection_clear (struct replica_rejections *rejections,
 /* Frees the slots of a member that was removed. */
 void replica_rejection_forget (struct replica_rejections *rejections,
                                raft_id member);
-/* Returns the error code with which a peer refuses this member, or 0. */
+/* Returns the error code of the latest refusal since a link was up, or 0.
+** 'is_theirs' is as for replica_rejection_record. */
 int replica_rejection_code (const struct replica_rejections *rejections,
-                            raft_id member);
+                            raft_id member, bool is_theirs);
 
 #endif

@@ -66,10 +66,6 @@ struct upgrade_first {
   raft_term term;                 /* the term that the fields below belong to */
   raft_time since;                /* when that term's leader became known */
   raft_time announce_at;          /* on the leader: the next transfer */
-  bool is_holding;
-  raft_time holds_since;
-  /* The leader could write version 1, but waits for the unheard members. */
-  bool is_deferred;
   struct upgrade_reports reports; /* on the leader: each member's code */
   /* On a follower, the leader's reason for not writing machine version 1
   ** yet. */
@@ -209,11 +205,9 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 ** is NULL. */
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why);
-/* Returns whether the machine has ticks, but gets none because the leader's log
-** has no version. */
-bool replica_first_blocks_ticks (const struct replica *replica);
-/* Returns whether the leader will write version 1 as soon as it is needed. */
-bool replica_first_is_deferred (const struct replica *replica);
+/* Returns whether commands and ticks cannot run, because they need a version
+** and the leader's log has none. */
+bool replica_first_blocks_commands (const struct replica *replica);
 
 /* ---- majority.c ------------------------------------------------------- */
 /* Returns the message that announces this member's code. */

@@ -23,18 +23,14 @@
 #include "replica/members/members.h"
 #include "replica/upgrade/inside.h"
 
-/* A member that has not connected yet is assumed to support only the version of
-** the sandbox rules that is already in use, or that version 1 would get. */
 uint64_t replica_upgrade_semantics (const struct replica *replica) {
-  uint64_t used = replica_starts_by_majority (replica)
+  uint64_t used = replica_awaits_offer (replica)
                     ? replica_start_choice (replica).semantics
                     : replica_versions (replica)->current.code.semantics;
-  uint64_t least = used > 1 ? used : 1;
-  uint64_t common = replica_common_semantics (replica, 0);
-  if (replica_features_holder (replica) != RAFT_ID_NONE) {
-    return least;
-  }
-  return common > least ? common : least;
+  uint64_t allowed = replica_features_holder (replica) != RAFT_ID_NONE
+                       ? WIRE_SEMANTICS_REQUIRED
+                       : replica_common_semantics (replica);
+  return allowed > used ? allowed : used;
 }
 
 /* ---- answering requests about versions --------------------------------- */
@@ -113,11 +109,6 @@ void replica_admin_version (struct replica *replica,
              wire_value_string (&map.values, current->value.code.data,
                                 current->value.code.size));
     map_text (&map, "vm", current->value.vm);
-  } else if (replica_first_is_deferred (replica)) {
-    /* An upgrade will replace this code, and inherits its options. */
-    struct wire_view code = replica_start_choice (replica).code;
-    map_add (&map, "code",
-             wire_value_string (&map.values, code.data, code.size));
   }
   map_number (&map, "semantics", replica_upgrade_semantics (replica));
   map_number (&map, "code_max", replica_version_code_max (replica, 0));
@@ -218,9 +209,7 @@ void replica_upgrade_map (const struct replica *replica,
   if (current->number == 0) {
     (void)replica_first_obstacle (replica, &why);
     map_text (map, "machine_version_pending", why.text);
-    if (replica_first_is_deferred (replica)) {
-      map_boolean (map, "machine_version_deferred", true);
-    } else if (replica_first_blocks_ticks (replica)) {
+    if (replica_first_blocks_commands (replica)) {
       map_boolean (map, "ticks_blocked", true);
     }
     return;

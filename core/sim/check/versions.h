@@ -7,8 +7,8 @@
 ** An upgrade takes two log entries: VERSION proposes new code for the machine,
 ** and SWITCH accepts or rejects that code.
 **
-**   first_version           version 1 is proposed only after every member has
-**                           started with the same machine file
+**   first_version           version 1 of a used cluster is proposed only after
+**                           every member has started with the same machine file
 **   nothing_between         a leader that has appended VERSION appends no other
 **                           entry before SWITCH
 **   switch_follows_version  a SWITCH entry directly follows a VERSION entry

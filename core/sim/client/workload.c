@@ -147,10 +147,9 @@ static bool holds_closed_connection (const struct sim_client *client) {
 }
 
 /* Behind a balancer, a client stays half a second at each member that cannot
-** serve it. A leader of an older version is the only one that can. */
+** serve it. */
 static bool may_search_long (const struct sim_options *options) {
-  return options->balancer != 0
-         && (options->older != 0 || options->deadline_us < 3 * RAFT_SECOND);
+  return options->balancer != 0 && options->deadline_us < 3 * RAFT_SECOND;
 }
 
 unsigned sim_workload_probe (struct sim_client *client) {

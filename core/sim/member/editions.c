@@ -34,7 +34,7 @@ struct editions {
   struct machine *registers;
   raft_id member;
   enum sim_edition file;
-  bool offers_newer;
+  bool has_code;
   struct instance running;
   struct instance prepared;
   bool is_frozen;
@@ -93,7 +93,7 @@ static uint64_t lineage_of (const struct instance *state) {
            ? 0 : state->lineage;
 }
 
-/* The offer for a new cluster whose members all have newer semantics. */
+/* The offer for a new cluster. */
 static int encode_newer (struct raft_buffer *out) {
   struct wire_view name = name_of (SIM_EDITION_THIRD);
   int status = wire_value_map (out, 2);
@@ -123,11 +123,9 @@ static void perform_open (struct editions *self,
     if (self->file == SIM_EDITION_RENAMED) {
       self->running = (struct instance){ 1, SIM_EDITION_FIRST, ODD_LINEAGE };
     }
-    request->status = sim_edition_encode (&request->bytes,
-                                          name_of (self->file));
-    request->status |= sim_edition_encode (&request->bytes,
-                                           name_of (SIM_EDITION_SECOND));
-    if (self->offers_newer) {
+    if (self->has_code) {
+      request->status = sim_edition_encode (&request->bytes,
+                                            name_of (self->file));
       request->status |= encode_newer (&request->bytes);
     }
   }
@@ -301,7 +299,7 @@ static void release (struct machine *machine) {
 }
 
 struct machine *sim_editions_new (raft_id member, enum sim_edition file,
-                                  bool offers_newer) {
+                                  bool has_code) {
   struct editions *self = calloc (1, sizeof *self);
   if (self == NULL || (self->registers = sim_register_new (false)) == NULL) {
     free (self);
@@ -311,6 +309,6 @@ struct machine *sim_editions_new (raft_id member, enum sim_edition file,
   self->machine.free = release;
   self->member = member;
   self->file = file;
-  self->offers_newer = offers_newer;
+  self->has_code = has_code;
   return &self->machine;
 }

@@ -35,10 +35,10 @@ enum sim_edition {
 };
 
 /* Creates a machine that behaves as if its local file contained the
-** edition 'file'. With 'offers_newer', a new cluster stores THIRD instead of
-** SECOND if all members are heard. Returns NULL if out of memory. */
+** edition 'file'. A new cluster stores THIRD. Without 'has_code', the file has
+** no sources that the log could store. Returns NULL if out of memory. */
 struct machine *sim_editions_new (raft_id member, enum sim_edition file,
-                                  bool offers_newer);
+                                  bool has_code);
 
 const char *sim_edition_name (enum sim_edition edition);
 /* Appends the test machine's "code" to 'out'. The code consists only of 'name',

@@ -84,6 +84,9 @@ local function draw_members(generator, options)
     options.features = 32
     options.older = 2 * generator:number(2 ^ options.members - 1)
   end
+  if generator:number(4) == 1 then
+    options.sourceless = 1
+  end
 end
 
 local function birth(generator)
@@ -202,8 +205,12 @@ local function sessions(generator)
     + generator:number(8)
   draw_some(generator, SESSION_LIMITS, limits)
   draw_some(generator, SESSION_FAULTS, options)
-  -- Members that differ from their first start on get no version of the code.
+  -- Members that differ from their first start on would agree on no version of
+  -- the code, so they run a machine that needs none.
   options.varied_limits = pick(generator, { 1, 2, 2 })
+  if options.varied_limits == 1 then
+    options.sourceless = 1000
+  end
   options.databases = pick(generator, { 0, 1, 1 })
   options.sessionless = pick(generator, { 0, 400 })
   options.keyed = 1
