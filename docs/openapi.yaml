@@ -35,7 +35,7 @@ paths:
           schema: {type: string}
         - name: cancel
           in: query
-          description: The request is refused unless the member gets and understands Luaraft-Cancel.
+          description: The request is refused unless the member gets Luaraft-Cancel.
           schema: {type: boolean}
         - name: Luaraft-Batch-Bytes
           in: header

@@ -84,7 +84,6 @@ export class Exchange {
       const key = call.isInSeries ? call.key
         : Buffer.from(call.key).toString("latin1"); // it may not be ASCII
       headers["Idempotency-Key"] = `"${key}"`;
-      headers["Luaraft-Cancellable"] = "1";
     }
     if (["/propose", "/cancel"].includes(call.path)) {
       headers["Luaraft-Sender"] = `${members.id}.${++members.requests}`;
@@ -228,16 +227,9 @@ export class Exchange {
       || this.isLingering && status >= 503 && "luaraft-overloaded" in headers;
     if (!isUnserved && !isFinal(status)) return;
     const { window } = queue, took = now() - this.sent;
-    const queued = Number(headers["luaraft-queued"]);
-    let share;
-    if (isUnserved) {
-      share = 2; // it has waited for all of its spare time
-    } else if (queued >= 0) {
-      share = window.share(queued, took, timeout);
-    } else {
-      share = window.guessShare(took, timeout,
-        this.isLingering && queue.answered < this.sent);
-    }
+    const queued = Number(headers["luaraft-queued"]) || 0;
+    // An unserved call has waited for all of its spare time.
+    const share = isUnserved ? 2 : window.share(queued, took, timeout);
     window.onReport(this.load, share, took);
     if (share > 1) {
       queue.onLate();
@@ -286,7 +278,7 @@ export class Exchange {
     const window = this.queue?.window;
     return this.call.path === "/query" && this.load <= 1
       && this.request.reusedSocket && window?.callersGiveUp()
-      && (window.isNarrow() || !this.members.hasReports);
+      && window.isNarrow();
   }
 
   /** If it has timed out and stays silent, the other connections are suspect.

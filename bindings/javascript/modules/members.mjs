@@ -242,7 +242,7 @@ export class Members {
       } else if (call.status === 0 || isLate || stop.aborted
           || [307, 503].includes(reply.status) && !isFromProxy(reply)) {
         failure = reply;
-      } else if (++refusals === 2) { // an old member, or a proxy
+      } else if (++refusals === 2) { // by a proxy
         this.cancelsFrom = now() + PROBE_PAUSE;
       } else if (call.status >= 500 && !await this.isResponsive(address, left(),
         stop, Boolean(next.isBackground))) {
@@ -317,8 +317,8 @@ export class Members {
 
   /** Tries another member in the background, without a query. Later reads go
    *  there if that member can read quickly, and is not slow too.
-   *  @param {string} slow @param {number} took @param {number} timeout */
-  async maybeLeaveSlow(slow, took, timeout) {
+   *  @param {string} slow @param {number} timeout */
+  async maybeLeaveSlow(slow, timeout) {
     const others = this.addresses.filter((address) => address !== slow);
     if (!others[0] || slow !== this.first.reader || now() < this.trialAt) {
       return;
@@ -330,8 +330,6 @@ export class Members {
     const get = (address, path, parameters = "") => this.run([], (stop) =>
       this.ask(address, { path, parameters, body: "", queue: "",
         isBackground: true }, most, 0, stop)).then((got) => got.answer.result);
-    // A member of 1.6.0 counts costly queries as a slow machine.
-    if (took > most && (await get(slow, "/status"))?.slow === "machine") return;
     const status = await get(other, "/health", "&linear")
       && await get(other, "/status");
     if (status && !status.slow) this.first.reader = other;

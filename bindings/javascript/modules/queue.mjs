@@ -21,8 +21,6 @@ class Window {
   size = CALLS_MAX;
   /** From then on there is no limit, so each call can fail in an outage. */
   narrowUntil = 0;
-  /** Of the responses without a report. */
-  fastest = Infinity;
   /** Fading sums of the waiting of all calls, and of the cancelled ones. */
   waited = 0;
   wasted = 0;
@@ -50,16 +48,6 @@ class Window {
     const patience = this.callersGiveUp() ? this.patience : timeout;
     const spare = Math.min(timeout, patience) - (took - queued);
     return queued / Math.max(spare / 2, PROMPT);
-  }
-
-  /** A member before 1.10 sends no report. A guess may narrow the window only
-   *  while no caller gets an answer anyway.
-   *  @param {number} took @param {number} timeout
-   *  @param {boolean} allGiveUp */
-  guessShare(took, timeout, allGiveUp) {
-    this.fastest = Math.min(this.fastest, took);
-    const share = this.share(took - this.fastest, took, timeout);
-    return allGiveUp && this.callersGiveUp() ? share : Math.min(share, 1);
   }
 
   /** @param {number} load the calls that were in flight with the request

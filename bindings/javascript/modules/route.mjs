@@ -129,7 +129,7 @@ export class Route {
       queue.excess -= HEADROOM;
     }
     if (status === 200 && reply.isSlow && call.isForAnyMember) {
-      members.maybeLeaveSlow(this.address, took, timeout).catch(ignore);
+      members.maybeLeaveSlow(this.address, timeout).catch(ignore);
     }
     return isBusy;
   }

@@ -3,7 +3,7 @@
 // streams.mjs - watches and followed queries.
 
 import { POLL } from "./constants.mjs";
-import { Failed, isPassing } from "./errors.mjs";
+import { isPassing } from "./errors.mjs";
 import { encode } from "./values.mjs";
 
 /** @typedef {import("./client.mjs").Client} Client */
@@ -92,16 +92,6 @@ export class Watch {
   }
 }
 
-/** A member of 1.1.0 says only in the text what it does not know.
- *  @param {any} error */
-function throwExplained(error) {
-  if (error?.code === "malformed" && error.message.includes('got "follow"')) {
-    throw new Failed("unsupported",
-      "the member runs an older luaraft, which cannot follow queries");
-  }
-  throw error;
-}
-
 /** Iterates over the changing answer to a query.
  *  @template [T=any] */
 export class Follow {
@@ -121,7 +111,7 @@ export class Follow {
   async *[Symbol.asyncIterator]() {
     for (let cursor = ""; ;) {
       const result = await this._stream.ask(this._body,
-        `&follow=${encodeURIComponent(cursor)}`).catch(throwExplained);
+        `&follow=${encodeURIComponent(cursor)}`);
       if (!result) return;
       cursor = result.cursor;
       if (result.changed) yield result.answer ?? null;

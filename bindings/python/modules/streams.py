@@ -124,16 +124,6 @@ class Follow(_Stream[_T]):
     def _next_call(self) -> _Call:
         return _Call("/query", self._body, read="follower", follow=self._cursor)
 
-    def _fetch(self, stop: Cancel) -> Any:
-        try:
-            return super()._fetch(stop)
-        except Failed as error:
-            # A member of 1.1.0 says only in the text what it does not know.
-            if error.code == "malformed" and 'got "follow"' in error.message:
-                raise Failed("unsupported", "the member runs an older luaraft,"
-                             " which cannot follow queries") from None
-            raise
-
     def _advance(self, answer: Any) -> None:
         if answer["changed"]:
             self._items.append(answer.get("answer"))

@@ -17,8 +17,6 @@ local ANSWER_US = 2 * 1000 * 1000
 -- Each repetition appends an entry, so the pause between them doubles.
 local FIRST_PAUSE_US, LAST_PAUSE_US = 50 * 1000, 1000 * 1000
 
-local TOO_OLD = "runs a release before 1.3, which cannot erase"
-
 ---@class raft.admin.Erased
 ---@field erased integer[] the ids of the members that are clean
 ---@field results_until_us integer? snapshots still hold results of earlier
@@ -54,10 +52,8 @@ end
 ---@param made raft.admin.Connection is closed
 ---@return boolean has_answered
 local function look(member, id, erasure, made)
-  local ok, done, code = made:ask("erasure", {}, ANSWER_US)
-  if code == "no_method" then
-    member.is_settled, member.reason = true, TOO_OLD
-  elseif not ok then
+  local ok, done = made:ask("erasure", {}, ANSWER_US)
+  if not ok then
     member.reason = "does not answer: " .. done
   elseif done.member ~= id then
     member.reason = "does not answer: another member is at " .. member.address
@@ -68,7 +64,7 @@ local function look(member, id, erasure, made)
     member.reason = done.left ~= "" and "still has " .. done.left or nil
   end
   made:close()
-  return member.is_settled or ok and done.member == id or false
+  return ok == true and done.member == id
 end
 
 --- Adds the current members. One that is removed meanwhile still has its files.
@@ -106,28 +102,11 @@ local function conclude(members)
   return true, result
 end
 
---- Refuses what would only fail later, or with an unclear message.
 ---@param target raft.admin.Target
----@param now raft.admin.Members
----@param tls string?
----@return string? message
----@return string? code
-local function check_start(target, now, tls)
-  if target.dir and not tls then
-    local ok, own = request.send(target, "status", {}, ANSWER_US)
-    if ok and own.certificate_expires then
-      return "the members use TLS: expected a certificate with which to ask"
-        .. " each of them, as in --tls DIR", "denied"
-    end
-  end
-  if now.leader_address then
-    local _, _, code = request.at(now.leader_address, tls, "erasure", {},
-      ANSWER_US)
-    if code == "no_method" then
-      return ("member %.0f leads, and %s; nothing was erased")
-        :format(now.leader, TOO_OLD), "unsupported"
-    end
-  end
+---@return boolean whether its member has a certificate
+local function uses_tls(target)
+  local ok, own = request.send(target, "status", {}, ANSWER_US)
+  return ok == true and own.certificate_expires ~= nil
 end
 
 --- Does the work of admin:erase_history.
@@ -144,9 +123,9 @@ function erase.run(target, timeout_us, tls)
   if not ok then
     return nil, now, code, detail
   end
-  local refusal, refusal_code = check_start(target, now, tls)
-  if refusal then
-    return nil, refusal, refusal_code
+  if target.dir and not tls and uses_tls(target) then
+    return nil, "the members use TLS: expected a certificate with which to ask"
+      .. " each of them, as in --tls DIR", "denied"
   end
   local answer
   ok, answer, code, detail = request.send(target, "erase_history", {},

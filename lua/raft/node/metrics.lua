@@ -6,7 +6,6 @@ local names = require "raft.node.metric_names"
 local number = require "raft.support.number"
 local ordered = require "raft.ordered"
 local tables = require "raft.support.tables"
-local troubles = require "raft.node.troubles"
 
 local metrics = {}
 
@@ -81,8 +80,8 @@ local function labels_of_address(list, address)
   return labels
 end
 
--- Appends the metrics listed in PLAIN. A member of an older version may lack
--- some fields.
+-- Appends the metrics listed in PLAIN. A status leaves out the keys that do not
+-- apply to its member.
 local function plain(out, list)
   for _, row in ipairs(names.PLAIN) do
     local name, key, factor = row[1], row[3], row[5]
@@ -206,11 +205,11 @@ local function trouble_samples(out, list)
   header(out, "raft_troubles", "gauge",
     "How many troubles the member has. The metric raft_trouble names them.")
   for _, status in ipairs(list) do
-    sample(out, "raft_troubles", labels_of(status), #troubles.of(status))
+    sample(out, "raft_troubles", labels_of(status), #status.troubles)
   end
   local is_headed = false
   for _, status in ipairs(list) do
-    for _, trouble in ipairs(troubles.of(status)) do
+    for _, trouble in ipairs(status.troubles) do
       local labels = labels_of(status)
       labels[#labels + 1] = { "trouble", trouble.name }
       labels[#labels + 1] = { "severity", trouble.severity }

@@ -8,7 +8,6 @@
 local core = require "raft.core"
 local json = require "raft.support.json"
 local metrics = require "raft.node.metrics"
-local troubles = require "raft.node.troubles"
 
 local pages = {}
 
@@ -90,7 +89,6 @@ local function member_rows(status, settings)
     elseif other.id ~= rows[i].id or other.cluster ~= status.cluster then
       rows[i].error = "another member answers at this address"
     else
-      other.troubles = other.troubles or troubles.of(other)
       rows[i].status = other
     end
   end

@@ -37,7 +37,8 @@ end
 function forward.maybe_begin(call, at, detail)
   local members = call.client.members
   local leader = call.client.may_forward and members:if_failed(detail.address)
-  -- A member before 1.7 redirects although it has been asked.
+  -- A member that may not forward, such as a witness, redirects although it has
+  -- been asked.
   if not leader or leader == at or call.forwards_to == detail.leader
      or not has_leader(call, at) then
     return false

@@ -342,12 +342,6 @@ function request.query(task, question, read, timeout, ...)
   if response and call.is_slow and call.role == "reader" then
     maybe_leave_slow(call, timeout or task.client.deadline)
   end
-  if wait_until and response and response.code == "malformed"
-     and response.message:find "^query: expected %[" then
-    local lack = cursor and "which cannot follow queries"
-      or "whose queries cannot wait"
-    return nil, "the member runs an older luaraft, " .. lack, "unsupported"
-  end
   return results_of(call, response, message, code)
 end
 

@@ -93,12 +93,4 @@ describe("a request through a follower #once", function ()
     script({ configuration(9, 1, 2, 3) }, { BUSY, DONE })
     assert.equal("busy", set { voters = "2", remove_several = false })
   end)
-
-  it("goes to the member itself if a release is too old", function ()
-    for _, refusal in ipairs { { nil, "no such method", "no_method" },
-      { nil, "upgrade: expected a map", "invalid" } } do
-      script({ configuration(9, 1, 2, 3) }, { refusal })
-      assert.equal("follower", select(2, assert(admin:members())).role)
-    end
-  end)
 end)

@@ -113,9 +113,8 @@ describe("a member", function()
     assert.is_nil(first_request(join.announce))
     node.options.advertise = "at2"
     assert.is_nil(first_request(join.announce))
-    node.options.advertise, codes = "new", { "malformed" }
+    node.options.advertise = "new"
     assert.same({ 2, "at", "new" }, first_request(join.announce))
-    assert.matches("before 1.5", node.warnings[1].text)
   end)
 
   it("finds the leader while eight addresses stay silent", function()
@@ -204,9 +203,5 @@ describe("a member", function()
 
   it("has left if it was removed", function()
     assert.is_true(outcome_of_leave(0, "removed"))
-  end)
-
-  it("gives up at once on a leader that is too old", function()
-    assert.equal("unsupported", outcome_of_leave(1e9, "no_method"))
   end)
 end)

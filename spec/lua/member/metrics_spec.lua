@@ -11,7 +11,8 @@ local function status(id, more)
     machine_hash = "fedcba9876543210", vm = "Lua 5.4", protocol = 1,
     role = "follower", leader = 1, term = 7, commit = 12, applied = 11,
     disk_full = false, elections = 3, snapshot_age_ms = 1500,
-    sync_us = { 0, 2, 1, 0, 4 }, sync_total_us = 2500000, members = {} }
+    sync_us = { 0, 2, 1, 0, 4 }, sync_total_us = 2500000, members = {},
+    troubles = {} }
   for key, value in pairs(more or {}) do
     row[key] = value
   end

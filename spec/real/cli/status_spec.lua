@@ -120,22 +120,6 @@ describe("the status of members #once", function ()
     end
   end)
 
-  it("finds the troubles of an older member, which lists none", function ()
-    local row = rows()[leader]
-    row.troubles = nil
-    local peer = row.members[leader % 3 + 1]
-    local client = { status = function () return true, row end,
-      close = function () end }
-    local function page_after(seconds)
-      peer.unreachable, peer.rejecting_us = nil, seconds * 1e6
-      return (select(2, command_line.run({ "status", "--long", "--to",
-        row.address }, { client = function () return client end })))
-    end
-    local trouble = ("trouble [^\n]*member %d rejects all"):format(peer.id)
-    assert.not_matches(trouble, page_after(4))
-    assert.matches(trouble, page_after(6))
-  end)
-
   it("prints each trouble on one line, without terminal codes", function ()
     local row = rows()[leader]
     row.troubles = { { text = "a\n\27[2J" }, { text = "b" } }

@@ -92,7 +92,7 @@ for name, rules in pairs { ["a service"] = "", ["one with rules"] = RULES } do
     lazy_setup(function()
       path = workshop.write(SERVICE .. rules .. "return S")
       cluster = Cluster.new { count = 1,
-        member = { machine = path, format = 2 } }
+        member = { machine = path } }
       cluster.to = cluster.addresses[1]
       cluster:start_all()
       cluster:ready()

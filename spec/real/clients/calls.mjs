@@ -126,13 +126,11 @@ const cases = {
     await fails(failing);
   },
 
-  async refusals(relays) {
+  async refusals() {
     await client.propose(["permit", "api", 1, "1h"]);
-    for (const other of [client, new Client(relays)]) {
-      const error = await fails(other.propose(["permit", "api", 1, "1h"]));
-      say(error.message, error.detail.retry_ms > 0);
-      await fails(next(other.watch("changes", { after: "9-9" })));
-    }
+    const error = await fails(client.propose(["permit", "api", 1, "1h"]));
+    say(error.message, error.detail.retry_ms > 0);
+    await fails(next(client.watch("changes", { after: "9-9" })));
   },
 
   eager: (relays) => new Client(relays).lock("eager", { ttl }, async (lock) => {

@@ -130,12 +130,11 @@ def overdue(relays):
     fails(failing.result)
 
 
-def refusals(relays):
+def refusals(_):
     client.propose(["permit", "api", 1, "1h"])
-    for other in client, Client(relays):
-        error = fails(other.propose, ["permit", "api", 1, "1h"])
-        say(error.message, error.detail["retry_ms"] > 0)
-        fails(next, other.watch("changes", after="9-9"))
+    error = fails(client.propose, ["permit", "api", 1, "1h"])
+    say(error.message, error.detail["retry_ms"] > 0)
+    fails(next, client.watch("changes", after="9-9"))
 
 
 def eager(relays):

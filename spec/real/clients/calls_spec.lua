@@ -8,9 +8,6 @@ local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 
-local REFUSALS = "Refused not_ready\npermit would have to wait true\n"
-  .. "PositionLost position_lost"
-
 local NEEDS_RELAY = { cancel = true, unknown = true, unknown_in_line = true,
   overdue = true, refusals = true, eager = true }
 
@@ -31,8 +28,8 @@ local CASES = {
     "OutcomeUnknown", "true 1" },
   { "overdue", "drops a spent lock, and trusts an error, after a lost answer",
     "true true", "Failed apply_failed" },
-  { "refusals", "reads refusals, also of a member of 0.1.0",
-    REFUSALS, REFUSALS },
+  { "refusals", "reads refusals", "Refused not_ready",
+    "permit would have to wait true", "PositionLost position_lost" },
   { "eager", "does not spin if a service's question holder does not wait",
     "false" },
   { "lost", "notices at once that another client has ended a lock or lease",

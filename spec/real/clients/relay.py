@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """relay.py HOST:PORT,...: stands before each member, and prints its addresses.
 
-It words refusals as a member of 0.1.0 does, and loses every seventh answer. It
-ends when its standard output is closed. Some names get more:
+It loses every seventh answer, and ends when its standard output is closed. Some
+names get more:
 
 late   each attempt's answer is delayed by a second, and no renewal passes
 mute   the first answer to each command with a key is withheld
@@ -14,18 +14,12 @@ eager  the question "holder" does not wait, and says "free" after 40 answers
 import http.client
 import http.server
 import itertools
-import re
 import select
 import sys
 import threading
 import time
 
 answers, questions, muted = itertools.count(1), itertools.count(1), set()
-
-
-def as_of_old(text):
-    text = re.sub(rb',"refused":"\w+"', b"", text)
-    return re.sub(rb'","detail":{"retry_ms":(\d+)}', rb' [retry_ms=\1]"', text)
 
 
 class Relay(http.server.BaseHTTPRequestHandler):
@@ -44,7 +38,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
         member.request("POST", "/query" if is_eager else self.path, body,
                        dict(self.headers))
         response = member.getresponse()
-        text = as_of_old(response.read())
+        text = response.read()
         member.close()
         if is_eager and next(questions) > 40:
             text = b'{"result":{"token":0}}'

@@ -26,7 +26,7 @@ end
 
 --- Starts members of raft.services. 'given' is as for Cluster.new.
 function rig.cluster(given)
-  given.member = { machine = "raft.services", format = 2 }
+  given.member = { machine = "raft.services" }
   local cluster = Cluster.new(given)
   cluster.to = table.concat(cluster.addresses, ",")
   cluster:start_all()

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Crosses the clients for Python and JavaScript, and the members, with those of
--- version 1.0.0.
+-- Runs the programs of 1.0.0 for Python and JavaScript, with today's clients
+-- and with their own.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
@@ -46,7 +46,7 @@ for _, language in ipairs(rig.LANGUAGES) do
     before_each(function ()
       old = earlier.build "93dc9ac4"
       cluster = Cluster.new { count = 1,
-        member = { machine = "raft.services", format = 2 } }
+        member = { machine = "raft.services" } }
       cluster.to = cluster.addresses[1]
     end)
 
@@ -54,9 +54,8 @@ for _, language in ipairs(rig.LANGUAGES) do
       cluster:close()
     end)
 
-    it("works with a member of 1.0.0", function ()
-      old:init(cluster)
-      old:start(cluster, 1)
+    it("runs the programs of 1.0.0", function ()
+      cluster:start(1)
       check()
     end)
 

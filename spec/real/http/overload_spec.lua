@@ -45,7 +45,7 @@ local RULE_OF_STORY = { passed = "drop" }
 -- The last two arguments are those of Cluster:preload.
 local function play(story, has_tls, limits, library, variables)
   local cluster = Cluster.new { count = 1, tls = has_tls,
-    member = { sandbox = false, format = 2, limits = limits,
+    member = { sandbox = false, limits = limits,
       abandoned = RULE_OF_STORY[story] } }
   finally(function ()
     cluster:close()

@@ -64,7 +64,7 @@ web.write = whole_file.write
 -- raft.node options for member 'id'
 function web.cluster(count, options_of)
   local cluster = Cluster.new { count = count,
-    member = { machine = "raft.kv", check_quorum = "1h", format = 2 } }
+    member = { machine = "raft.kv", check_quorum = "1h" } }
   for id = count, 1, -1 do
     local options = options_of and options_of(id, cluster) or {}
     options.election_timeout = id == 1 and "60ms" or "1h"

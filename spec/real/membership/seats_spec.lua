@@ -55,7 +55,7 @@ describe("real: a leader with the option voters", function ()
     assert(site:start(2, { tls = false, listen = site:at(2), admit = true,
       voters = 2 }))
     site:stop(1)
-    assert(site:run(1)) -- promotes only those that ask, as 1.5 does
+    assert(site:run(1)) -- without 'voters', it promotes only those that ask
     site:wait("its seat", function () return site:members() == "1 2" end)
   end)
 

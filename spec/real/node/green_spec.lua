@@ -146,7 +146,7 @@ describe("a member in trouble #once", function ()
     assert(raft.cert.authority { tls = tls, name = "spec", valid = "19min" })
     assert(raft.cert.member { tls = tls, id = 1, hosts = cluster.host,
       valid = "18min" })
-    cluster:start(1, nil, { tls = tls, tls_allow_plain = true, format = 2,
+    cluster:start(1, nil, { tls = tls, tls_allow_plain = true,
       limits = { key_bytes = "1KiB" } })
     web.wait_for(cluster, at .. "/health?linear")
     local key = 0

@@ -31,7 +31,7 @@ local DEAD_PORT = 7109
 --- the clients start one by one
 function Site.new(route, victim, is_patient)
   local cluster = Cluster.new { tls = route.has_tls, member = {
-    machine = "raft.services", format = 2, is_controlled = true,
+    machine = "raft.services", is_controlled = true,
     forward = route.is_http, http_hosts = routes.NAME,
     limits = { segment_bytes = "256KiB" } } }
   if is_patient then

@@ -46,7 +46,7 @@ describe("a member with interim snapshots #slow", function ()
   local function serve(method, sandbox)
     folder, address = Cluster.folder(), Cluster.host() .. ":7101"
     dir = folder .. "/data"
-    given = { dir = dir, format = 2, sandbox = sandbox, memory = "8MiB",
+    given = { dir = dir, sandbox = sandbox, memory = "8MiB",
       machine = workshop.write(COUNTER:format(method or ""),
         folder .. "/counter.lua"),
       limits = { snapshot_work = "1us", retained_entries = 2,

@@ -24,7 +24,7 @@ end
 describe("--hold-features #once", function ()
   it("holds the semantics, and shows in the status", function ()
     local cluster = new_cluster { steady = true,
-      member = { machine = "raft.kv", format = 2 } }
+      member = { machine = "raft.kv" } }
     -- Without member 3, version 1 does not get the newest semantics.
     cluster:start(1)
     cluster:start(2)

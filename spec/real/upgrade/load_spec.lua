@@ -146,7 +146,7 @@ describe("a new cluster without older builds #long", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)
     for id = 1, 2 do
-      cluster:start(id, nil, { machine = "raft.kv", format = 2 })
+      cluster:start(id, nil, { machine = "raft.kv" })
     end
     local client = cluster:client { timeout = "60s" }
     -- Only the first raft.kv takes null for a value, and would answer false.
@@ -162,7 +162,7 @@ describe("a new cluster without older builds #long", function ()
     finally(function () cluster:close() end)
     local path = ledger.write(cluster, 1)
     for id = 1, 2 do
-      cluster:start(id, nil, { machine = path, format = 2 })
+      cluster:start(id, nil, { machine = path })
     end
     cluster:wait("the code for version 1", function ()
       return select(2, cluster:leader()).machine_version_deferred

@@ -66,7 +66,7 @@ describe("the newest semantics #once", function ()
   end)
 
   it("wait for an upgrade if a member was not heard", function ()
-    local cluster = new_cluster { machine = "raft.kv", format = 2 }
+    local cluster = new_cluster { machine = "raft.kv" }
     cluster:start(1)
     cluster:start(2)
     write(cluster)
@@ -165,7 +165,7 @@ describe("the newest semantics #once", function ()
   end)
 
   it("are not awaited by a member without the file", function ()
-    local cluster = Cluster.new { count = 5, member = { format = 2 } }
+    local cluster = Cluster.new { count = 5 }
     finally(function () cluster:close() end)
     for id = 1, 3 do
       cluster:start(id, nil, { machine = "raft.kv" })

@@ -20,7 +20,7 @@ describe("the threads of an upgrade #tsan", function ()
       return M]]
     file:close()
     assert(raft.init { id = 1, dir = dir, members = { address } })
-    local node = assert(raft.node { dir = dir, format = 2,
+    local node = assert(raft.node { dir = dir,
       machine = "docs/examples/tally.lua" })
     local client = raft.client { address, timeout = "60s" }
     finally(function ()

@@ -21,10 +21,12 @@ local function refused(rig, command)
     index = rig.index, time = rig.time } })
   rig.next_tick = results.next_tick
   if results[1].status ~= "ok" then
-    local text, code, detail = refusal.for_caller(results[1].value,
-      results[1].status)
-    assert.same({ "permit would have to wait", "not_ready" }, { text, code })
-    return detail.retry_ms or false
+    local text, code = refusal.of_service(results[1].value, results[1].status)
+    -- A member would move the time out of the text (core/wire/retry.h).
+    local rest, ms = text:match "^(.*) %[retry_ms=(%d+)%]$"
+    assert.same({ "permit would have to wait", "not_ready" },
+      { rest or text, code })
+    return ms ~= nil and tonumber(ms)
   end
 end
 

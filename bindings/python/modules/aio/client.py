@@ -120,8 +120,6 @@ class AsyncClient:
     """A Client for asyncio. Cancelling a task cancels its call. With 'batch',
     concurrent calls share requests."""
 
-    _may_join = False  # a pickle of an earlier release lacks it
-
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  tls: str | os.PathLike[str] | None = None,
                  timeout: float = 10, batch: bool = False) -> None:

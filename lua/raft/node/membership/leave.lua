@@ -10,7 +10,7 @@ local leave = {}
 
 -- After any other failure of its request, the member may yet be removed.
 local IS_REFUSAL = { busy = true, denied = true, invalid = true,
-  not_found = true, not_leader = true, unsupported = true }
+  not_found = true, not_leader = true }
 
 ---@param node raft.Node
 ---@param timeout_us integer

@@ -142,8 +142,6 @@ local list = {
     client = { "old/client-reader", ca = "old/ca" }, follow "nothing" },
   { "follows no query once it is revoked", member = MEMBER, client = INTERN,
     follow "denied" },
-  { "follows no query at a member of 1.1.0 #full", to = { "older" },
-    follow "unsupported", add(1) },
 
   -- ---- folders of luaraft cert ----
   { "connects without a list", member = MEMBER, client = app "old/ca", add(1) },

@@ -4,7 +4,6 @@
 -- Each starts when a case first names it.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
 local probe = require "raft.probe"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
@@ -20,7 +19,6 @@ local CLUSTERS = {
   single = {},
   trio = { count = 3 },
   guarded = { machine = "spec/real/clients/cases/guarded.lua" },
-  older = { commit = "6fdb346d" }, -- 1.1.0
   hidden = { count = 2 }, -- see hide_leader
   secure = {}, -- see Servers:restart_secure
 }
@@ -43,7 +41,7 @@ end
 local function cluster_of(self, name)
   if not self.clusters[name] then
     local cluster = Cluster.new { count = CLUSTERS[name].count or 1,
-      steady = name ~= "trio", member = { format = 2,
+      steady = name ~= "trio", member = {
         machine = CLUSTERS[name].machine or "raft.kv",
         http_hosts = "raft.test", limits = CLUSTERS[name].limits } }
     self.clusters[name] = cluster
@@ -53,11 +51,6 @@ local function cluster_of(self, name)
     if name == "leaderless" then
       cluster:start(1)
       cluster:wait("the member", function () return cluster:status(1) end)
-    elseif CLUSTERS[name].commit then
-      local old = earlier.build(CLUSTERS[name].commit)
-      old:init(cluster)
-      old:start(cluster, 1)
-      cluster:ready()
     elseif name ~= "secure" then
       cluster:start_all()
       cluster:ready()

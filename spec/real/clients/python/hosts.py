@@ -269,7 +269,6 @@ def slow():
         asked.append((address, call.path))
         state = own if address == asked[0][0] else other
         if call.path == "/query":
-            time.sleep(cost)
             return 200, {"result": address, "is_slow": True}
         if call.path == "/status":
             return 200, {"result": {"id": 1, **state}}
@@ -280,13 +279,12 @@ def slow():
     luaraft_client._Members.ask = ask
     luaraft_client._spawn = lambda work: work()
     disk, machine = {"slow": "disk"}, {"slow": "machine"}
-    for own, cost, other, moves in [
-            (disk, 0, disk, False), (disk, 0, {"error": "not_leader"}, False),
-            (disk, 0, {}, True), (disk, 0.21, {}, True),
-            (machine, 0, {}, True), (machine, 0.21, {}, False)]:
+    for own, other, moves in [
+            (disk, disk, False), (disk, {"error": "not_leader"}, False),
+            (disk, {}, True), (machine, {}, True)]:
         asked, reader = [], Client("127.0.0.1:1,127.0.0.1:2")
         answers = {reader.query(["get"], read="stale") for _ in range(2)}
-        assert (len(answers) == 2) == moves, (own, cost, other)
+        assert (len(answers) == 2) == moves, (own, other)
         assert sum(path == "/query" for _, path in asked) == 2, asked
 
 

@@ -72,7 +72,7 @@ describe("the client for Python #once", function ()
 
   lazy_setup(function ()
     cluster = Cluster.new { count = 1, member = { machine = "raft.services",
-      format = 2, limits = { key_bytes = 64 * 1024 } } }
+      limits = { key_bytes = 64 * 1024 } } }
     cluster.to = cluster.addresses[1]
     cluster:start_all()
     cluster:ready()

@@ -28,8 +28,7 @@ return Echo
 ]]
 
 local function check(driver, seed)
-  local cluster = Cluster.new { count = 1, tls = seed % 2 == 0,
-    member = { format = 2 } }
+  local cluster = Cluster.new { count = 1, tls = seed % 2 == 0 }
   finally(function ()
     cluster:close()
   end)

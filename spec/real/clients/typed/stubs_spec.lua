@@ -26,7 +26,7 @@ describe("a typed client #once #all", function ()
   end
 
   setup(function ()
-    cluster = Cluster.new { count = 1, member = { format = 2 } }
+    cluster = Cluster.new { count = 1 }
     dir = cluster.dir
     run [[mkdir node_modules && cp "$root"/spec/real/clients/typed/[ou]* . &&
       cp -r "$root"/bindings/python/luaraft_client . &&
