@@ -22,9 +22,5 @@ void client_cancels_send (struct client *client);
 /* Called before the client hangs up. It cancels the commands in flight there,
 ** which it could not do later. They are sent again, or end as unknown. */
 void client_cancels_on_leave (struct client *client, unsigned endpoint);
-/* Called when a member has answered a request that has finished. */
-void client_cancels_on_late (struct client *client, unsigned endpoint);
-/* Called when a member has answered 'overloaded'. */
-void client_cancels_on_full (struct client *client, unsigned endpoint);
 
 #endif

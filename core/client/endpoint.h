@@ -54,8 +54,6 @@ struct client_endpoint {
   raft_time silent_until;
   raft_time overloaded_at; /* when it last said that it is overloaded */
   bool is_probing; /* client_probe began the latest connection attempt */
-  /* Cancelled queries that the member has not answered on this connection. */
-  unsigned abandoned;
   bool is_in_round;      /* see learned.h */
   char cluster[CLIENT_CLUSTER_SIZE]; /* on this connection; empty: unknown */
   bool has_answered;     /* a call, on this connection */

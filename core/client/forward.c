@@ -50,7 +50,7 @@ raft_time client_forward_deadline (const struct client *client) {
   }
   leader = &client->endpoints[forward->leader];
   follower = &client->endpoints[forward->follower];
-  /* A member before 1.7 redirects although it has been asked. */
+  /* A witness redirects although it has been asked. */
   if (follower->state != ENDPOINT_CONNECTED
       || follower->checked != RAFT_ID_NONE
       || follower->forwards_to == forward->member

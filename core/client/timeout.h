@@ -12,8 +12,7 @@
 ** of the time allowed for the call, clamped between the minimum and maximum
 ** below. Members send keep-alives at a shorter interval. The maximum is low so
 ** that the client soon gives up on a failed leader. The silence timeout doubles
-** whenever an attempt times out, because members of older versions send no
-** keep-alives and may just be slow. */
+** whenever an attempt times out, because the member may just be slow. */
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
