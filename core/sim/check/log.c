@@ -74,8 +74,7 @@ static void add_variant (struct sim_checks *checks, raft_index index,
 }
 
 /* Checks that no entry is written in stored format 2 before all members have
-** agreed to use that format. Until then, the entry could reach an older luaraft
-** version that cannot read it. */
+** agreed to use that format, which the log's first AGREED entry records. */
 static void check_format (struct simulation *sim,
                           const struct sim_member *member, raft_index index) {
   struct raft_slice bytes = replica_entry (member->replica, index);

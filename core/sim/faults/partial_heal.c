@@ -17,6 +17,8 @@
 ** mean time between two such changes: run.c calls sim_partial_heal_step every
 ** 50 ms, and one call in 8 toggles the member's links. */
 #define FLAP_MEAN_US (400 * RAFT_MILLISECOND)
+/* The longest check-quorum timeout with which members flap: its default. */
+#define FLAP_QUORUM_MAX_US (500 * RAFT_MILLISECOND)
 
 static uint64_t draw (struct simulation *sim, uint64_t bound) {
   struct sim_subject subject
@@ -257,10 +259,10 @@ void sim_partial_heal_begin (struct simulation *sim) {
   /* A flapping member is disconnected and reconnected repeatedly. If that
   ** member is the leader, and its disconnections are on average shorter than
   ** the check-quorum timeout, it may remain leader while serving clients only
-  ** slowly. So if that timeout exceeds the mean disconnection, the unhealed
-  ** members do not flap, but are cut off permanently. */
+  ** slowly. So if that timeout is well above the mean disconnection, the
+  ** unhealed members do not flap, but are cut off permanently. */
   if (state->heal == SIM_HEAL_FLAPPING
-      && sim->options.check_quorum_us > FLAP_MEAN_US) {
+      && sim->options.check_quorum_us > FLAP_QUORUM_MAX_US) {
     state->heal = SIM_HEAL_SILENT;
   }
   state->voters = settled_voters (sim);

@@ -13,7 +13,7 @@
 #include "base/types.h"
 
 #define SIM_DRIFT_ONE 1000000   /* rate of a correct clock */
-#define SIM_DRIFT_MAX 50000     /* largest random deviation from that rate: 5 % */
+#define SIM_DRIFT_MAX 50000     /* largest random deviation from it: 5 % */
 /* A script may let a clock run at half or twice the speed. */
 #define SIM_DRIFT_SLOWEST 500000
 #define SIM_DRIFT_FASTEST 1000000

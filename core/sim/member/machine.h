@@ -65,8 +65,8 @@ void sim_machine_free (struct sim_machine *machine);
 void sim_machine_step (struct sim_machine *machine, uint64_t number);
 
 /* Makes a register machine. With 'has_code' it reports source code, as a Lua
-** machine does, which a cluster in format 2 logs as version 1. Returns NULL
-** when out of memory. */
+** machine does, which the cluster logs as version 1. Returns NULL when out of
+** memory. */
 struct machine *sim_register_new (bool has_code);
 /* Makes a register machine that stands for one with its own files: when it is
 ** opened again, it keeps its state, and reports the index of its last write. */

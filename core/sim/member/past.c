@@ -2,8 +2,7 @@
 **
 ** past.c - keeps a simulated member's record of its results (replica/past.h).
 **
-** The record lies beside the simulated disk. Writing it causes no event and no
-** random decision, so recorded runs stay as they were. */
+** The record lies beside the simulated disk, and writing it takes no time. */
 
 #include "sim/check/check.h"
 #include "sim/member/member.h"

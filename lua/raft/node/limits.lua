@@ -13,6 +13,7 @@ local quantity = require "raft.support.quantity"
 local bounds = {}
 
 local HOUR = quantity.duration "1h"
+local IDLE_AFTER = quantity.duration "5s"
 local TIMING = { "duration", min = quantity.duration "1ms", max = HOUR }
 local TIMING_OR_NEVER = { "duration", max = HOUR }
 
@@ -33,8 +34,20 @@ function bounds.copy_timings(from, to)
   return to
 end
 
---- The default of idle_after, for a member that is given no timing.
-bounds.IDLE_AFTER = quantity.duration "5s"
+--- Sets the timings whose defaults depend on the others, for real and simulated
+-- members. A member that is given no timing has an idle_after of 5 s. A missing
+-- check_quorum is twice the election timeout or the engine's default, whichever
+-- is longer.
+---@param o table the timings, in microseconds
+function bounds.fill_timings(o)
+  local rows = core.timings
+  if not next(bounds.copy_timings(o, {})) then
+    o.idle_after = IDLE_AFTER
+  end
+  local election = o.election_timeout or rows.election_timeout.default
+  o.check_quorum = o.check_quorum
+    or math.max(rows.check_quorum.default, 2 * election)
+end
 
 -- Raises an error for an option whose value conflicts with another option.
 local function refuse(name, relation, bound, value, level)
@@ -45,9 +58,7 @@ end
 
 --- Raises unless heartbeat < election_timeout <= check_quorum. The error names
 -- an option that the caller set, not one that has its default value.
----@param o table the timings, in microseconds. If check_quorum is missing, this
---- function sets it to twice the election timeout or to the engine's default,
---- whichever is longer. If all timings are missing, it sets idle_after to 5 s.
+---@param o table the timings, in microseconds; completed by fill_timings
 ---@param level integer stack level at which to report an error; 1 blames the
 --- caller of the function that calls this one
 function bounds.check_timings(o, level)
@@ -62,11 +73,7 @@ function bounds.check_timings(o, level)
     refuse("election_timeout", "more than heartbeat", heartbeat, election,
       level)
   end
-  if not next(bounds.copy_timings(o, {})) then
-    o.idle_after = bounds.IDLE_AFTER
-  end
-  o.check_quorum = o.check_quorum
-    or math.max(rows.check_quorum.default, 2 * election)
+  bounds.fill_timings(o)
   if o.check_quorum < election then
     refuse("check_quorum", "at least election_timeout", election,
       o.check_quorum, level)

@@ -225,7 +225,7 @@ local sim = {
   { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
-'names' lists all but 'slow_leader' and 'balancer'.]] },
+'names' lists all but 'slow_leader', 'balancer' and 'sessions'.]] },
   methods("Simulation", "Methods of a simulation", [[
 raft.sim.new returns a simulation. Times are microseconds. 'id' is a member's
 number, from 1. 'from', 'to', 'one' and 'other' are members or lists of members.
