@@ -7,9 +7,11 @@
 **   show   [reason, founding]   the keys waiting_for and founding
 **   greet  ["host:port"]        counts as a greeting of the member at that
 **                               address, and is answered like 'status'
+**   bootstrap  []               is counted in the key bootstrap_requests, which
+**                               the program watches
 **
-** A member with the option 'has_peers' serves both too. It ignores the address,
-** and shows what its program has found out about the list:
+** A member with the option 'has_peers' serves 'show' and 'greet' too. It
+** ignores the address, and shows what its program has found out about the list:
 **
 **   show   [other_cluster, list_mismatch, list_mismatch_us]   false: absent
 **
@@ -43,6 +45,19 @@ void replica_admin_show (struct replica *replica,
   raft_slice_release (&waiting->shown);
   waiting->shown = shown;
   replica_answer_number (replica, caller, 0);
+}
+
+void replica_admin_bootstrap (struct replica *replica,
+                              const struct replica_caller *caller,
+                              struct wire_view params) {
+  (void)params;
+  if (!replica->options.is_waiting) {
+    replica_answer_error (replica, caller, RAFT_EEXISTS,
+                          "this host has a log, so a cluster exists");
+    return;
+  }
+  replica_answer_number (replica, caller,
+                         ++replica->members->waiting.bootstraps);
 }
 
 void replica_waiting_on_greeting (struct replica *replica,
@@ -129,5 +144,6 @@ void replica_waiting_map (const struct replica *replica,
   map_shown (replica, map, keys);
   map_number (map, "greetings_dropped", waiting->greetings);
   map_text (map, "greeted_by", waiting->greeter);
+  map_number (map, "bootstrap_requests", waiting->bootstraps);
   map_add (map, "members", wire_value_array (&map->values, 0));
 }

@@ -69,6 +69,21 @@ describe("luaraft", function()
     end
   end)
 
+  it("serve bootstraps by itself only with --bootstrap", function()
+    fake.answers.node = { nil, "no space left", "disk_full" }
+    local function serve(...)
+      return (run("serve", "raft.kv", "--dir", "d", ...))
+    end
+    serve("--peers", "a:1,b:1,c:1")
+    assert.is_nil(fake.asked[1][2].bootstrap)
+    serve("--peers", "a:1,b:1,c:1", "--bootstrap")
+    assert.is_true(fake.asked[1][2].bootstrap)
+    assert.equal(2, serve "--bootstrap")
+    assert.equal(2,
+      serve("--peers", "a:1,b:1,c:1", "--bootstrap", "--no-bootstrap"))
+    assert.equal(2, serve("--create", "--listen", "a:1", "--hold-features"))
+  end)
+
   it("serve advises --peers only without --peers and --join", function()
     fake.answers.node = { nil, "d has a stray file", "not_initialised" }
     assert.matches("give %-%-peers", (select(3, run("serve", "--dir", "d"))))

@@ -128,7 +128,7 @@ describe("the first peer", function ()
 
   before_each(function ()
     host = { peers = PEERS, address = "a:1", name = "raft", seat = 1,
-      quiet_us = 10 }
+      quiet_us = 10, is_permitted = true }
     state = bootstrap.new({}, 0)
   end)
 
@@ -158,6 +158,26 @@ describe("the first peer", function ()
 
   it("begins its second round only after a quiet time", function ()
     assert.equal(12, first_action())
+  end)
+
+  it("offers nothing without a permit", function ()
+    host.is_permitted = nil
+    assert.is_nil(first_action())
+    assert.is_nil(state.offer)
+  end)
+
+  it("has its offer stored only if it shows a permit, unlike 1.10", function ()
+    local function action_of_second(is_shown)
+      host = { peers = PEERS, address = "b:1", name = "raft", seat = 2 }
+      state = bootstrap.new({}, 0)
+      bootstrap.decide(host, state, 0, 7)
+      bootstrap.hear(host, state, 1, { role = "waiting", id = 0, members = {},
+        cluster_name = "raft", founding = { address = "a:1", opening = 1,
+          peers = "a:1,b:1,c:1", offer = OFFER, permitted = is_shown } })
+      return (bootstrap.decide(host, state, 1, 8))
+    end
+    assert.equal("store", action_of_second(true))
+    assert.is_nil(action_of_second(nil))
   end)
 
   -- With five peers, a log could move between hosts that are never asked while

@@ -88,6 +88,12 @@ function Fleet.start(host, words)
     tables.copy(words, { log = host.log })))
 end
 
+function Fleet:bootstrap()
+  local code, out = Cluster.sh(("%s bootstrap --dir %s"):format(Cluster.COMMAND,
+    self.hosts[1].dir))
+  assert(code == 0, out)
+end
+
 --- Ends a host's process with a signal; "KILL" is the default.
 function Fleet:stop(host, signal)
   local process = host.process

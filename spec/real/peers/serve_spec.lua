@@ -15,6 +15,7 @@ describe("luaraft serve --peers", function ()
     for _, host in ipairs(fleet.hosts) do
       start(host)
     end
+    fleet:bootstrap()
     assert.same({ 1, 2, 3 }, fleet:settle())
     fleet:await_writes(3)
     local third = fleet.hosts[3]

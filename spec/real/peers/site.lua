@@ -18,10 +18,12 @@ function Site.new()
   return self
 end
 
---- Returns the results of raft.node. self.options go to every host.
+--- Returns the results of raft.node. self.options go to every host. Unless
+--- self.needs_permit is set, the hosts bootstrap by themselves.
 function Site:run(n, more)
   return self:start(n, tables.update(tables.copy({ peers = self.addresses,
-    listen = self:at(n), name = "spec", quiet = "1ms" }, self.options), more))
+    listen = self:at(n), name = "spec", quiet = "1ms",
+    bootstrap = not self.needs_permit or nil }, self.options), more))
 end
 
 function Site:wipe(n)

@@ -39,7 +39,7 @@ end
 
 function Storm:start(host)
   Fleet.start(host, Fleet.serve(host, self.fleet:with_peers(host, {
-    "--tls", self.tls, "--drop-after", "3s",
+    "--tls", self.tls, "--drop-after", "3s", "--bootstrap",
     "--limits", '{"snapshot_bytes":"16KiB","segment_bytes":"64KiB"}' })))
 end
 

@@ -76,9 +76,6 @@ local function ask_forever(self, job, at)
   local own, logged, was_denied = self.node.options.advertise, nil, false
   while true do
     local ok, status, code = job:ask(at, "greet", { own })
-    if code == "no_method" then -- release 1.8.0, or an earlier one
-      ok, status, code = job:ask(at, "status", {})
-    end
     self.is_foreign[at] = ok and status.role ~= "waiting"
       and status.cluster ~= self.cluster
     if self.is_foreign[at] and status.cluster ~= logged then

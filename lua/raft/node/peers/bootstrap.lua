@@ -4,10 +4,11 @@
 -- does no I/O, so a spec enumerates its states (spec/lua/peers/model.lua).
 --
 -- Hosts A, B and C start empty, and each opens a waiting room. A is first in
--- the list, so it offers a random number, say 42. B and C store 42, and show
--- it. A sees that twice, and makes a log whose cluster id comes from 42. B and
--- C see this cluster, recognise 42, and take their seats: the ids 2 and 3. If C
--- later loses its disk, it loses the offer too, so it joins under the new id 4.
+-- the list, so once an operator has permitted a bootstrap, it offers a random
+-- number, say 42. B and C store 42, and show it. A sees that twice, and makes a
+-- log whose cluster id comes from 42. B and C see this cluster, recognise 42,
+-- and take their seats: the ids 2 and 3. If C later loses its disk, it loses
+-- the offer too, so it joins under the new id 4.
 --
 -- The caller repeats these steps in order: show bootstrap.shown, ask the peers
 -- and call bootstrap.hear, call bootstrap.decide, and do as that says. A room
@@ -46,13 +47,14 @@ local bootstrap = {}
 local NO_LEADER = "has a log, but no leader: if most disks are lost, use"
   .. " luaraft recover"
 
---- What never changes while a host waits.
+--- What never changes during the life of a raft.node.peers.State.
 ---@class raft.node.peers.Host
 ---@field peers string[]
 ---@field address string
 ---@field name string of the cluster
 ---@field seat integer? its place among the peers
 ---@field abstains string? why it takes no part in a bootstrap
+---@field is_permitted boolean? by its permit, or by the option 'bootstrap'
 ---@field quiet_us number the least time between the two rounds of rule 1
 ---@field cluster_of fun(offer: integer): string the id of that offer's cluster
 
@@ -88,7 +90,8 @@ end
 ---@return table
 function bootstrap.shown(host, state)
   return { address = host.address, peers = table.concat(host.peers, ","),
-    abstains = host.abstains, opening = state.opening, offer = state.offer }
+    abstains = host.abstains, permitted = host.is_permitted,
+    opening = state.opening, offer = state.offer }
 end
 
 local function address_of(status)
@@ -139,7 +142,8 @@ local function hear_room(host, state, seat, status)
     if state.offer and shown.offer == state.offer then
       state.round.marks[seat] = { shown.opening, status.greetings_dropped }
     end
-  elseif seat == 1 and host.seat and not host.abstains then
+  elseif seat == 1 and host.seat and not host.abstains
+         and (shown.permitted or host.is_permitted) then -- 1.10 offers anyway
     state.round.offer = shown.offer
   end
 end
@@ -254,7 +258,7 @@ function bootstrap.decide(host, state, now, fresh)
     return "join", round.cluster
   elseif not state.opening then
     state.opening = fresh
-    if host.seat == 1 and not host.abstains then
+    if host.seat == 1 and host.is_permitted and not host.abstains then
       state.offer = fresh
     end
   elseif round.invited then
