@@ -105,7 +105,8 @@ static int make_configuration (struct recover_job *job) {
   value->lease_us = old->lease_us;
   value->drift_ppm = old->drift_ppm;
   value->used = old->used;
-  value->recovered = draw (job);
+  value->recovered = survivor->identity.incarnation;
+  value->offer = draw (job);
   value->member_count = 1;
   value->members[0] = *self;
   value->members[0].roles = WIRE_VOTER;

@@ -16,11 +16,14 @@ int wire_refusal_encode (struct raft_buffer *out,
   status |= wire_value_unsigned (out, WIRE_NOTIFICATION);
   status |= wire_value_string (out, WIRE_REFUSAL_METHOD,
                                strlen (WIRE_REFUSAL_METHOD));
-  status |= wire_value_array (out, 4);
+  status |= wire_value_array (out, refusal->recovered != 0 ? 5 : 4);
   status |= wire_value_unsigned (out, (uint64_t)-(int64_t)refusal->code);
   status |= wire_value_unsigned (out, refusal->cluster);
   status |= wire_value_unsigned (out, refusal->member);
   status |= wire_value_text (out, why);
+  if (refusal->recovered != 0) {
+    status |= wire_value_unsigned (out, refusal->recovered);
+  }
   if (status != RAFT_OK) {
     out->size = start;
     return RAFT_ENOMEM;
@@ -82,6 +85,9 @@ int wire_refusal_decode (struct wire_view params,
   }
   if (status == RAFT_OK) {
     read_why (why, &refusal->why);
+  }
+  if (status == RAFT_OK && count > 4) { /* a later release may send any value */
+    (void)wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &refusal->recovered);
   }
   return status == RAFT_OK ? RAFT_OK : RAFT_EMALFORMED;
 }

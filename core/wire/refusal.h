@@ -2,12 +2,11 @@
 **
 ** refusal.h - the answer to a greeting that a member rejects.
 **
-**   [2, "refused", [code, cluster, member, "expected …, got …"]]
+**   [2, "refused", [code, cluster, member, "expected …, got …", recovered?]]
 **
 ** The member closes the connection afterwards. The receiver accepts a refusal
-** only on a connection that it opened itself. The text in the last field is
-** meant for people to read, so the receiver replaces its unprintable
-** characters. */
+** only on a connection that it opened itself. The text is meant for people to
+** read, so the receiver replaces its unprintable characters. */
 
 #ifndef RAFT_WIRE_REFUSAL_H
 #define RAFT_WIRE_REFUSAL_H
@@ -23,6 +22,7 @@ struct wire_refusal {
   uint64_t cluster; /* cluster id of the refusing member */
   raft_id member;   /* id of the refusing member */
   struct raft_detail why;
+  uint64_t recovered; /* of its entry 1 (configuration.h); 0 is not sent */
 };
 
 /* Appends the complete message. Errors: RAFT_ENOMEM. */

@@ -54,7 +54,7 @@ function opening.open(node)
     listen = o.listen, mixed_vm = o.mixed_vm, witness = o.witness,
     admit = o.admit, is_joining = o.join ~= nil,
     accept_any_id = o.accept_any_id, has_peers = o.peers ~= nil,
-    awaits_vote = o.peers ~= nil and join.is_marked(o.dir),
+    awaits_vote = o.awaits_vote,
     voters = o.voters, replace_after = o.replace_after,
     swap_after = o.swap_after, abandoned = o.abandoned,
     machine = {
@@ -110,7 +110,7 @@ end
 --- the two.
 ---@param o table the options of raft.node
 ---@return true?
----@return string? message
+---@return any found as from logged_address; on failure: the error message
 ---@return string? code
 function opening.check_original(o)
   local former, found = opening.logged_address(o)
@@ -122,7 +122,7 @@ function opening.check_original(o)
         former), "exists"
     end
   end
-  return true
+  return true, found
 end
 
 --- Starts a job whose failure stops the node.

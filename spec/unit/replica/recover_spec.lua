@@ -142,7 +142,7 @@ describe("replica: a survivor", function ()
       local first, value = recover(made, 2)
       local second, again = recover(made, 2)
       assert.not_equal(first.cluster, second.cluster)
-      assert.not_equal(value.recovered, again.recovered)
+      assert.equal(value.recovered, again.recovered) -- the old incarnation
       assert.equal(old.last_time + 1, first.last_time)
       assert.equal(old.last_time + 2, second.last_time)
     end)

@@ -172,7 +172,7 @@ luaraft recover: made %s from %s.
   are LOST. Writes in it that were never acknowledged are committed now.
   Next: start it with luaraft serve, then add members with luaraft join; their
   ids must be above %s.
-  Empty hosts with --peers join by themselves.
+  With --peers, empty hosts join by themselves, and clients wait for the first.
   Do not start %s or another old directory again: they belong to the
   old cluster, and the new one refuses them (wrong_cluster).
 ]]
