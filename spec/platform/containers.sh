@@ -24,10 +24,12 @@ fail() {
   exit 1
 }
 
-# block N: prints the Nth shell block of the page.
+# block N: prints the Nth shell block of the page. Members that were set up by
+# hand need no bootstrap.
 block() {
   awk -v n="$1" '/^```/ { if (/sh/) n--; on = /sh/ && !n; next } on' \
-    docs/reference/containers.md | sed "s,docs/deploy/[a-z/]*.yaml,$FILE,"
+    docs/reference/containers.md | sed "s,docs/deploy/[a-z/]*.yaml,$FILE," |
+    if [ "$NAME" = deploy ]; then sed '/ bootstrap$/d'; else cat; fi
 }
 
 # await WHAT COMMAND...: repeats COMMAND until it succeeds.

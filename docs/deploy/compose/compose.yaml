@@ -2,6 +2,7 @@
 #
 # Three members with TLS, each in a container: see docs/reference/containers.md.
 # They serve the file LUARAFT_MACHINE of the directory LUARAFT_MACHINE_DIR, or raft.kv.
+# For a new cluster, run the service client once with the command "bootstrap".
 
 name: luaraft
 

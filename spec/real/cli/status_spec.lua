@@ -44,7 +44,7 @@ local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   replay_differs_from = true, replay_differs_to = true,
   certificate_renew_by = true, authority_renew_by = true, awaits_vote = true,
   waiting_for = true, founding = true, greetings_dropped = true,
-  bootstrap_requests = true,
+  bootstrap_requests = true, awaits_second_voter = true, successor = true,
   greeted_by = true, other_cluster = true, list_mismatch = true,
   list_mismatch_us = true, certificate_unused = true }
 

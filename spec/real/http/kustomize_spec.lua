@@ -36,6 +36,8 @@ describe("the deployment with --peers: #once", function ()
       :gmatch "\n```sh\n(.-\n)```" do
       blocks[#blocks + 1] = block
     end
+    blocks[3] = blocks[2] .. blocks[3] -- the bootstrap, and the first client
+    table.remove(blocks, 2)
   end)
 
   -- Returns the lines that begin with "== ".
@@ -58,7 +60,7 @@ describe("the deployment with --peers: #once", function ()
     return lines
   end
 
-  -- scripts/platforms/kubernetes runs block 6, the evictions.
+  -- scripts/platforms/kubernetes runs blocks[6], the evictions.
   it("pods replace a volume, and scale #long", function ()
     assert.same({ "1 2 3: 1", "1 2 4: 1", "1 2 4 5 6: 1", "1 2 4: 1" },
       run(blocks[1] .. blocks[2] .. "voters 1 2 3\n" .. blocks[3]

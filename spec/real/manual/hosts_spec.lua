@@ -180,7 +180,11 @@ describe("docs/deploy.md #once", function ()
     end
     build()
     start()
-    local code, out = on(1, block("docs/deploy.md", 4, 1, dir))
+    local commands = block("docs/deploy.md", 4, 1, dir)
+    if start == start_by_hand then
+      commands = commands:gsub("luaraft bootstrap[^\n]*\n", "")
+    end
+    local code, out = on(1, commands)
     assert.equal(0, code, out)
     local leader = await("a leader", function ()
       for id, row in pairs(status(1)) do

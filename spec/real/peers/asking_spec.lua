@@ -134,16 +134,8 @@ describe("a member with the option peers", function ()
     end)
   end)
 
-  it("reports a host of release 1.8.0 too, and only once #all", function ()
+  it("reports a host of another cluster only once #all", function ()
     site.options = { tls = false }
-    local counting = Job.ask
-    function Job:ask(at, method, ...)
-      if method == "greet" then
-        asked[at] = (asked[at] or 0) + 1
-        method = "unknown"
-      end
-      return counting(self, at, method, ...)
-    end
     run_alone(1)
     run_alone(2)
     site:wait("a trouble", function ()

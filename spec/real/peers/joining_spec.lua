@@ -126,14 +126,6 @@ describe("a joining host #all", function ()
       local own = joined()
       assert.same({ 5, true }, { own.id, own.learner, own.joining })
     end)
-
-    it("stays one under a leader of 1.8", function ()
-      function Job:set_self(at, id, role, ...)
-        return set_self(self, at, id, (role:gsub("reader", "unknown")), ...)
-      end
-      assert(site:run(4))
-      assert.is_true(joined().learner)
-    end)
   end)
 
   it("votes in the place of an unfinished joiner", function ()

@@ -81,8 +81,8 @@ describe("luaraft bootstrap", function ()
       assert.matches(ADVICE,
         (select(2, luaraft("%s --to %s", words, site:at(2)))), 1, true)
     end
-    assert.matches(ADVICE, web.post(site:at(2) .. "/query", '["get", "x"]').body,
-      1, true)
+    assert.matches(ADVICE,
+      web.post(site:at(2) .. "/query", '["get", "x"]').body, 1, true)
     local plain = assert(require "raft.plain" { site:at(2), timeout = "1s" })
     finally(function () plain:close() end)
     assert.matches(ADVICE, (select(2, plain:query { "get", "x" })), 1, true)

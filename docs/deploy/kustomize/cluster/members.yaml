@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# Three members with TLS, which bootstrap their own cluster. It needs
-# Kubernetes 1.31 or later: see docs/reference/kubernetes.md.
+# Three members with TLS, which wait until a person runs luaraft bootstrap. It
+# needs Kubernetes 1.31 or later: see docs/reference/kubernetes.md.
 
 apiVersion: v1
 kind: Service
@@ -80,7 +80,7 @@ spec:
             - --tls=/tls
             - --peers=luaraft-1.$(DOMAIN):7101,luaraft-2.$(DOMAIN):7101,luaraft-3.$(DOMAIN):7101
             - --drop-after=1min
-            # - --no-bootstrap # once the cluster runs
+            # - --no-bootstrap # forbids luaraft bootstrap, once the cluster runs
             - --http-hosts=luaraft,luaraft.$(NAMESPACE),luaraft.$(NAMESPACE).svc,luaraft.$(NAMESPACE).svc.cluster.local
             - --forward
             - --log=json

@@ -1,16 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests "serve --peers", and certificates for any id, beside release 1.7.0.
+-- Tests "serve --peers", and certificates for any id, beside members that were
+-- set up by hand.
 
 local Cluster = require "spec.real.cluster"
 local Fleet = require "spec.real.peers.fleet"
-local earlier = require "spec.support.earlier"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local tables = require "raft.support.tables"
 local whole_file = require "spec.support.whole_file"
-
-local RELEASE = "1f4a3a48"
 
 -- Each program adds 1 to a counter of its own, and reads it.
 local PROGRAMS = {
@@ -39,8 +37,8 @@ assert.equal(await client.query(["get", "node"]), 1);
 await client.close();]] },
 }
 
-describe("release 1.7.0 and peers #full", function ()
-  local old, fleet, hosts, own, shared
+describe("members by hand and peers #full", function ()
+  local fleet, hosts, own, shared
 
   local function sh(format, ...)
     local code, printed = Cluster.sh("(" .. format:format(...) .. ")")
@@ -51,37 +49,28 @@ describe("release 1.7.0 and peers #full", function ()
   end
 
   local function issue(id)
-    sh("%s cert member %d --tls %s", old.command, id, own)
+    sh("%s cert member %d --tls %s", Cluster.COMMAND, id, own)
   end
 
-  setup(function ()
-    old = earlier.build(RELEASE)
-  end)
-
-  -- The directory 'own' has a certificate for each id, which 1.7.0 has issued.
+  -- The directory 'own' has a certificate for each id.
   -- 'shared' has one for any id, with the number 1, from the same CA.
   before_each(function ()
     fleet = Fleet.new(4)
     hosts = { fleet.hosts[1], fleet.hosts[2], fleet.hosts[3] }
     own, shared = fleet.dir .. "/own", fleet.dir .. "/shared"
-    sh("%s cert authority --tls %s && cp -a %s %s", old.command, own, own,
-      shared)
+    sh("%s cert authority --tls %s && cp -a %s %s", Cluster.COMMAND, own,
+      own, shared)
     assert(raft.cert.member { tls = shared, id = 1, any_id = true })
     for id = 1, 3 do
       issue(id)
     end
-    sh("%s cert client ann --role admin --tls %s", old.command, own)
+    sh("%s cert client ann --role admin --tls %s", Cluster.COMMAND, own)
     fleet.tls = own .. "/client-ann.crt"
   end)
 
   after_each(function ()
     fleet:close()
   end)
-
-  local function as_old(host, tls)
-    return { "sh", "-c", old.environment:gsub("; env", "; exec env")
-      .. shell.line("%s", Fleet.serve(host, { "--tls", tls })).text }
-  end
 
   local function as_new(host, tls, ...)
     return Fleet.serve(host, { "--tls", tls, ... })
@@ -93,8 +82,8 @@ describe("release 1.7.0 and peers #full", function ()
 
   local function init()
     for id, host in ipairs(hosts) do
-      sh("%s init --id %d --dir %s --members 1=%s,2=%s,3=%s", old.command, id,
-        host.dir, hosts[1].at, hosts[2].at, hosts[3].at)
+      sh("%s init --id %d --dir %s --members 1=%s,2=%s,3=%s", Cluster.COMMAND,
+        id, host.dir, hosts[1].at, hosts[2].at, hosts[3].at)
     end
   end
 
@@ -123,36 +112,27 @@ describe("release 1.7.0 and peers #full", function ()
   it("adopts peers host by host, replaces a disk, and goes back", function ()
     init()
     fleet:allow_writes(math.huge)
-    start_all(as_old, own)
-    roll("the update", as_new, own, "--accept-any-id", "--hold-features")
-    roll("the adoption", as_peer, "--hold-features")
+    start_all(as_new, own)
+    roll("the preparation", as_new, own, "--accept-any-id")
+    roll("the adoption", as_peer)
     assert.same({ 1, 2, 3 }, fleet:settle())
 
     fleet.story = "the replacement"
     fleet:stop(hosts[2])
     Fleet.wipe(hosts[2])
-    Fleet.start(hosts[2], as_peer(hosts[2], "--hold-features"))
+    Fleet.start(hosts[2], as_peer(hosts[2]))
     local ids = fleet:settle()
     assert.is_true(ids[2] > 3)
 
     issue(ids[2])
-    roll("the return to own certificates", as_new, own, "--accept-any-id",
-      "--hold-features")
-    roll("the downgrade", as_old, own)
+    roll("the return to own certificates", as_new, own, "--accept-any-id")
+    roll("the last step back", as_new, own)
     assert.same(ids, fleet:settle())
     fleet:check_writes()
   end)
 
-  it("opens a cluster that peers have founded", function ()
-    start_all(as_peer, "--hold-features") -- it lacks the features of 1.10
-    for _, host in ipairs(hosts) do
-      fleet:stop(host, "TERM")
-    end
-    assert.same({ 1, 2, 3 }, start_all(as_old, own))
-    fleet:check_writes()
-  end)
-
   it("has clients that accept the mark, and pass a waiting host", function ()
+    fleet:bootstrap()
     start_all(as_peer)
     -- This host waits for good, because its other peers never run.
     local waiting = fleet.hosts[4]
@@ -163,8 +143,7 @@ describe("release 1.7.0 and peers #full", function ()
       return Fleet.log(waiting):find "member.waiting"
     end)
     local to = table.concat(tables.append({ waiting.at }, fleet.peers), ",")
-    local client = ("%s LUARAFT_TO=%s LUARAFT_TLS=%s"):format(old.environment,
-      to, fleet.tls)
+    local client = ("LUARAFT_TO=%s LUARAFT_TLS=%s"):format(to, fleet.tls)
     local function luaraft(words)
       return sh("%s %s %s --timeout 60s", client, Cluster.COMMAND, words)
     end
@@ -172,50 +151,48 @@ describe("release 1.7.0 and peers #full", function ()
     assert.equal("1\n", luaraft [[query '["get", "shell"]']])
     assert.equal(3, select(2, luaraft "members":gsub("voter", "")))
 
-    sh("cp %s/docs/clients/luaraft_client.* %s", old.root, fleet.dir)
+    sh("cp docs/clients/luaraft_client.* %s", fleet.dir)
     for _, program in ipairs(PROGRAMS) do
       local path = fleet.dir .. "/" .. program[2]
       whole_file.write(path, program[3])
       sh("%s %s %s", client, program[1], path)
+      whole_file.write(path, (program[3]:gsub("60", "2")))
+      assert.matches("run luaraft bootstrap .* luaraft restore",
+        sh("%s LUARAFT_TO=%s %s %s || :", client, waiting.at, program[1], path))
     end
     assert.matches('"role":"waiting"', sh("%s status --json --dir %s || :",
       Cluster.COMMAND, waiting.dir))
   end)
 
-  for _, case in ipairs { { "of 1.7.0", as_old },
-      { "without the options", as_new } } do
-    local name, as_strict = case[1], case[2]
+  it("lets a member by hand use the mark only as its id", function ()
+    init()
+    local certificate = shared .. "/member-1.crt"
+    local words = as_new(hosts[2], certificate)
+    local code, printed = Cluster.sh(shell.line("timeout 60 %s", words).text)
+    assert.equal(1, code, printed)
+    assert.matches("certificate of member 2, got that of member 1", printed)
 
-    it("lets a member " .. name .. " use the mark only as its id", function ()
-      init()
-      local certificate = shared .. "/member-1.crt"
-      local words = as_strict(hosts[2], certificate)
-      local code, printed = Cluster.sh(shell.line("timeout 60 %s", words).text)
-      assert.equal(1, code, printed)
-      assert.matches("certificate of member 2, got that of member 1", printed)
+    Fleet.start(hosts[1], as_new(hosts[1], certificate))
+    Fleet.start(hosts[2], as_new(hosts[2], own))
+    fleet:await_writes(1)
+  end)
 
-      Fleet.start(hosts[1], as_strict(hosts[1], certificate))
-      Fleet.start(hosts[2], as_strict(hosts[2], own))
-      fleet:await_writes(1)
+  it("lets a member by hand accept it only for that id", function ()
+    init()
+    Fleet.start(hosts[2], as_new(hosts[2], shared .. "/member-1.crt",
+      "--accept-any-id"))
+    Fleet.start(hosts[3], as_new(hosts[3], own))
+    fleet:wait("a refusal", function ()
+      return Fleet.log(hosts[3]):find
+        "certificate of member 2, got that of member 1"
     end)
-
-    it("lets a member " .. name .. " accept it only for that id", function ()
-      init()
-      Fleet.start(hosts[2], as_new(hosts[2], shared .. "/member-1.crt",
-        "--accept-any-id"))
-      Fleet.start(hosts[3], as_strict(hosts[3], own))
-      fleet:wait("a refusal", function ()
-        return Fleet.log(hosts[3]):find
-          "certificate of member 2, got that of member 1"
-      end)
-      local status = fleet:wait("a status", function ()
-        return fleet:status(hosts[3])
-      end)
-      assert.same({ 0, 0 }, { status.links_up, status.leader })
-
-      fleet:stop(hosts[2])
-      Fleet.start(hosts[1], as_peer(hosts[1]))
-      fleet:await_writes(1)
+    local status = fleet:wait("a status", function ()
+      return fleet:status(hosts[3])
     end)
-  end
+    assert.same({ 0, 0 }, { status.links_up, status.leader })
+
+    fleet:stop(hosts[2])
+    Fleet.start(hosts[1], as_peer(hosts[1]))
+    fleet:await_writes(1)
+  end)
 end)
