@@ -1,21 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests clients that reach the members only through a load balancer, and that
--- no other simulated client is forwarded.
+-- Tests clients that reach the members only through a load balancer, and which
+-- other simulated clients are forwarded.
 
 local helper = require "spec.support.helper"
 local raft = require "raft"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local TALLY = "spec/fixture/tally.lua"
 
+-- The stories cut links in order that a client cannot use them. If it does not
+-- even try, the cut is an idle step.
 local function run(options, story, machine)
   local result = raft.scenario { members = options.members or 3, run = story,
-    machine = machine, timeout = "5min", sim_options = options }
-    :run { seed = 1 }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
+    machine = machine, timeout = "5min", accept = { "idle_step" },
+    sim_options = sim.mix({ lease = "200ms" }, options) }:run { seed = 1 }
+  assert(result.ok, result.traceback or tostring(result))
   return result
 end
 
@@ -31,19 +31,16 @@ local function write_and_read(client, value)
 end
 
 describe("sim: a client behind a balancer", function ()
-  for _, number in ipairs { settings.FIRST, settings.NEWEST } do
-    it("is served by a follower, with settings " .. number, function ()
-      local result = run({ balancer = true, settings = number },
-        function (cluster)
-          local follower = follower_of(cluster)
-          cluster:cut("clients", cluster:others(follower))
-          -- Members' addresses refuse one client, and never answer the other.
-          write_and_read(cluster:client(follower), 1)
-          write_and_read(cluster:client(follower, { session = false }), 2)
-        end)
-      assert.is_true(result.forwarded > 0)
+  it("is served by a follower", function ()
+    local result = run({ balancer = true }, function (cluster)
+      local follower = follower_of(cluster)
+      cluster:cut("clients", cluster:others(follower))
+      -- Members' addresses refuse one client, and never answer the other.
+      write_and_read(cluster:client(follower), 1)
+      write_and_read(cluster:client(follower, { session = false }), 2)
     end)
-  end
+    assert.is_true(result.forwarded > 0)
+  end)
 
   it("is served by a learner", function ()
     local result = run({ balancer = true, spares = 1 }, function (cluster)
@@ -75,8 +72,7 @@ describe("sim: a client behind a balancer", function ()
 
   -- The balancer gives a client its first connection to the member it names.
   for what, options in pairs {
-    ["a witness"] = { witnesses = { 3 }, settings = 6 },
-    ["a member of an older version"] = { older = 8 },
+    ["a witness"] = { witnesses = { 3 } },
     ["a member without a leader"] = { members = 2, spares = 1 },
   } do
     for _, count in ipairs { 1, 50 } do
@@ -105,7 +101,7 @@ describe("sim: a client behind a balancer", function ()
   end
 
   it("leaves a frozen follower, and still gets its late answer", function ()
-    run({ balancer = true, settings = settings.V1_8 }, function (cluster)
+    run({ balancer = true }, function (cluster)
       local follower, late = follower_of(cluster), nil
       local client = cluster:client(follower, { session = false })
       write_and_read(client, 1)
@@ -120,7 +116,7 @@ describe("sim: a client behind a balancer", function ()
   end)
 
   it("leaves a slow leader that has handed over", function ()
-    run({ balancer = true, settings = settings.V1_8 }, function (cluster)
+    run({ balancer = true }, function (cluster)
       local slow = cluster:await_leader()
       local client, took = cluster:client(slow), 0
       cluster:disk(slow, { slow = "300ms" })
@@ -140,7 +136,7 @@ describe("sim: a client behind a balancer", function ()
   end)
 
   it("gets large results, and the leader stays", function ()
-    run({ balancer = true, settings = 6, loss = 2 }, function (cluster)
+    run({ balancer = true, loss = 2 }, function (cluster)
       local follower, name = follower_of(cluster), ("x"):rep(400 * 1000)
       local term, answers = cluster:status(follower).term, 0
       cluster:cut("clients", cluster:others(follower))
@@ -157,7 +153,7 @@ describe("sim: a client behind a balancer", function ()
   end)
 
   it("is not forwarded if it can reach the leader", function ()
-    local result = run({ balancer = 2, settings = 6 }, function (cluster)
+    local result = run({ balancer = 2 }, function (cluster)
       write_and_read(cluster:client(follower_of(cluster)), 1)
     end)
     assert.equal(0, result.forwarded)
@@ -176,43 +172,40 @@ describe("sim: a client behind a balancer", function ()
   end)
 end)
 
-describe("sim: a client is never forwarded", function ()
-  local function fails(client)
-    for _, call in ipairs { { "propose", { "set", "x", 1 } },
-                            { "query", { "get", "x" } } } do
-      assert.is_nil((client:try(call[1], call[2], { timeout = "3s" })))
-    end
-  end
+describe("sim: a client that cannot reach the leader", function ()
+  it("is forwarded without a balancer too", function ()
+    local result = run({}, function (cluster)
+      local follower = follower_of(cluster)
+      cluster:cut("clients", cluster:leader())
+      write_and_read(cluster:client(follower), 1)
+    end)
+    assert.is_true(result.forwarded > 0)
+  end)
 
-  for number = settings.FIRST, settings.NEWEST do
-    it("without a balancer, with settings " .. number, function ()
-      local result = run({ settings = number }, function (cluster)
-        local follower = follower_of(cluster)
-        fails(cluster:client(follower, { only = true }))
-        cluster:cut("clients", cluster:leader())
-        fails(cluster:client(follower))
+  for balancer = 0, 1 do
+    it("fails if it is pinned, with balancer = " .. balancer, function ()
+      local result = run({ balancer = balancer }, function (cluster)
+        local client = cluster:client(follower_of(cluster), { only = true })
+        for _, call in ipairs { { "propose", { "set", "x", 1 } },
+                                { "query", { "get", "x" } } } do
+          assert.is_nil((client:try(call[1], call[2], { timeout = "3s" })))
+        end
       end)
       assert.equal(0, result.forwarded)
     end)
   end
-
-  it("if it is pinned to a member", function ()
-    run({ balancer = true }, function (cluster)
-      fails(cluster:client(follower_of(cluster), { only = true }))
-    end)
-  end)
 end)
 
 -- The profile "balancer" runs in seeds_spec.lua.
 describe("sim: behind a balancer, every invariant holds #long", function ()
   for _, name in ipairs { "messages", "partitions", "contested", "reads",
-    "leases", "transfers", "members", "witnesses", "format_switch", "tight",
+    "leases", "transfers", "members", "witnesses", "rolling_update", "tight",
     "bulk", "idle", "everything", "wide" } do
     it("in the profile " .. name, function ()
       local forwarded, runs = 0, 0
       for seed in helper.seeds(200) do
-        local options = { seed = seed, settings = settings.NEWEST,
-          balancer = seed % 4 == 0 and 2 or 1, sessionless = 500 }
+        local options = { seed = seed, sessionless = 500,
+          balancer = seed % 4 == 0 and 2 or 1 }
         local result = sim.run(sim.mix(sim.profiles[name], options))
         assert(result.ok, ("seed=%d balancer=%d %s"):format(seed,
           options.balancer, result.violation and result.violation.text or ""))

@@ -3,7 +3,6 @@
 -- Tests members that catch up although they are far, slow or far behind.
 
 local raft = require "raft"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local MS = 1000
@@ -11,8 +10,8 @@ local SLOW_SNAPSHOTS = { snapshot_rate = 256 * 1024, retained_entries = 1,
   segment_bytes = 128 * 1024, batch_bytes = 64 * 1024 }
 
 local function run(options, story, seed)
-  local result = raft.scenario { defaults = "1.9", sim_options = options,
-    timeout = "5min", run = function(cluster)
+  local result = raft.scenario { sim_options = options, timeout = "5min",
+    run = function(cluster)
       story(cluster, cluster:await_leader())
     end }:run { seed = seed or 1 }
   assert(result.ok, tostring(result))
@@ -83,8 +82,7 @@ describe("sim: under steady writes, a learner gets a seat", function()
   end
 
   before_each(function()
-    cluster = sim.new { members = 3, spares = 1, settings = settings.NEWEST,
-      replace_after_us = 4000 * MS }
+    cluster = sim.new { members = 3, spares = 1, replace_after_us = 4000 * MS }
     client = cluster:client()
     for id = 1, 4 do
       cluster:start(id)
@@ -155,7 +153,6 @@ end)
 describe("sim: a new voter that needs one snapshot after another", function()
   it("ends the change with the name of the limit #long", function()
     local cluster = sim.new { members = 3, spares = 1,
-      settings = settings.NEWEST, wide_faults = 1,
       limits = { snapshot_bytes = 64 * 1024, retained_entries = 1,
         catch_up = 4000 * MS } }
     for id = 1, 4 do

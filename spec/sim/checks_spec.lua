@@ -31,7 +31,7 @@ describe("sim: checks", function ()
   -- In this run, the last entry that a member acknowledges removes that member.
   it("do not blame a member that stopped before it was checked", function ()
     local result = sim.run(sim.mix(sim.profiles.everything,
-      { seed = 87516, settings = 1 }))
+      { seed = 87516 }))
     assert(result.ok, result.violation and result.violation.text)
   end)
 

@@ -5,14 +5,12 @@
 
 local helper = require "spec.support.helper"
 local profile_names = require "raft.sim.profile_names"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local USUAL_US = 10 * 1000 * 1000 -- the default of duration_us
 
 local function run(name, seed, more)
-  return sim.run(sim.mix(sim.profiles[name],
-    { seed = seed, settings = settings.NEWEST }, more))
+  return sim.run(sim.mix(sim.profiles[name], { seed = seed }, more))
 end
 
 describe("sim: determinism #long", function ()

@@ -46,8 +46,8 @@ describe("sim: concurrent reads", function()
     return sum / count
   end
 
-  local function round_trips(settings, rest)
-    return run({ settings = settings, delay_max_us = 200, apply_us = 20 },
+  local function round_trips(rest)
+    return run({ delay_max_us = 200, apply_us = 20 },
       function(cluster, leader)
         set_round_trip(cluster, 40 * MS)
         cluster:sleep(rest)
@@ -57,16 +57,12 @@ describe("sim: concurrent reads", function()
 
   for name, rest in pairs { active = "3s", idle = "20s" } do
     it("take one round trip in an " .. name .. " cluster", function()
-      assert.near(1.1, round_trips(7, rest), 0.1)
+      assert.near(1.1, round_trips(rest), 0.1)
     end)
   end
 
-  it("run as in 1.7.0 with settings 6", function()
-    assert.equal("c9449cdee42b1707", select(2, round_trips(6, "3s")).trace_hash)
-  end)
-
   it("let a lease be renewed if the round trip jumps", function()
-    local mean_us = run({ settings = 7, delay_max_us = 200, apply_us = 20,
+    local mean_us = run({ delay_max_us = 200, apply_us = 20,
       lease_us = 200 * MS }, function(cluster, leader)
       set_round_trip(cluster, 8 * MS)
       cluster:sleep "3s"
@@ -81,7 +77,7 @@ end)
 describe("sim: a snapshot of 4 MiB #all", function()
   -- Returns how long a follower takes to catch up, and the scenario's result.
   local function send(given)
-    return run({ settings = given.settings or 7, checks = 0, delay_max_us = 200,
+    return run({ checks = 0, delay_max_us = 200,
       sync_min_us = 8 * MS, sync_max_us = 8 * MS, read_ahead_bytes = "512KiB",
       limits = { segment_bytes = "1MiB", batch_bytes = "256KiB",
         snapshot_bytes = "1GiB", retained_entries = 0 } },
@@ -113,13 +109,8 @@ describe("sim: a snapshot of 4 MiB #all", function()
   end)
 
   it("is sent once to a distant follower", function()
-    local _, repeated = send { settings = 6, delay = "450ms" }
+    local _, repeated = send { delay = "450ms" }
     local _, once = send { delay = "450ms" }
     assert.is_true(once.messages < repeated.messages - 48, once.messages)
-  end)
-
-  it("is sent as in 1.7.0 with settings 6", function()
-    local _, result = send { settings = 6, is_busy = true, delay = "300ms" }
-    assert.equal("99658bf3f5ea80cd", result.trace_hash)
   end)
 end)

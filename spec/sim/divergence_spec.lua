@@ -7,16 +7,16 @@
 local raft = require("raft")
 local workshop = require("spec.support.workshop")
 
-local function machine_of(body, top)
-  return workshop.write(workshop.around(body, top), os.tmpname() .. ".lua")
-end
+-- The log holds the file's name, so runs are alike only with the same one.
+local PATH = os.tmpname() .. ".lua"
 
 -- Sends twelve commands to three members, and returns the result of the run.
 -- The machine's apply adds the command as a key to the table self.held, and
 -- then runs the Lua source 'body'.
 local function told(body, given)
   given = given or {}
-  local path = machine_of("self.held[command] = true\n" .. body, given.top)
+  local path = workshop.write(
+    workshop.around("self.held[command] = true\n" .. body, given.top), PATH)
   local result = raft.scenario({
     nodes = 3, machine = path, sandbox = given.sandbox or false,
     run = function(cluster)

@@ -43,7 +43,7 @@ describe("sim: erasing the history", function ()
   end
 
   for _, profile in ipairs { "crashes", "disks", "full_disks", "everything",
-                             "interims", "replays", "format_1" } do
+                             "interims", "rolling_update" } do
     it("loses nothing with the profile " .. profile, function ()
       run_seeds(profile, 3)
     end)
@@ -58,8 +58,7 @@ describe("sim: erasing the history", function ()
     finally(function () opened:revert() end)
     local result = raft.scenario({
       nodes = 3, machine = "spec/real/machines/memoised.lua",
-      options = { checks = 0, settings = 2,
-        features = sim.profiles.replays.features },
+      options = { checks = 0 },
       run = function (cluster)
         local client = cluster:client()
         client:propose "day"

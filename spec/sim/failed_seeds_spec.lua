@@ -45,7 +45,7 @@ local FAILED_AS_IS = {
   { "swarm", 214772089300824, "a client still skipped the only voter" },
   { "full_disks", 280090096403223,
     "the quiet phase began before a log had retried its write",
-    { heal = "some", real_clients = 1, wide_faults = 1, settings = 9 } },
+    { heal = "some" } },
 }
 
 describe("a seed that failed once", function ()
@@ -62,7 +62,7 @@ describe("a seed that failed once", function ()
       local options = sim.mix(sim.profiles[row[1]], row[4] or {})
       -- These seeds failed with the first settings, and without read-ahead.
       local result = sim.run(sim.mix(options,
-        { seed = row[2], read_ahead_bytes = 0, settings = 1 }))
+        { seed = row[2], read_ahead_bytes = 0 }))
       assert(result.ok, result.violation and result.violation.text)
     end)
   end

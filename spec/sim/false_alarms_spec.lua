@@ -7,7 +7,7 @@ local sim = require "raft.sim"
 
 local function replay(members, options, schedule)
   return sim.replay { members = members, seed = 1, schedule = schedule,
-    sim_options = sim.mix({ clients = 0, settings = 2 }, options) }
+    sim_options = sim.mix({ clients = 0 }, options) }
 end
 
 describe("sim: the checks", function()
@@ -27,17 +27,17 @@ describe("sim: the checks", function()
 
   it("let a write that has failed earlier stop the leader", function()
     assert.is_nil(sim.run(sim.mix(sim.profiles.disks,
-      { seed = 1090, heal = "some", settings = 4 })).violation)
+      { seed = 1090, heal = "some" })).violation)
   end)
 
   it("let a restarted member wait for a silent peer", function()
     assert.is_nil(sim.run(sim.mix(sim.profiles.slow,
-      { seed = 1374, heal = "some", settings = 4 })).violation)
+      { seed = 1374, heal = "some" })).violation)
   end)
 
   it("let an idle leader step down for a silence before the heal", function()
     assert.is_nil(sim.run(sim.mix(sim.profiles.idle,
-      { seed = 3001237, heal = "some", settings = 5 })).violation)
+      { seed = 3001237, heal = "some" })).violation)
   end)
 
   it("see a snapshot beside more than 64 segments", function()
@@ -90,8 +90,7 @@ describe("sim: the checks", function()
   -- Member 1 stays cut off from member 3, and leads while its sync still runs.
   it("wait for the slow sync of a leader that is not healed", function()
     local result = sim.replay { members = 3, seed = 3402137866819,
-      sim_options = { clients = 2, duration_us = 6851147, heal = "some",
-        settings = 2 },
+      sim_options = { clients = 2, duration_us = 6851147, heal = "some" },
       schedule = {
         { at = "400ms", "slow", 3, 2576708 },
         { at = "400ms", "invoke", 1, "write", { "set", "k1", 27 } },
@@ -104,7 +103,7 @@ describe("sim: the checks", function()
   it("let a member refuse to start without snapshot and entries", function()
     local result = sim.replay { members = 3, seed = 3,
       sim_options = { bits_by_time = 1, clients = 0, delay_min_us = "5ms",
-        duration = "420ms", redial_us = "10ms", settings = 2, settle_us = 0,
+        duration = "420ms", redial_us = "10ms", settle_us = 0,
         limits = { retained_entries = 0, segment_bytes = 2048,
           snapshot_bytes = 42 } },
       schedule = {
@@ -122,8 +121,7 @@ describe("sim: the checks", function()
     local result = sim.replay { members = 3, seed = 2,
       sim_options = { bits_by_time = 1, clients = 0, duration_us = 477131,
         editions = 1, election_spread_us = 50000, election_us = 60000,
-        limits = { segment_bytes = 2048 }, renamed = 1, settings = 2,
-        tls_start = 1 },
+        limits = { segment_bytes = 2048 }, renamed = 1 },
       schedule = { { at = "90ms", "crash", 2 },
         { "late", "sync", member = 2, nth = 13, by = 11000 } } }
     assert.is_nil(result.violation)
@@ -149,7 +147,7 @@ describe("sim: the checks", function()
     local result = sim.replay { members = 5, seed = 53831901617417,
       sim_options = { bits_by_time = 1, clients = 0, duration_us = 366793,
         election_spread_us = 30000, election_us = 25000, heal = "some",
-        heartbeat_us = 8000, older = 312, settings = 2,
+        heartbeat_us = 8000, older = 312,
         limits = { retained_entries = 1, segment_bytes = 2048,
           snapshot_bytes = 1276 } },
       schedule = { set(1, "k2", 82, 118), set(2, "k0", 86, 234),
@@ -162,8 +160,7 @@ describe("sim: the checks", function()
   it("let a write fail whose session a clock jump has expired", function()
     local result = sim.replay { members = 3, machine = "register",
       seed = 168991826569004,
-      sim_options = { clients = 2, duration_us = 3820057, heal = "some",
-        settings = 2 },
+      sim_options = { clients = 2, duration_us = 3820057, heal = "some" },
       schedule = {
         { at = "0s", "partition", { 1 }, { 2, 3 } },
         { at = "0s", "invoke", 1, "write", { "set", "k2", 51 } },

@@ -1,26 +1,38 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A leader proposes version 1 of a new cluster, with other code than the
--- members' files have, and dies. The others apply commands without a version.
--- The returning member must give up the code of its uncommitted entry.
+-- members' files have, and dies. A member whose machine has no sources then
+-- leads, and applies commands without a version. The returning member must give
+-- up the code of its uncommitted entry.
 
 local sim = require "raft.sim"
 
 local SECOND = 1000 * 1000
+local OLD = 1 -- the first leader
 
 describe("sim: a version 1 that is never committed", function ()
-  local cluster, old
+  local cluster
 
-  -- The file name of member 3 holds version 1 back until that member restarts.
+  local function add_sources(id)
+    cluster:kill(id)
+    cluster:start(id)
+  end
+
+  local function lead(id)
+    cluster:transfer(cluster:await_leader(), id)
+    cluster:run_for(2 * SECOND)
+    assert.equal(id, cluster:leader())
+  end
+
+  -- Version 1 waits until a second member has sources.
   before_each(function ()
-    cluster = sim.new { seed = 1, members = 3, format = 2, editions = 1,
-      renamed = 3, calm_us = 0,
-      limits = { retained_entries = 0, cached_bytes = 256 } }
+    cluster = sim.new { seed = 1, members = 3, editions = 1, sourceless = 1,
+      calm_us = 0, limits = { retained_entries = 0, cached_bytes = 256 } }
     cluster:start(1)
     cluster:start(2)
-    old = cluster:await_leader()
-    cluster:start(3)
+    add_sources(OLD)
     cluster:run_for(2 * SECOND)
+    lead(OLD)
   end)
 
   after_each(function ()
@@ -28,15 +40,16 @@ describe("sim: a version 1 that is never committed", function ()
   end)
 
   local function propose_alone()
-    local last = cluster:status(old).last
-    cluster:kill(3)
+    local last = cluster:status(OLD).last
     cluster:start(3)
+    add_sources(3)
     assert(cluster:run_until(function ()
-      return cluster:status(old).last > last
+      return cluster:status(OLD).last > last
     end, 5 * SECOND))
-    cluster:partition({ old }, cluster:others(old))
+    cluster:partition({ OLD }, cluster:others(OLD))
     cluster:run_for(3 * SECOND)
-    cluster:kill(old)
+    cluster:kill(OLD)
+    lead(2)
   end
 
   local function write()
@@ -47,16 +60,16 @@ describe("sim: a version 1 that is never committed", function ()
   end
 
   local function come_back()
-    cluster:start(old)
+    cluster:start(OLD)
     cluster:run_for(SECOND)
     cluster:heal()
     assert(cluster:settle(), (cluster:result().violation or {}).text)
   end
 
   it("leaves no code behind after a snapshot without commands", function ()
-    cluster:snapshot(old)
+    cluster:snapshot(OLD)
     cluster:run_for(SECOND)
-    assert.is_true(cluster:status(old).snapshot_index > 0)
+    assert.is_true(cluster:status(OLD).snapshot_index > 0)
     propose_alone()
     write()
     come_back()
@@ -65,7 +78,7 @@ describe("sim: a version 1 that is never committed", function ()
   it("leaves no code behind when a snapshot replaces the log", function ()
     propose_alone()
     write()
-    for _, id in ipairs(cluster:others(old)) do
+    for _, id in ipairs(cluster:others(OLD)) do
       cluster:snapshot(id)
     end
     write()

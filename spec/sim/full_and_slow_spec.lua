@@ -9,8 +9,7 @@ local SECOND = 1000000
 
 describe("a member with a full and slow disk", function ()
   it("does not spin while a retry waits for its sync", function ()
-    local simulation = sim.new { wide_faults = 1, clients = 1,
-      events_max = 100000 }
+    local simulation = sim.new { clients = 1, events_max = 100000 }
     simulation:begin()
     local follower = simulation:others(simulation:await_leader())[1]
     simulation:fill(follower, 0)
@@ -25,7 +24,7 @@ end)
 
 describe("a member whose disk hangs", function ()
   it("does not spin while a snapshot waits for it", function ()
-    local simulation = sim.new { wide_faults = 1, events_max = 100000,
+    local simulation = sim.new { events_max = 100000,
       limits = { snapshot_rate = "256KiB", retained_entries = 1 } }
     simulation:start_all()
     local leader, client = simulation:await_leader(), simulation:client()

@@ -75,13 +75,6 @@ describe("an idle leader #long", function ()
     end)
   end)
 
-  it("keeps the usual rate for members of older versions", function ()
-    when_idle({ older = 2 }, function (cluster)
-      assert.equal(2 * 100, count_during(cluster, HEARTBEAT, "5s"))
-      assert.same({}, cluster:events "malformed")
-    end)
-  end)
-
   it("repeats a lost heartbeat before anyone campaigns", function ()
     when_idle({}, function (cluster, leader)
       cluster:network { loss = "100%" }
@@ -110,7 +103,8 @@ describe("an idle leader #long", function ()
   it("transfers leadership at once", function ()
     when_idle({}, function (cluster, leader)
       local other = cluster:others(leader)[1]
-      cluster:transfer(cluster:random(2) == 1 and other or nil)
+      cluster:transfer(cluster:random(2) == 1 and other or nil,
+        { wait = false })
       cluster:await("raft%.role", leader, "50ms")
     end)
   end)

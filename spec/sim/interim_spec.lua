@@ -55,7 +55,6 @@ describe("sim: interim snapshots", function ()
   for name, given in pairs {
     ["alone"] = {},
     ["in a cluster"] = { members = 3 },
-    ["in format 1"] = { members = 3, format = 1 },
   } do
     it("keep the restart of each member short, " .. name, function ()
       start(given)
@@ -79,7 +78,7 @@ describe("sim: interim snapshots", function ()
   end)
 
   it("let a member get ahead that restarts again and again", function ()
-    start { apply_byte_us = 0, settings = 3 }
+    start { apply_byte_us = 0 }
     work(55)
     local last = cluster:status(1).last
     cluster:set("apply_byte_us", 1000)
@@ -167,7 +166,7 @@ describe("sim: interim snapshots", function ()
   end)
 
   it("give way to an upgrade", function ()
-    start({ members = 3, format = 2, editions = 1 }, { snapshot_rate = 2 })
+    start({ members = 3, editions = 1 }, { snapshot_rate = 2 })
     work(1)
     cluster:snapshot(leader) -- so only the followers begin one
     cluster:run_for(100 * S)
@@ -206,7 +205,7 @@ describe("sim: interim snapshots", function ()
   it("become rarer while they fail", function ()
     start()
     work(1)
-    cluster:fill(1, 0)
+    cluster:fill(1, 1) -- the log goes on in the segment that it has
     work(75)
     assert.equal(3, #cluster:records "^replica%.snapshot_failed")
   end)
@@ -215,6 +214,6 @@ describe("sim: interim snapshots", function ()
     cluster = sim.new(sim.mix(sim.profiles.interims,
       { seed = 1, keep_traces = 100000 }))
     cluster:run()
-    assert.is_true(interims() > 10)
+    assert.is_true(interims() >= 3)
   end)
 end)

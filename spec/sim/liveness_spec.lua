@@ -6,7 +6,6 @@
 
 local core = require "raft.core"
 local helper = require "spec.support.helper"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local PROFILES = { "partitions", "everything", "contested_five", "disks",
@@ -24,7 +23,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
       local partial = 0
       for _, name in ipairs(PROFILES) do
         for seed in helper.seeds(helper.full and 1000 or 1) do
-          local result = run(name, seed, heal, { settings = settings.NEWEST })
+          local result = run(name, seed, heal)
           assert(result.ok, result.violation
             and ("%s, seed %d: %s"):format(name, seed,
             result.violation.text))

@@ -60,13 +60,6 @@ describe("sim: a hand-over is a loan:", function ()
     end, distant({ 1, 3 }, { 2 }))
   end)
 
-  it("with settings 5 it does not return", function ()
-    passes(sim.mix(WITNESS, { settings = 5 }), function (_, t)
-      t.glitch()
-      assert.equal(1, t.elections_after "30s")
-    end, FAR)
-  end)
-
   for _, part in ipairs { "syncs", "links" } do
     it("it stays away from slow " .. part .. ", also while idle",
     function ()
@@ -148,7 +141,7 @@ describe("sim: a hand-over is a loan:", function ()
       cluster:sleep "15s"
       cluster:start(4)
       cluster:pause(4)
-      cluster:set_members { 1, 2, 3, 4 }
+      cluster:set_members({ 1, 2, 3, 4 }, {}, { wait = false })
       assert.equal(1, t.elections_after "9s")
       cluster:resume(4)
       assert.equal(2, t.elections_after "10s")

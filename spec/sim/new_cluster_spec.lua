@@ -6,14 +6,14 @@ local sim = require "raft.sim"
 
 local SECOND = 1000 * 1000
 -- The editions of core/sim/member/editions.h that version 1 can have.
-local FOR_ANY, NEWER = 1, 2
+local AS_IN_FILE, NEWER = 0, 2
 
-describe("sim: a new cluster with TLS", function ()
+describe("sim: a new cluster", function ()
   local cluster
 
   local function open(given)
-    cluster = sim.new(sim.mix({ seed = 1, members = 3, settings = 2,
-      editions = 1, tls_start = 1, calm_us = 0,
+    cluster = sim.new(sim.mix({ seed = 1, members = 3,
+      editions = 1, calm_us = 0,
       limits = { retained_entries = 0, cached_bytes = 64 } }, given or {}))
     cluster:start(1)
     cluster:start(2)
@@ -39,18 +39,41 @@ describe("sim: a new cluster with TLS", function ()
     assert.is_true(cluster:status(id).snapshot_index > 0)
   end
 
-  it("gets the newer code however late its last member is", function ()
-    open()
-    assert.equal(0, cluster:status(1).machine_version)
-    cluster:start(3)
+  local function restart(id)
+    cluster:kill(id)
+    cluster:start(id)
     cluster:run_for(5 * SECOND)
+  end
+
+  it("gets the newer code at once, although a member is absent", function ()
+    open()
     assert.equal(1, cluster:status(1).machine_version)
+    assert.same({ NEWER, 0 }, write())
+    assert.equal(1, cluster:status(3).machine_version)
+  end)
+
+  it("refuses commands until a majority has the same code", function ()
+    open { renamed = 2 }
+    local client = cluster:client()
+    local done = client:wait(client:propose { "set", "x", 1 })
+    assert.matches("commands cannot run without a version", done.message)
+    assert.equal(0, cluster:result().commands)
+    cluster:start(3)
     assert.same({ NEWER, 0 }, write())
   end)
 
-  it("chooses at the first command if a member stays absent", function ()
-    open()
-    assert.same({ FOR_ANY, 0 }, write())
+  it("is used after a command, so it needs all and keeps its code", function ()
+    open { sourceless = 1 }
+    local client = cluster:client()
+    assert.is_true(client:wait(client:propose { "set", "x", 0 }).ok)
+    restart(1)
+    restart(2)
+    cluster:start(3)
+    cluster:run_for(5 * SECOND)
+    assert.equal(0, cluster:status(1).machine_version)
+    restart(3)
+    assert.equal(1, cluster:status(1).machine_version)
+    assert.same({ AS_IN_FILE, 0 }, write())
   end)
 
   it("does not leave an odd member waiting for an absent one", function ()
@@ -62,12 +85,11 @@ describe("sim: a new cluster with TLS", function ()
   end)
 
   it("is still new after snapshots and restarts", function ()
-    open()
-    for id = 1, 2 do
-      snapshot(id)
-      cluster:kill(id)
-      cluster:start(id)
-    end
+    open { renamed = 2 }
+    snapshot(1)
+    snapshot(2)
+    restart(1)
+    assert.equal(0, cluster:status(1).machine_version)
     cluster:start(3)
     cluster:run_for(5 * SECOND)
     assert.same({ NEWER, 0 }, write())
@@ -97,8 +119,8 @@ describe("sim: a first leader whose file is the odd one #slow", function ()
     for odd = 2, 5 do
       for ms = 300, 450, 10 do
         local result = sim.replay { members = 5, seed = 1,
-          sim_options = { clients = 1, editions = 1, format = 2, renamed = odd,
-            tls_start = 1, settings = 2, duration = "5s", settle_us = 0,
+          sim_options = { clients = 1, editions = 1, renamed = odd,
+            duration = "5s", settle_us = 0,
             delay_min_us = "5ms" },
           schedule = {
             { at = ms .. "ms", "crash", 1 },

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests a cluster that gets more commands than it can apply, from luaraft's own
--- clients. Settings 5 show the collapse of a member that notices no overload.
+-- clients.
 
 local raft = require "raft"
 
@@ -10,18 +10,16 @@ local WORK = { "set", "x", ("x"):rep(190) } -- the machine applies 25 a second
 
 local WAYS = { [0] = "", " behind a balancer" }
 
-local function run(settings, balancer, story)
+local function run(balancer, story)
   local result = raft.scenario { members = 3, machine = "raft.services",
     timeout = "5min",
-    sim_options = { settings = settings, format = 2, apply_byte_us = 200,
-      balancer = balancer },
+    sim_options = { apply_byte_us = 200, balancer = balancer },
     run = function (cluster)
       cluster:client():propose(WORK)
       cluster:sleep "1s"
       story(cluster, cluster:await_leader())
     end }:run { seed = 1 }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
+  assert(result.ok, result.traceback or tostring(result))
   assert.equal(balancer > 0, result.forwarded > 0)
 end
 
@@ -61,9 +59,9 @@ local function answered(cluster, load, seconds)
 end
 
 describe("sim: a third too many commands", function ()
-  local function rates(settings, balancer, clients)
+  local function rates(balancer, clients)
     local during, after
-    run(settings, balancer, function (cluster, leader)
+    run(balancer, function (cluster, leader)
       local load = begin_load(cluster, clients,
         { rate = 33, home = balancer > 0 and leader % 3 + 1 or nil })
       cluster:sleep "6s"
@@ -76,15 +74,11 @@ describe("sim: a third too many commands", function ()
     return during, after
   end
 
-  it("get no answer without the rule", function ()
-    assert.same({ 0, 0 }, { rates(5, 0, 1) })
-  end)
-
   for balancer = 0, 1 do
     for _, clients in ipairs { 1, 10 } do
       it("are answered at the machine's rate: " .. clients .. WAYS[balancer],
       function ()
-        local during, after = rates(7, balancer, clients)
+        local during, after = rates(balancer, clients)
         assert(during >= 22.5 and after >= 11.5, during .. ", " .. after)
       end)
     end
@@ -92,9 +86,9 @@ describe("sim: a third too many commands", function ()
 end)
 
 describe("sim: retries after a change of leader", function ()
-  local function rate_afterwards(settings, balancer)
+  local function rate_afterwards(balancer)
     local rate
-    run(settings, balancer, function (cluster, leader)
+    run(balancer, function (cluster, leader)
       local load = begin_load(cluster, 5, { rate = 20, attempts = 4 })
       assert(answered(cluster, load, 2) > 18)
       cluster:pause(leader)
@@ -109,14 +103,9 @@ describe("sim: retries after a change of leader", function ()
     return rate
   end
 
-  it("keep a collapse alive without the rule", function ()
-    local rate = rate_afterwards(5, 0)
-    assert(rate < 5, rate)
-  end)
-
   for balancer = 0, 1 do
     it("are answered" .. WAYS[balancer], function ()
-      local rate = rate_afterwards(7, balancer)
+      local rate = rate_afterwards(balancer)
       assert(rate >= 19, rate)
     end)
   end
@@ -126,7 +115,7 @@ describe("sim: an overloaded leader", function ()
   for balancer = 0, 1 do
     it("renews locks, runs timers, stays, and obeys an operator"
       .. WAYS[balancer], function ()
-      run(7, balancer, function (cluster, leader)
+      run(balancer, function (cluster, leader)
         local term = cluster:status(leader).term
         local lock = assert(cluster:client():lock("held", { ttl = "1s" }))
         local other = cluster:client()
@@ -148,34 +137,4 @@ describe("sim: an overloaded leader", function ()
       end)
     end)
   end
-end)
-
-describe("sim: an overload with settings 6 #recorded", function ()
-  local function story(cluster)
-    cluster:await_leader()
-    for i = 1, 60 do
-      local client = cluster:client()
-      local options = { timeout = i % 7 == 0 and "10s" or "500ms" }
-      cluster:spawn(function ()
-        for _ = 1, 8 do
-          if i % 2 == 0 then
-            client:try("propose", WORK, options)
-          else
-            client:try("query", { "get", "x" }, options)
-          end
-        end
-      end)
-    end
-    cluster:sleep "5s"
-  end
-
-  local function hash(settings)
-    return raft.scenario { members = 3, machine = "raft.kv", run = story,
-      sim_options = { settings = settings, apply_byte_us = 200,
-        query_us = 40000 } }:run { seed = 1 }.trace_hash
-  end
-
-  it("has the trace of 1.7.0", function ()
-    assert.equal("8aa6f4aa98671d6f", hash(6))
-  end)
 end)

@@ -66,11 +66,9 @@ describe("sim: an overloaded cluster whose leaders fail", function ()
     it("applies nothing twice, and tells the truth: " .. seed, function ()
       local result = raft.scenario { members = 3, timeout = "5min", run = story,
         machine = "spec/fixture/tally.lua",
-        sim_options = { settings = 7, format = 2, apply_byte_us = 200,
-          balancer = balancer },
+        sim_options = { apply_byte_us = 200, balancer = balancer },
       }:run { seed = seed }
-      assert(result.ok,
-        result.traceback or (result.failure or result.violation or {}).text)
+      assert(result.ok, result.traceback or tostring(result))
       assert.equal(balancer > 0, result.forwarded > 0)
     end)
   end

@@ -10,7 +10,7 @@ describe("sim: a machine that replays differently", function ()
     local found
     local result = raft.scenario({
       nodes = 3, machine = "spec/real/machines/memoised.lua",
-      options = { checks = 0, settings = 2, keep_traces = 100000 },
+      options = { checks = 0, keep_traces = 100000 },
       run = function (cluster)
         local client = cluster:client()
         client:propose "day"

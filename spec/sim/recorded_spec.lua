@@ -9,25 +9,14 @@ local sim = require("raft.sim")
 
 local FIXTURE = "spec/fixture/trace_hashes.lua"
 
-local RUNS = {}
-for _, name in ipairs(profile_names) do
-  table.insert(RUNS, { name = name, options = sim.profiles[name] })
-end
-for settings = 5, 8 do
-  for _, name in ipairs { "everything", "reads", "idle", "slow", "unfit" } do
-    table.insert(RUNS, { name = name .. "_settings_" .. settings,
-      options = sim.mix(sim.profiles[name], { settings = settings }) })
-  end
-end
-
 local function record(hashes)
   local file = assert(io.open(FIXTURE))
   local head = file:read("*a"):match("^(.-\nreturn {\n)")
   file:close()
   file = assert(io.open(FIXTURE, "w"))
   file:write(head)
-  for _, run in ipairs(RUNS) do
-    file:write(("  %s = %q,\n"):format(run.name, hashes[run.name]))
+  for _, name in ipairs(profile_names) do
+    file:write(("  %s = %q,\n"):format(name, hashes[name]))
   end
   file:write("}\n")
   file:close()
@@ -36,8 +25,9 @@ end
 describe("sim: the trace of a seed #recorded", function()
   it("is the recorded one", function()
     local recorded, hashes = require("spec.fixture.trace_hashes"), {}
-    for _, run in ipairs(RUNS) do
-      hashes[run.name] = sim.run(sim.mix(run.options, { seed = 3 })).trace_hash
+    for _, name in ipairs(profile_names) do
+      local options = sim.mix(sim.profiles[name], { seed = 3 })
+      hashes[name] = sim.run(options).trace_hash
     end
     if os.getenv("RAFT_RECORD") == "1" then
       record(hashes)

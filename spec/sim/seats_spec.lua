@@ -38,7 +38,7 @@ describe("sim: seats:", function ()
 
   -- Starts the voters 1 to 3, of which 1 leads, and the spares 4 and 5.
   local function start(...)
-    cluster = sim.new(sim.mix({ members = 3, spares = 2, settings = 5,
+    cluster = sim.new(sim.mix({ members = 3, spares = 2,
       replace_after_us = 8 * SECOND, check_quorum_us = SECOND,
       limits = { segment_bytes = 8192, batch_bytes = 1024 },
       keep_traces = 100000 }, ...))
@@ -68,13 +68,6 @@ describe("sim: seats:", function ()
     assert.equal("replacing 3>4", moves())
   end)
 
-  it("earlier settings wait for a spare to ask", function ()
-    start { settings = 4 }
-    cluster:kill(3)
-    run(12)
-    assert.equal("", moves())
-  end)
-
   it("a voter behind one bad link becomes a spare, and stays one", function ()
     start()
     cluster:slow_link(1, 3, 25 * SECOND)
@@ -102,14 +95,6 @@ describe("sim: seats:", function ()
     cluster:kill(2)
     run(5)
     assert.is_nil(cluster:leader())
-  end)
-
-  it("a swap has the trace of 1.6.0 #recorded", function ()
-    start(SWAPS)
-    cluster:kill(3)
-    run(10)
-    assert.same({ "swapping 3>4", "d586e985efc16b7b" },
-      { moves(), cluster:result().trace_hash })
   end)
 
   local FAULTS = {
@@ -213,7 +198,7 @@ describe("sim: seats:", function ()
   for _, sync_us in ipairs { 300000, 950000 } do
     it(("a voter with syncs of %d us gets its seat back"):format(sync_us),
     function ()
-      start(SWAPS, { settings = 6, limits = {} })
+      start(SWAPS, { limits = {} })
       cluster:kill(3)
       run(2)
       cluster:start(3)
@@ -226,6 +211,43 @@ describe("sim: seats:", function ()
       assert.equal("swapping 3>4, swapping 4>3", moves())
     end)
   end
+
+  -- Slows a member that has lent its seat, and lets it keep up.
+  local function return_slowly(id)
+    cluster:start(id)
+    run(2)
+    cluster:slow(id, 0.3 * SECOND)
+    for _ = 1, 200 do -- the disk is never idle
+      client:propose { "set", "x", 1 }
+      cluster:run_for(SECOND / 10)
+    end
+  end
+
+  it("a slow first voter gets its seat from a leader that has restarted",
+  function ()
+    start(SWAPS, { limits = {} })
+    cluster:kill(3)
+    run(2)
+    for _, id in ipairs { 1, 2, 4 } do -- so that nobody has seen member 3 vote
+      cluster:snapshot(id)
+      run(1)
+      cluster:crash(id)
+      cluster:start(id)
+      run(3)
+    end
+    return_slowly(3)
+    assert.equal("swapping 3>4, swapping 4>3", moves())
+  end)
+
+  it("a slow voter that has joined later gets its seat back", function ()
+    start(SWAPS, { limits = {} })
+    cluster:set_members(1, { 1, 2, 4 }, { 5 })
+    run(2)
+    cluster:kill(4)
+    run(2)
+    return_slowly(4)
+    assert.equal("swapping 4>5, swapping 5>4", moves())
+  end)
 
   it("a leader may return its seat in the quiet phase", function ()
     start(SWAPS, { calm_us = 15 * SECOND })
@@ -277,7 +299,7 @@ describe("sim: seats under random faults", function ()
   it("keep all invariants #slow", function ()
     local swaps = 0
     for seed in helper.seeds(helper.full and 100 or 4) do
-      local cluster = sim.new { seed = seed, spares = 9, settings = 5,
+      local cluster = sim.new { seed = seed, spares = 9,
         change = 20, crash = 2, crash_all = 1, isolate = 2, split = 1,
         one_way = 1, pause = 1, memory_death = 1, transfer = 1, loss = 10,
         fault_us = 100000, fault_length_us = 2 * SECOND,

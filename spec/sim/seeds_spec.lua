@@ -4,7 +4,6 @@
 
 local helper = require "spec.support.helper"
 local profile_names = require "raft.sim.profile_names"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 -- The number of seeds per profile, in a test and in the search. In a test, a
@@ -41,10 +40,7 @@ local COUNTS = {
   rots = { 10, 3000 },
   everything = { 30, 3000 },
   swarm = { 30, 3000 },
-  replays = { 10, 3000 },
-  resumes = { 6, 3000 },
-  format_1 = { 10, 3000 },
-  format_switch = { 20, 3000 },
+  rolling_update = { 20, 3000 },
   birth = { 60, 10000 },
   tiny = { 60, 10000 },
   wide = { 30, 3000 },
@@ -68,10 +64,7 @@ local MUST = {
   balancer = { "forwarded", "duplicated", "unknowns", "refusals", "reads_done",
     "kills", "pauses", "configurations" },
   quiet = { "acknowledged", "reads_done", "agreements", "versions" },
-  replays = { "crashes", "versions", "snapshots_installed" },
-  resumes = { "crashes", "versions", "snapshots_installed" },
-  format_1 = { "crashes", "snapshots_installed", "configurations" },
-  format_switch = { "agreements", "versions", "snapshots_installed" },
+  rolling_update = { "agreements", "versions", "snapshots_installed" },
   messages = { "lost", "duplicated", "reordered", "corrupted", "refused" },
   slow = { "slow_disks", "slow_networks", "jumps", "set_backs_refused" },
   extremes = { "forged", "snapshots_installed", "lease_done", "slow_links" },
@@ -113,13 +106,12 @@ local MUST = {
 }
 
 local function replay(name, seed)
-  return ("replay: sim.run(sim.mix(sim.profiles.%s, { seed = %d,"
-    .. " settings = %d }))"):format(name, seed, settings.NEWEST)
+  return ("replay: sim.run(sim.mix(sim.profiles.%s, { seed = %d }))")
+    :format(name, seed)
 end
 
 local function run(name, seed)
-  return sim.run(sim.mix(sim.profiles[name],
-    { seed = seed, settings = settings.NEWEST }))
+  return sim.run(sim.mix(sim.profiles[name], { seed = seed }))
 end
 
 local function add(sums, result)

@@ -22,12 +22,9 @@ local STORY = {
 }
 
 local function each_run(bug, check)
-  for settings = 1, 2 do
-    for seed = 1, 5 do
-      check(sim.replay({ members = 3, seed = seed, schedule = STORY,
-        sim_options = { duration = "9s", clients = 0, settings = settings },
-      }, { bug = bug }))
-    end
+  for seed = 1, 10 do
+    check(sim.replay({ members = 3, seed = seed, schedule = STORY,
+      sim_options = { duration = "9s", clients = 0 } }, { bug = bug }))
   end
 end
 

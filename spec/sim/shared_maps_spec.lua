@@ -106,7 +106,7 @@ describe("sim: upgrades with shared trees #slow", function ()
     local outcomes = {}
     for seed in helper.seeds(helper.full and 40 or 2) do
       local cluster = sim.of(sim.open(sim.read_options({ seed = seed,
-        members = 3, format = 2, calm_us = 0 }, 1), { machine = first }), 3)
+        members = 3, calm_us = 0 }, 1), { machine = first }), 3)
       local random, keys = random_numbers.new(seed), { 1 }
       cluster:start_all()
       call(cluster, "propose", { "add", 1 })

@@ -7,7 +7,7 @@ local raft = require "raft"
 -- Runs a story in which member 1 leads at first.
 local function passes(witnesses, story)
   local result = raft.scenario { members = 3, machine = "raft.services.store",
-    sim_options = { settings = 5, witnesses = witnesses, delay_min_us = 100,
+    sim_options = { witnesses = witnesses, delay_min_us = 100,
       delay_max_us = 200 },
     run = function (cluster)
       local writer = cluster:client()
@@ -19,8 +19,7 @@ local function passes(witnesses, story)
       cluster:sleep "1s"
       story(cluster, writer)
     end }:run { seed = 1 }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
+  assert(result.ok, result.traceback or tostring(result))
 end
 
 -- Returns a table with the latest x of a mirror that begins at member 'id'.

@@ -28,7 +28,7 @@ end
 local function passes(options, story, prepare)
   local result = raft.scenario {
     members = options.members, timeout = "2h",
-    sim_options = sim.mix({ settings = 6, delay_min_us = 100,
+    sim_options = sim.mix({ delay_min_us = 100,
       delay_max_us = 200 }, options),
     run = function (cluster)
       local client, t = cluster:client(), { writes = true }
@@ -91,8 +91,7 @@ local function passes(options, story, prepare)
       story(cluster, t)
       is_over = true
     end }:run { seed = 1 }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
+  assert(result.ok, result.traceback or tostring(result))
 end
 
 return { disk = disk, links = links, machine = machine, process = process,

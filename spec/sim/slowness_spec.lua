@@ -52,7 +52,6 @@ describe("sim: a slow leader", function ()
     { "sync_stall", { limits = { sync_stall = "1s" } }, "disk" },
     { "apply_stall", { limits = { apply_stall = "10s" } }, "disk" },
     { "an election timeout", { election_us = 250000 }, "disk" },
-    { "settings 4", { settings = 4 } },
     { "a large margin", { limits = { slow_margin = "1s" } } },
   } do
     it("stays with " .. row[1] .. ", unless slow_margin says so", function ()
@@ -101,13 +100,13 @@ describe("sim: a slow leader", function ()
 
   it("hands over although its machine stalls in queries", function ()
     assert.is_nil(sim.run(sim.mix(sim.profiles.slow_leader,
-      { seed = 1, settings = 6, slow_leader_us = 1000000 })).violation)
+      { seed = 1, slow_leader_us = 1000000 })).violation)
   end)
 
   it("fails the profile slow_leader if it stays", function ()
     for seed = 1, 4 do
-      local options = sim.mix(sim.profiles.slow_leader,
-        { seed = seed, settings = 4, slow_leader_us = 1000000 })
+      local options = sim.mix(sim.profiles.slow_leader, { seed = seed,
+        slow_leader_us = 1000000, limits = { slow_margin = "1s" } })
       assert.matches("a slow leader caused 0 elections",
         sim.run(options).violation.text)
     end
@@ -217,7 +216,7 @@ describe("sim: slowness moves no leader #long", function ()
     passes({ spares = 1 }, function (cluster, t)
       cluster:start(4)
       cluster:pause(4)
-      cluster:set_members { 1, 2, 3, 4 }
+      cluster:set_members({ 1, 2, 3, 4 }, {}, { wait = false })
       t.slow(disk, 2)
       assert.equal(0, t.elections_after "8s")
       cluster:resume(4)
@@ -230,17 +229,6 @@ describe("sim: slowness moves no leader #long", function ()
       t.slow(links, 2)
       assert.equal(0, t.elections_after "10s")
     end)
-  end)
-
-  it("that is distant, for a minute, with settings 5", function ()
-    passes({ settings = 5 }, function (cluster, t)
-      cluster:disk(2, { slow = "50ms" }) -- less than the way to the others
-      cluster:sleep "6s"
-      assert.is_nil(cluster:status(2).slow)
-      cluster:disk(2, { slow = "400ms" })
-      assert.equal(0, t.elections_after "55s")
-      assert.equal(1, t.elections_after "15s")
-    end, function (cluster) links(cluster, 2, true) end)
   end)
 end)
 
@@ -303,7 +291,7 @@ describe("sim: the detection of slowness", function ()
   for _, idle_after_us in ipairs { 0, 5000000 } do
     it("wakes no idle member, with idle_after " .. idle_after_us, function ()
       local function events(margin, time)
-        return sim.run({ settings = 5, clients = 0, settle_us = 0,
+        return sim.run({ clients = 0, settle_us = 0,
           idle_after_us = idle_after_us, duration_us = time * 1000000,
           limits = { slow_margin = margin } }).events
       end

@@ -67,11 +67,6 @@ describe("timeouts", function ()
     end }
   end)
 
-  it("start from the greeting with members that answer no probes", function ()
-    holds { sim_options = { older = 14, delay_min_us = 300000,
-      delay_max_us = 300000 }, run = write }
-  end)
-
   it("stay as they are if the option is given", function ()
     holds { sim_options = { election_timeout = "250ms" }, run = function (c)
       c:network { delay = "300ms" }

@@ -5,14 +5,13 @@
 
 local helper = require "spec.support.helper"
 local raft = require "raft"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local MS, SECOND = 1000, 1000 * 1000
 
 local function holds(members, options, story)
-  local scenario = raft.scenario { defaults = "1.9", members = members,
-    sim_options = options, run = story }
+  local scenario = raft.scenario { members = members, sim_options = options,
+    run = story }
   for seed in helper.seeds(helper.full and 50 or 3) do
     local result = scenario:run { seed = seed }
     assert(result.ok, ("seed %d: %s"):format(seed, tostring(
@@ -149,7 +148,7 @@ describe("sim: a transfer among unequal members", function ()
   -- The answer to the heartbeat that ends a pause takes a round trip.
   it("accepts a far voter at every moment of an idle second", function ()
     for ms = 0, 900, 100 do
-      local cluster = sim.new { members = 5, settings = settings.NEWEST }
+      local cluster = sim.new { members = 5 }
       for id = 1, 5 do
         cluster:start(id)
       end

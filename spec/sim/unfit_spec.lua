@@ -9,7 +9,7 @@ local sim = require "raft.sim"
 -- Runs a story in which member 1 leads at first.
 local function passes(members, options, story)
   local result = raft.scenario { members = members,
-    sim_options = sim.mix({ settings = 4, keep_traces = 100000,
+    sim_options = sim.mix({ keep_traces = 100000,
       limits = { segment_bytes = 8192, batch_bytes = 1024,
         retained_entries = 1 } }, options),
     run = function (cluster)
@@ -24,8 +24,7 @@ local function passes(members, options, story)
       assert.equal(1, cluster:leader())
       story(cluster, client)
     end }:run { seed = 1 }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
+  assert(result.ok, result.traceback or tostring(result))
 end
 
 local function write(client)

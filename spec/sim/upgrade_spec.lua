@@ -21,7 +21,7 @@ describe("sim: a schedule with upgrades", function ()
     local result = require("raft").scenario {
       members = 3, machine = "register", seed = 1,
       sim_options = { bits_by_time = 1, clients = 0, duration_us = 431325,
-        editions = 1, forwards = 1, heartbeat_us = 25000, settings = 7,
+        editions = 1, forwards = 1, heartbeat_us = 25000,
         settle_us = 0, limits = { batch_bytes = 1024, snapshot_bytes = 128 } },
       schedule = {
         { at = "361ms", "slow", 2, 16507 },
@@ -60,16 +60,23 @@ describe("sim: an upgrade", function ()
     return done.result[1]
   end
 
-  local function open(given)
+  -- Member 2 leads by default. Members with even ids cannot try an upgrade in
+  -- the background, so that even a bad one gets into the log.
+  local function open(given, wanted)
     if cluster then
       cluster:close()
     end
-    cluster = sim.new(sim.mix({ seed = 1, members = 3, format = 2, editions = 1,
+    cluster = sim.new(sim.mix({ seed = 1, members = 3, editions = 1,
       calm_us = 0 }, given or {}))
     cluster:start_all()
-    leader, client = cluster:await_leader(), cluster:client()
+    leader, client = wanted or 2, cluster:client()
     other = cluster:others(leader)[1]
     assert.equal(1, write())
+    if cluster:leader() ~= leader then
+      cluster:transfer(cluster:leader(), leader)
+      holds(cluster:run_for(100 * MS) and cluster:leader() == leader)
+      assert.equal(1, write())
+    end
   end
 
   local function outcome()
@@ -100,7 +107,9 @@ describe("sim: an upgrade", function ()
 
   it("holds commands, which the new version then applies", function ()
     open()
+    local last = cluster:status(leader).last
     cluster:upgrade(leader, "third")
+    await(leader, "last", last + 1)
     assert.equal(2, write())
     assert.equal("ok", outcome())
     assert.equal("ok", upgrade "third")
@@ -154,8 +163,8 @@ describe("sim: an upgrade", function ()
   end)
 
   it("closes no state of which it has no snapshot", function ()
-    open { members = 1 }
-    cluster:fill(leader, 0)
+    open({ members = 1 }, 1)
+    cluster:fill(leader, 1) -- the log goes on in the segment that it has
     assert_refused("this upgrade needs a snapshot", "in_place")
   end)
 
@@ -236,13 +245,21 @@ describe("sim: an upgrade", function ()
     end)
   end
 
-  it("needs version 1, which needs the same file everywhere", function ()
-    open { renamed = 2 }
+  it("needs version 1, which a used log gets from all members", function ()
+    local function add_sources(id)
+      cluster:kill(id)
+      cluster:start(id)
+      holds(cluster:run_for(2000 * MS))
+    end
+    open { sourceless = 1 }
+    add_sources(1)
+    add_sources(2)
+    cluster:transfer(cluster:leader(), leader)
+    holds(cluster:run_for(2000 * MS))
     local code, text = upgrade "third"
     assert.equal("unsupported", code)
-    assert.matches("member %d has another file name than member %d", text)
-    cluster:kill(2)
-    cluster:start(2)
+    assert.matches("no version 1 yet: member 3 ", text)
+    add_sources(3)
     for id = 1, 3 do
       await(id, "snapshot_index", await(id, "machine_version", 1).applied)
     end
@@ -266,7 +283,7 @@ describe("sim: an upgrade", function ()
   end)
 
   it("holds no commands while the leader tries the code", function ()
-    open { forwards = 1, members = 1 }
+    open({ members = 1 }, 1)
     cluster:upgrade(leader, "endless", "beside", 5000 * MS)
     assert.equal(1, write())
     assert.is_nil(cluster:status(leader).upgrade_code)
@@ -292,7 +309,7 @@ describe("sim: an upgrade", function ()
   -- Starts an upgrade, and calls 'fault' after 'step' simulator events. Returns
   -- false if the upgrade and its snapshot were already complete by then.
   local function interrupt(fault, step, way)
-    open()
+    open({}, way == "beside" and 1 or 2) -- with a trial, and without
     cluster:upgrade(leader, "third", way)
     for _ = 1, step do
       cluster:step()

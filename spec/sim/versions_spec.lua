@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests clusters of mixed builds under faults. Some members start as an older
--- build without optional features. At their first restart they become a newer
--- build, with another protocol version and an additional feature.
+-- Tests clusters of mixed builds under faults. Some members start as this
+-- release. At their first restart they become a later one, with another
+-- protocol version and an additional feature.
 
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
-local NEW, RANDOM_SESSIONS = 32, 256
+local NEW = 32 -- a feature that this release does not have
 local SECOND = 1000000
 local SEEDS = helper.full and 300 or 12
 
@@ -21,7 +21,9 @@ local function agreed(cluster, members)
   local count = 0
   for id = 1, members do
     local status = cluster:status(id)
-    count = count + (status.features_agreed == NEW and 1 or 0)
+    if status.features_agreed % (2 * NEW) >= NEW then
+      count = count + 1
+    end
   end
   return count
 end
@@ -50,19 +52,6 @@ describe("sim: mixed builds", function ()
     assert.is_true(sums.agreements * 2 > SEEDS,
       sums.agreements .. " runs have agreed")
     assert.equal(SEEDS, sums.follower_done)
-  end)
-
-  it("apply commands once while session numbers become random", function ()
-    local agreements = 0
-    for seed in helper.seeds(SEEDS / 2) do
-      local result = sim.run(sim.mix(sim.profiles.members, { seed = seed,
-        settings = 1, features = RANDOM_SESSIONS, crash = 12,
-        older = 2 ^ (seed % 3 + 1) }))
-      assert.is_nil(result.violation, result.violation and "seed " .. seed
-        .. ": " .. result.violation.name .. ": " .. result.violation.text)
-      agreements = agreements + result.agreements
-    end
-    assert.is_true(agreements > 0)
   end)
 
   it("refuse a new member that lacks an enabled feature until it upgrades",

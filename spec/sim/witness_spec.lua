@@ -4,17 +4,16 @@
 
 local raft = require "raft"
 
-local function scenario(run, witnesses)
-  return raft.scenario { run = run, sim_options = { settings = 3,
-    witnesses = witnesses or { 3 }, keep_traces = 10000,
-    limits = { batch_bytes = 4096, retained_entries = 1,
-      snapshot_rate = 65536 } } }
+local function scenario(run, witnesses, accept)
+  return raft.scenario { run = run, accept = accept,
+    sim_options = { witnesses = witnesses or { 3 }, keep_traces = 10000,
+      limits = { batch_bytes = 4096, retained_entries = 1,
+        snapshot_rate = 65536 } } }
 end
 
 local function passes(one, seed)
   local result = one:run { seed = seed }
-  assert(result.ok,
-    result.traceback or (result.failure or result.violation or {}).text)
+  assert(result.ok, result.traceback or tostring(result))
 end
 
 describe("sim: a witness", function ()
@@ -42,7 +41,7 @@ describe("sim: a witness", function ()
       client:propose { "set", "x", ("x"):rep(100000) }
       cluster:sleep "1s"
       cluster:disk(3, { full = "16KiB" })
-      cluster:snapshot(3)
+      cluster:snapshot(3, { wait = false })
       cluster:sleep "5s"
       client:propose { "set", "y", 1 }
       assert.truthy(cluster:events "snapshot_failed"[1])
@@ -104,7 +103,7 @@ describe("sim: a witness", function ()
       assert(cluster:wait_until(function () return cluster:leader() == 3 end))
       local _, message = cluster:upgrade "raft.machines.lists"
       assert.matches("a witness does not count", message)
-    end))
+    end, nil, { "refused_step" })) -- the refusal is what this spec is about
   end)
 
   it("must be a member, and no part of a majority of witnesses", function ()

@@ -7,8 +7,8 @@
 -- For each of these disk changes, the scenario runs again with the same seed
 -- and stops after that change. Then one member or all lose power, and their
 -- disks keep none, some or all of the unsynced data. Log segments are small, so
--- that several are created. During the scenario, the members also switch from
--- stored format 1 to format 2.
+-- that several are created. The scenario includes the cluster's first start, at
+-- which the members switch from stored format 1 to format 2.
 
 local sim = require "raft.sim"
 
@@ -17,7 +17,6 @@ local crash_points = {}
 
 local WRITES = 10
 local OPTIONS = { members = 3, clients = 0, seed = 2, deadline_us = 9000 * MS,
-                  format = 2,
                   limits = { segment_bytes = 8192, batch_bytes = 1024 } }
 local STORY_US = 1200 * MS
 

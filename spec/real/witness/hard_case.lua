@@ -6,7 +6,7 @@
 return require "raft".scenario {
   name = "a witness brings a server up to date",
   members = 3,
-  sim_options = { settings = 2, witnesses = { 3 }, reorder = 30,
+  sim_options = { witnesses = { 3 }, reorder = 30,
     limits = { snapshot_bytes = 4096, retained_entries = 4 } },
   run = function(cluster)
     local client = cluster:client { timeout = "60s" }

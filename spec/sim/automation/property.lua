@@ -4,6 +4,7 @@
 
 local play = require "spec.sim.automation.play"
 local stories = require "spec.sim.automation.stories"
+local tables = require "raft.support.tables"
 
 local property = {}
 
@@ -81,14 +82,13 @@ end
 
 --- Runs a story with the automation and without.
 ---@param story spec.automation.Story
----@param settings integer the simulator's option
+---@param flaw table? options of the simulator that spoil the automation
 ---@return spec.automation.Verdict
-function property.judge(story, settings)
+function property.judge(story, flaw)
   local verdict = {
-    on = play(story, true, { settings = settings, seed = story.seed }) }
+    on = play(story, true, tables.copy(flaw or {}, { seed = story.seed })) }
   for attempt = 1, ATTEMPTS do
-    verdict.off = play(story, false,
-      { settings = settings, seed = story.seed + attempt - 1 })
+    verdict.off = play(story, false, { seed = story.seed + attempt - 1 })
     assert(verdict.off.hand_overs + verdict.off.seats == 0,
       "the automation has acted although it is off")
     verdict.broken, verdict.text = property.compare(story, verdict.on,
@@ -101,11 +101,11 @@ function property.judge(story, settings)
   return verdict
 end
 
-local function shrink(story, settings, verdict)
+local function shrink(story, verdict, flaw)
   for _, simpler in ipairs(stories.simpler(story)) do
-    local other = property.judge(simpler, settings)
+    local other = property.judge(simpler, flaw)
     if other.broken == verdict.broken then
-      return shrink(simpler, settings, other)
+      return shrink(simpler, other, flaw)
     end
   end
   return story, verdict
@@ -117,11 +117,11 @@ end
 
 --- Shrinks a lost story, and returns it in words, with what has happened.
 ---@param story spec.automation.Story
----@param settings integer
 ---@param verdict spec.automation.Verdict
+---@param flaw table? as for property.judge
 ---@return string
-function property.report(story, settings, verdict)
-  story, verdict = shrink(story, settings, verdict)
+function property.report(story, verdict, flaw)
+  story, verdict = shrink(story, verdict, flaw)
   return ("seed %d, shrunk: with the automation, %s.\n%s\nOn: %s.\nOff: %s.")
     :format(story.seed, verdict.text, stories.describe(story),
     describe_log(verdict.on), describe_log(verdict.off))

@@ -3,8 +3,6 @@
 -- cluster.lua - draws the cluster of a seed, and gives the simulator's options
 -- for it. The limits are scaled down, so that a state of 1 MiB is large.
 
-local settings = require "raft.sim.settings"
-
 local cluster = {}
 
 local MS, SECOND = 1000, 1000000
@@ -74,8 +72,7 @@ function cluster.options(drawn)
     catch_up_us = 12 * drawn.slowest_sync_ms * MS
   end
   return {
-    settings = settings.NEWEST, wide_faults = 1, real_clients = 1, editions = 1,
-    members = drawn.members, spares = cluster.SPARES,
+    members = drawn.members, spares = cluster.SPARES, editions = 1,
     witnesses = { drawn.witness }, priorities = drawn.preferred and 1 or 0,
     replace_after_us = drawn.swap_after_us and 10 * SECOND or 0,
     swap_after_us = drawn.swap_after_us or 0, lease_us = drawn.lease_us,
