@@ -2,7 +2,6 @@
 local raft = require "raft"
 
 return raft.scenario {
-  defaults = "1.9",
   driver = {
     name = "redis-py", client = { "/usr/bin/python3", "retries.py" },
     ready = "client",

@@ -5,7 +5,7 @@
 -- It fails with the known bug ack_before_sync (see luaraft bugs).
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local client = cluster:client { timeout = "30s" }
   local leader = cluster:await_leader()
   local followers = cluster:others(leader)

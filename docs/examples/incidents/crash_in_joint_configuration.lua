@@ -4,7 +4,7 @@
 -- Source: github.com/etcd-io/etcd/issues/12136
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", sim_options = { spares = 2 },
+return raft.scenario { sim_options = { spares = 2 },
   run = function(cluster)
     local leader = cluster:await_leader()
     cluster:slow_link(cluster:others(leader), leader, "150ms")

@@ -4,7 +4,7 @@
 -- Source: github.com/tikv/tikv/issues/14368 (a disk mounted with nobarrier)
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local client = cluster:client { timeout = "30s" }
   local liar = cluster:others(cluster:await_leader())[1]
   cluster:disk(liar, { lies = true })

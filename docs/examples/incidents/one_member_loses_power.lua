@@ -5,7 +5,7 @@
 -- It fails with the known bug commit_unsynced (see luaraft bugs).
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", members = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   local client = cluster:client { timeout = "30s" }
   cluster:await_leader()
   cluster:disk(1, { slow = "20ms" })

@@ -4,7 +4,7 @@
 -- Source: blog.cloudflare.com/a-byzantine-failure-in-the-real-world
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local leader = cluster:await_leader()
   local client, lonely = cluster:client(leader), cluster:others(leader)[1]
   local term = cluster:status(leader).term

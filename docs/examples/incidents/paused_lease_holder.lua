@@ -5,7 +5,7 @@
 -- It fails with the known bug read_without_round (see luaraft bugs).
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", sim_options = { lease = "200ms" },
+return raft.scenario { sim_options = { lease = "200ms" },
   run = function(cluster)
     local old = cluster:await_leader()
     local client = cluster:client { timeout = "30s" }

@@ -5,7 +5,7 @@
 -- It fails with the known bug learner_refuses (see luaraft bugs).
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local leader = cluster:await_leader()
   local other, learner = cluster:others(leader)[1], cluster:others(leader)[2]
   cluster:set_members({ leader, other }, { learner })

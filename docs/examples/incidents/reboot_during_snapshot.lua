@@ -4,7 +4,7 @@
 -- Source: github.com/logcabin/logcabin/issues/174
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local leader = cluster:await_leader()
   local client, late = cluster:client(leader), cluster:others(leader)[1]
   cluster:kill(late)

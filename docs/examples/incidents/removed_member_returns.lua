@@ -4,7 +4,7 @@
 -- Source: github.com/etcd-io/etcd/issues/796
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", members = 5, run = function(cluster)
+return raft.scenario { members = 5, run = function(cluster)
   local leader = cluster:await_leader()
   local gone, term = cluster:others(leader)[1], cluster:status(leader).term
   cluster:partition({ gone }, cluster:others(gone))

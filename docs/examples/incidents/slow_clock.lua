@@ -4,7 +4,7 @@
 -- Source: github.com/pingcap/tidb/issues/10576
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", members = 5, run = function(cluster)
+return raft.scenario { members = 5, run = function(cluster)
   local slow = cluster:await_leader()
   local minority = { slow, cluster:others(slow)[1] }
   cluster:clock(slow, { drift = "-50%" })

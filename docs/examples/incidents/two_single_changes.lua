@@ -6,7 +6,7 @@
 -- It fails with the known bug change_before_noop (see luaraft bugs).
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", members = 4,
+return raft.scenario { members = 4,
   sim_options = { spares = 1 }, run = function(cluster)
     local first = cluster:await_leader()
     local rest = cluster:others(first, 5)

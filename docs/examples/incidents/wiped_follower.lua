@@ -5,7 +5,7 @@
 -- It fails with the known bug wiped_accepted (see luaraft bugs).
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local client = cluster:client { timeout = "30s" }
   client:propose { "set", "x", 1 }
   cluster:settle()

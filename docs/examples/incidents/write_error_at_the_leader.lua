@@ -4,7 +4,7 @@
 -- Source: github.com/tikv/tikv/issues/6224
 local raft = require "raft"
 
-return raft.scenario { defaults = "1.9", run = function(cluster)
+return raft.scenario { run = function(cluster)
   local client = cluster:client { timeout = "30s" }
   client:propose { "add", "x", 1 }
   local leader = cluster:await_leader()

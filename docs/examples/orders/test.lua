@@ -5,7 +5,7 @@
 local raft = require "raft"
 
 return raft.scenario {
-  defaults = "1.9", machine = "shop.lua", members = 1, concurrency = 2,
+  machine = "shop.lua", members = 1, concurrency = 2,
   apps = { api = { "python3", "api.py", ready = "/orders" },
            worker = { "python3", "worker.py", count = 2 } },
   workload = raft.workload.exactly_once {

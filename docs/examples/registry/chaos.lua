@@ -4,7 +4,7 @@ local raft = require "raft"
 local nemesis = raft.nemesis
 
 return raft.scenario {
-  defaults = "1.9", driver = require "driver", members = 3, duration = "10s",
+  driver = require "driver", members = 3, duration = "10s",
   workload = raft.workload.set { pause = "50ms",
     promises = { "no-lost-writes", "replicas-agree" } },
   nemesis = nemesis.mix { nemesis.kill { target = "leader" },

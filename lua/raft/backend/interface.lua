@@ -33,8 +33,6 @@ local random = require "raft.support.random"
 ---@field settle fun(self): boolean ends all faults, and waits for recovery
 ---@field result fun(self): SimResult
 ---@field conclude fun(self): table? a violation found after all other checks
----@field add_findings fun(self, result: SimResult) adds broken invariants and
---- warnings that are known only after the run
 ---@field close fun(self)
 
 ---@class BackendMembers: BackendAdmin
@@ -176,7 +174,6 @@ end
 
 local DEFAULTS = {
   conclude = constant(nil),
-  add_findings = nothing,
   amnesia = constant(false),
   freeze = nothing, -- simulated time stands still between two faults
   takes_part = constant(true),

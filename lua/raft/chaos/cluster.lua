@@ -198,11 +198,6 @@ function RealCluster:notes()
   return self.audit.report.notes
 end
 
----@param result SimResult
-function RealCluster:add_findings(result)
-  self.audit:conclude(result)
-end
-
 --- Says why a nemesis cannot work.
 ---@param fault FaultRow
 ---@return Lack?

@@ -169,7 +169,7 @@ local BITS = 2 ^ 30
 --- changes to the directory, such as new files and renames, are lost
 function RealCluster:crash(id, keeps)
   local bits = keeps == "contents" and -1 or self.generator:number(BITS)
-  if self.hosts and self.hosts.has_silent_crashes then
+  if self.hosts then
     self.hosts:vanish(id)
   end
   self:note_promises(self.members[id])

@@ -5,7 +5,8 @@
 --
 -- The rule: a write must have succeeded, a read must have been able to see it,
 -- and no kind of operation may always fail. A correct test can break this rule,
--- for example by expecting refusals. So some gaps are only remarks.
+-- for example by expecting refusals. So each gap is a doubt, which a scenario
+-- may accept.
 
 local json = require "raft.support.json"
 
@@ -148,17 +149,11 @@ end
 ---@field model string|table|nil
 ---@field has_transactions boolean? each operation is a list of steps
 ---@field sent table<table, SentOperation> by operation
----@field is_calm fun(sent: SentOperation): boolean no fault excuses a failure
 ---@field accepts fun(name: string): boolean whether the test accepts a doubt
 ---@field judges_answers fun(): boolean a judge reads the answers of writes
 ---@field commonest string a clause that quotes the commonest error
 ---@field is_built_in boolean? the workload runs on workload/clients.lua
----@field may_expect_failures boolean a failed command may be a refusal
 ---@field may_be_unlucky boolean simulated faults may have blocked this seed
-
----@class HistoryDoubt: Doubt what a run has not proved
----@field has_only_writes boolean?
----@field is_final boolean? inconclusive, whatever other seeds prove
 
 local function word_of(operation)
   return operation.f:match "[^.]*$" -- as in "bank.read"
@@ -214,25 +209,13 @@ end
 -- Judges a run without a successful write. A history is bare if at most the
 -- plain reads of the built-in models succeeded. No refusal excuses that.
 local function without_write(history, facts, n)
-  local is_bare, has_other, is_refused = true, false, false
-  local owed, has_cas = {}, false -- 'owed': the writes that no fault excuses
+  local is_bare, has_other = true, false
   for _, operation in history:each() do
-    local word, sent = word_of(operation), facts.sent[operation]
-    has_cas = has_cas or word == "cas" and operation.outcome == "ok"
-    if ROLES[word] ~= "read" then
+    if ROLES[word_of(operation)] ~= "read" then
       has_other, is_bare = true, is_bare and operation.outcome ~= "ok"
     end
-    if sent and not is_read(operation, facts) then
-      owed[word] = owed[word] or facts.is_calm(sent) or nil
-      is_refused = is_refused or sent.is_answered
-        or facts.may_expect_failures and operation.outcome == "fail"
-    end
-  end
-  if has_cas then -- a cas that finds another value counts as tested
-    owed.cas = nil
   end
   local doubt = { proved = 0, name = "no_write",
-    is_inconclusive = next(owed) ~= nil and not is_refused,
     is_final = is_bare and (has_other or n.answers == 0)
       and not facts.may_be_unlucky }
   local form = "no %s succeeded (%d tried), so nothing was tested%s"
@@ -249,15 +232,14 @@ end
 --- Says what a run has not proved.
 ---@param history History
 ---@param facts RunFacts
----@return HistoryDoubt?
+---@return Doubt?
 function check_evidence.of_run(history, facts)
   local is_named = type(facts.model) == "string"
   local n, doubt = count(history, classifier(facts), is_named), nil
   if n.written == 0 then
     doubt = without_write(history, facts, n)
   elseif not (n.could_see or n.reads == 0 and facts.judges_answers()) then
-    doubt = { proved = 1, name = "no_read", text = unseen(n),
-      has_only_writes = n.reads == 0 }
+    doubt = { proved = 1, name = "no_read", text = unseen(n) }
   end
   if doubt and facts.accepts(doubt.name) then
     doubt = nil

@@ -6,6 +6,7 @@
 -- faults and waits before its last reads, so a correct program passes it.
 
 local chunks = require "raft.support.chunks"
+local core = require "raft.core"
 local history = require "raft.history"
 local processes = require "raft.scenario.processes"
 local source = require "raft.schedule.source"
@@ -73,7 +74,7 @@ function shrink.run(original, given, new, result, path)
   local function try_without(first, last)
     processes.check_interrupt()
     local o, kept = options_of(given, steps, first, last)
-    o.seed = result.seed
+    o.seed, o.release = result.seed, core.version
     local candidate = new(o)
     candidate.folder = original.folder
     local again = candidate:run()

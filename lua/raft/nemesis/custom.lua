@@ -9,7 +9,6 @@
 
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
-local doubts = require "raft.check.doubts"
 local options = require "raft.support.options"
 local printable = require "raft.support.printable"
 local random = require "raft.support.random"
@@ -150,22 +149,24 @@ function custom.end_all(cluster)
   end
 end
 
---- Raises a doubt for each 'act' that has returned an error. It is only a
+--- Returns a doubt for each 'act' that has returned an error. It is only a
 --- remark if the same fault has also succeeded in this run.
 ---@param cluster Cluster
+---@return Doubt[]
 function custom.examine(cluster)
-  local has_worked = {}
+  local found, has_worked = {}, {}
   for _, run in ipairs(cluster.custom_runs) do
     has_worked[run.name] = has_worked[run.name] or run.failure == false
   end
   for _, run in ipairs(cluster.custom_runs) do
     if run.failure then
-      doubts.add(cluster, { name = "failed_act", key = run.name,
+      table.insert(found, { name = "failed_act", key = run.name,
         is_certain = true, is_remark = has_worked[run.name],
         text = ('the act of the fault "%s" returned an error: %s'):format(
           run.name, run.failure) })
     end
   end
+  return found
 end
 
 return custom

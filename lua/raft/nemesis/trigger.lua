@@ -117,7 +117,7 @@ end
 function trigger.await_strikes(cluster, count, limit_us)
   local function is_enough()
     local begun, ended = trigger.count(cluster)
-    return ended == begun and not trigger.doubt(cluster, count)
+    return ended == begun and not trigger.problem(cluster, count)
   end
   active_faults.of(cluster).strikes_wanted = count
   local ends = cluster:now() + limit_us
@@ -134,7 +134,7 @@ end
 ---@param cluster Cluster
 ---@param wanted integer? the scenario's option 'strikes'
 ---@return string?
-function trigger.doubt(cluster, wanted)
+function trigger.problem(cluster, wanted)
   local unreached -- comes last, since another wait may be the cause
   for _, one in ipairs(active_faults.of(cluster).triggers) do
     if not one.has_waited then

@@ -32,4 +32,14 @@ function saved.convert(given)
   return converted
 end
 
+--- Returns whether luaraft has written a schedule, and not its user. Releases
+--- before 2.0 did not name themselves, but all of them wrote these options.
+---@param read table the options of a scenario
+---@return boolean
+function saved.is_recorded(read)
+  local options = read.options or {}
+  return read.schedule ~= nil and (read.release
+    or read.seed and options.clients and options.duration_us) ~= nil
+end
+
 return saved

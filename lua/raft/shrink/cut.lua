@@ -79,7 +79,7 @@ end
 -- ---- simplifying options --------------------------------------------------
 
 local KEPT = { duration_us = true, settle_us = true, clients = true,
-               spares = true, settings = true }
+               spares = true }
 
 --- Returns functions that each simplify a schedule in one way: they set the
 --- seed to 1, remove unused spare members, or reset one option or limit to its

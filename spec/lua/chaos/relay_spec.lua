@@ -87,7 +87,7 @@ describe("the relay #once", function()
     assert.same({ "calls 1 2", "held" }, told)
   end)
 
-  it("resets a closing connection only with keeps_half", function()
+  it("resets a connection until its close is acknowledged", function()
     local function resets(is_acknowledged)
       connect()
       tcp(1, FIN_ACK)
@@ -99,8 +99,6 @@ describe("the relay #once", function()
       net:order "reset 1 2"
       return #arrived
     end
-    assert.equal(0, resets(false))
-    net:order "set keeps_half 1"
     assert.equal(2, resets(false))
     assert.equal(0, resets(true))
   end)

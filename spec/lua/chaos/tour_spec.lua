@@ -18,7 +18,7 @@ local function nothing() end
 
 -- A job has 'on.steps' steps at the store, which the second worker takes.
 local function new_hosts(app, on)
-  local hosts, tested, step = { use_real_endings = nothing }, 0, nil
+  local hosts, tested, step = {}, 0, nil
   function hosts.calls() return on.calls or { { 3, 1 }, { 3, 2 } } end
   function hosts.blocked_step() return step end
   function hosts.begin_round()

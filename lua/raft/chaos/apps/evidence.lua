@@ -2,7 +2,6 @@
 --
 -- evidence.lua - says what the faults of an application have reached.
 
-local doubts = require "raft.check.doubts"
 local gaps = require "raft.chaos.evidence.gaps"
 
 local evidence = {}
@@ -24,12 +23,18 @@ local function has_idle_cuts(cluster, cuts, name)
   return is_long
 end
 
---- Raises a doubt for each part whose cuts or disk have reached nothing.
----@param cluster AppCluster
----@param result SimResult
-function evidence.examine(cluster, result)
+--- Returns a doubt for each part whose cuts or disk have reached nothing.
+---@param run EndedRun
+---@return Doubt[]
+function evidence.examine(run)
+  local cluster = run.handle --[[@as AppCluster]]
+  local result, found = run.result, {}
   local function doubt(text)
-    doubts.add(result, { name = "missed_fault", key = text, text = text })
+    table.insert(found, { name = "missed_fault", key = text, text = text })
+  end
+  result.watched = result.watched or {} -- the workload may add a warning
+  if not cluster.has_hit_app then
+    result.unhit_apps = cluster.plan.app_names
   end
   local cuts, has_written = cluster.apps.links:count_stopped(), {}
   for _, name in ipairs(cluster.plan.app_names) do
@@ -49,6 +54,7 @@ function evidence.examine(cluster, result)
         .. " APP_DIR"):format(app.name))
     end
   end
+  return found
 end
 
 -- trace/fault.lua describes these faults by the ids of their ends.

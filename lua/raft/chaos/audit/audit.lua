@@ -168,9 +168,10 @@ local function unchecked_of(self)
   end
 end
 
---- Waits for the end of the replay, and adds its findings to a result.
+--- Waits for the end of the replay, and adds its counts and notes to a result.
 ---@param result SimResult
-function Audit:conclude(result)
+---@return Findings
+function Audit:examine(result)
   if self.process then
     await_end(self)
   end
@@ -179,18 +180,16 @@ function Audit:conclude(result)
   result.replayed, result.commands = report.entries, report.commands
   result.commands_failed = report.commands_failed
   if report.broken then
-    result.ok, result.violation = false, self.cluster.violation
-    result.violation.time = math.min(result.violation.time, result.now)
-    result.unknown, result.traceback = nil, nil
+    local violation = assert(self.cluster.violation)
+    violation.time, result.traceback = math.min(violation.time, result.now), nil
+    return violation
   elseif difference and not (result.violation or result.not_applicable
                              or has_lost_quorum(self.cluster)) then
-    result.ok, result.unknown = false, nil
-    result.violation = { name = difference.name,
-      text = printable.line(difference.text),
+    return { name = difference.name, text = printable.line(difference.text),
       time = time_of(self, difference.time, result.now) }
   elseif result.ok and result.unchecked and needs_all(self) then
-    result.ok = false
-    result.unknown = "invariants were not checked: " .. result.unchecked
+    return { name = "unchecked_log",
+      text = "invariants were not checked: " .. result.unchecked }
   end
 end
 

@@ -318,6 +318,7 @@ end
 --- Adds the report to the result.
 ---@param result SimResult
 ---@return table latest see Scenario
+---@return Findings
 function Run:conclude(result)
   local last = self.current
   if last and (last.verb == "call" or last.verb == "ask"
@@ -330,8 +331,8 @@ function Run:conclude(result)
   if self.is_saved then
     self.report.is_guessed = false
   end
-  self.subject:conclude(result, self.script)
-  return { played = self.played, has_moved = self.script.has_moved }
+  local findings = self.subject:conclude(result, self.script)
+  return { played = self.played, has_moved = self.script.has_moved }, findings
 end
 
 local function perform_real(self, step)

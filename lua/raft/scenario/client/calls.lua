@@ -76,7 +76,6 @@ local function finish(call, results)
     result_calls.finish(call.counted, call.client.handle:now(), results)
   end
   if call.sent then
-    call.sent.to = call.client.handle:now()
     call.sent.is_answered = results[1] or results[4].refused
   end
   if not results[1] and call.verb == "propose" and not call.on_cancel then

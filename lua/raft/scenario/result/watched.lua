@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- watched.lua - adds to the result of a run what its machines' watchers have
--- noted (watcher/warnings.lua), and fails a run that has too many warnings.
+-- noted (watcher/warnings.lua), and finds out whether there are too many.
 
 local printable = require "raft.support.printable"
+local upgrades = require "raft.scenario.result.upgrades"
 local warnings = require "raft.watcher.warnings"
 
 local watched = {}
@@ -47,43 +48,45 @@ local function add_warnings(result)
   end
 end
 
---- Adds what workload/recovery.lua has found, if that test has run.
----@param result SimResult
----@param recovery Recovery|false
-function watched.add_recovery(result, recovery)
+-- Adds the notes of the upgrades, of workload/recovery.lua and of raft.drive.
+local function add_notes(result, cluster)
+  upgrades.conclude(result, cluster)
+  local recovery = cluster.recovery
   if recovery and recovery.sender then
     result.watched = warnings.merge(result.watched or {}, { recovery.note })
   end
-end
-
---- Completes the result of a run.
----@param result SimResult
----@param most integer? from watched.most
-function watched.conclude(result, most)
-  local is_unwatched = result.unchecked or result.calls and not result.watched
-  if most and result.ok and is_unwatched then
-    result.ok = false
-    result.unknown = "an expectation could not be measured: warnings: "
-      .. (result.unchecked or "only machines in Lua have them")
-  end
-  if not result.watched then
-    return
-  end
-  if result.driven then
+  if result.watched and result.driven then
     warnings.merge(result.watched, { result.driven.remark })
   end
-  add_warnings(result)
-  if result.violation and result.violation.name == "invariant" then
-    describe_invariant(result.violation, result.watched)
+end
+
+--- Adds the warnings to the result of a run, and counts them.
+---@param run EndedRun
+---@return Findings
+function watched.examine(run)
+  local result, most = run.result, watched.most(run.read, run.is_strict)
+  if run.cluster then
+    add_notes(result, run.cluster)
+  end
+  if result.watched then
+    add_warnings(result)
+    if result.violation and result.violation.name == "invariant" then
+      describe_invariant(result.violation, result.watched)
+    end
   end
   local list = result.warning_details or {}
   local text = warnings.excess(list, most)
-  if text and not (result.violation or result.not_applicable) then
-    result.violation = { name = "warning", text = text, time = result.now }
-    if most == 0 then
-      result.violation.key = list[1].key
-    end
-    result.ok, result.unknown = false, nil
+  if text then
+    return { name = "warning", text = text,
+      key = most == 0 and list[1].key or nil }
+  elseif most and (result.unchecked or result.calls and not result.watched) then
+    return { name = "unmeasured", text = "an expectation could not be measured:"
+      .. " warnings: " .. (result.unchecked or "only machines in Lua have them")
+    }
+  end
+  local gap = result.evidence and result.evidence.warnings[1] -- of a service
+  if gap and run.is_strict and result.ok then
+    return { name = "warning", text = gap }
   end
 end
 

@@ -9,16 +9,17 @@
 -- of such a run names the fault rather than the engine. The run passes only if
 -- it is known that nothing was lost, and only the simulator sees every commit.
 
+local tables = require "raft.support.tables"
+
 local amnesia = {}
 
---- Completes a verdict.
----@param result SimResult
----@param handle Backend
----@return SimResult result
-function amnesia.judge(result, handle)
+---@param run EndedRun
+---@return Findings
+function amnesia.examine(run)
+  local result, handle = run.result, run.handle
   local lacks_quorum, returned = handle:amnesia()
   if not (lacks_quorum or returned) or result.not_applicable then
-    return result
+    return nil
   end
   local cause = "half or more of the members have lost data"
   if not lacks_quorum then
@@ -28,14 +29,14 @@ function amnesia.judge(result, handle)
   cause = cause .. ", which Raft cannot tolerate"
   local violation = result.violation
   if violation and not violation.is_misuse then
-    violation.text = ("%s. Then %s failed: %s"):format(cause, violation.name,
-      violation.text)
     -- Two names, so that shrinking does not turn one case into the other.
-    violation.name = lacks_quorum and "lost_majority" or "amnesia"
+    return tables.copy(violation, {
+      name = lacks_quorum and "lost_majority" or "amnesia",
+      text = ("%s. Then %s failed: %s"):format(cause, violation.name,
+        violation.text) })
   elseif not violation and (lacks_quorum or handle.kind ~= "simulator") then
-    result.ok, result.unknown = false, cause .. "; no check has failed"
+    return { name = "lost_data", text = cause .. "; no check has failed" }
   end
-  return result
 end
 
 return amnesia

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- overload.lua - takes the verdict from a run that a slow host may have failed.
+-- overload.lua - excuses a run that a slow host may have failed.
 --
 -- Only a plain program in real time has result.lag_us. Lag can explain timeouts
 -- and missing convergence, but never a violation of safety.
 
-local verdict = require "raft.scenario.verdict"
+local history = require "raft.scenario.verdict.history"
+local traits = require "raft.workload.traits"
 
 local overload = {}
 
@@ -22,8 +23,7 @@ local function has_ended_early(result, cluster)
     or violation.name == "liveness"
 end
 
-local function is_liveness(result, is_cut_short)
-  local name, detail = result.violation.name, result.detail
+local function is_liveness(name, detail, is_cut_short)
   if name ~= "workload" or type(detail) ~= "table" then
     return name == "expectation"
   end
@@ -31,26 +31,30 @@ local function is_liveness(result, is_cut_short)
     or is_cut_short and detail.identity == "availability"
 end
 
---- Makes a result inconclusive if lag can explain why it did not pass.
----@param result SimResult
----@param cluster Cluster
----@param read table the options of the scenario
-function overload.excuse(result, cluster, read)
+--- Excuses a run if lag can explain why it did not pass.
+---@param run EndedRun
+---@return Findings
+function overload.examine(run)
+  local result, cluster = run.result, assert(run.cluster)
   if (result.lag_us or 0) <= LAG_US or result.ok or result.not_applicable then
-    return
+    return nil
   end
-  local symptom = result.violation and result.violation.text or result.unknown
-  if result.violation and has_ended_early(result, cluster) then
-    result.violation = nil
-    verdict.of_beginning(cluster, read, result)
+  local wrong = result.violation ---@type Finding?
+  local symptom = wrong and wrong.text or result.unknown
+  if wrong and has_ended_early(result, cluster) then
+    local workload = run.read.workload
+    cluster.recorded.is_cut_short = true
+    wrong = history.check(run, traits.of(workload).judges_result and workload)
   end
-  if not result.violation or is_liveness(result, cluster.recorded.is_cut_short)
-  then
-    result.violation = nil
-    result.unknown = ("the host is overloaded, or messages multiply: the"
-      .. " network was %.1f s behind the clock (limit: %g s), so this proves"
-      .. " nothing: %s"):format(result.lag_us / 1e6, LAG_US / 1e6, symptom)
+  if wrong and wrong.name ~= "undecided"
+     and not is_liveness(wrong.name, result.detail,
+       cluster.recorded.is_cut_short) then
+    return wrong
   end
+  return { name = "overload", text = ("the host is overloaded, or messages"
+    .. " multiply: the network was %.1f s behind the clock (limit: %g s), so"
+    .. " this proves nothing: %s"):format(result.lag_us / 1e6, LAG_US / 1e6,
+    symptom) }
 end
 
 return overload

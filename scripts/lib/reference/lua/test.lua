@@ -76,9 +76,7 @@ Fewer than half of the members may lose data, and a
 So cluster:wipe, cluster:set_back and cluster:rot refuse at that limit, and
 after a change of the members. They also refuse until every other member would
 notice the loss, which it does once the two have connected. The message names
-the reason. Without `defaults = "1.9"`, the simulator
-seldom accepts
-[a follower](docs/reference/older-releases.md#earlier-defaults).]]),
+the reason.]]),
   of_cluster("faults", "lose_names"),
   of_cluster("devices", "wipe set_back rot undo_set_back"),
   rows "End the faults",
