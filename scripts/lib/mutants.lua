@@ -91,12 +91,12 @@ local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "transfers", "contested_five", "clock_31", "tight",
                 "priorities", "bulk", "rots", "set_backs", "upgrades",
-                "extremes", "balancer", "sessions" }
+                "extremes", "balancer", "sessions", "birth" }
 
 -- Maps each hard-to-find bug to the profile that finds it soonest.
 local HINTS = {
   commands_during_upgrade = "upgrades", conversions_not_compared = "upgrades",
-  first_version_unheard = "upgrades", migration_skipped = "upgrades",
+  first_version_unheard = "birth", migration_skipped = "upgrades",
   old_code_after_failure = "upgrades", refused_not_restored = "upgrades",
   replay_with_newest_code = "upgrades", snapshot_with_newest_code = "upgrades",
   switch_at_later_index = "upgrades", version_not_in_snapshot = "upgrades",
@@ -124,7 +124,7 @@ local HINTS = {
   wiped_accepted = "everything",
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
   snapshot_drops_joint = "members", stale_ack = "contested",
-  format_2_too_early = "swarm", skip_message_checksum = "swarm",
+  format_2_too_early = "birth", skip_message_checksum = "swarm",
 }
 
 -- Maps a bug to a seed that has found it before; the search with the bug's
@@ -132,9 +132,9 @@ local HINTS = {
 -- code change alters the simulated runs, they are no better than other seeds.
 local FIRST_SEEDS = {
   block_out_of_order = 162, lease_of_old_round = 165,
-  believe_page_cache = 626, learner_refuses = 900, lease_forgotten = 202,
+  believe_page_cache = 830, learner_refuses = 900, lease_forgotten = 435,
   lease_ignores_drift = 82, position_without_start = 207, read_old_round = 438,
-  refused_in_doubt = 634, stable_by_index = 54, transfer_refused = 434,
+  refused_in_doubt = 634, stable_by_index = 54, transfer_refused = 497,
   snapshot_drops_joint = 185, stale_ack = 12, stale_vote = 35,
   lease_before_noop = 33,
   position_of_earlier_start = 17, awaited_cuts_log = 127,

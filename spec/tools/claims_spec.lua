@@ -2,7 +2,6 @@
 --
 -- Compares statements of the manual with the product, and with the tree.
 
-local defaults = require "raft.support.defaults"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local whole_file = require "spec.support.whole_file"
@@ -44,17 +43,6 @@ describe("the manual says #once", function()
   it("that a learner without TLS forwards", function()
     says("reference/balancers.md", "Without TLS, spares and learners forward")
     write_through(true)
-  end)
-
-  it("what earlier defaults lack", function()
-    for _, row in ipairs(defaults.ROWS) do
-      if row.rule == "settings" then
-        says("reference/older-releases.md", ('`defaults = "%s"`'):format(
-          row.since))
-      elseif row.rule and row.since ~= defaults.VERSIONS[1] then
-        says("reference/older-releases.md", row.text)
-      end
-    end
   end)
 
   it("how to fix each error for which errors.md promises a fix", function()

@@ -37,16 +37,6 @@ describe("the command's help #once", function ()
       words=(lab ch); eval "$(cat)"; true']], 1, true)
   end)
 
-  it("lists the flags for older releases last", function ()
-    for name, flag in pairs { sim = "settings", lint = "search%-calls",
-      maelstrom = "revision" } do
-      assert.matches("\nOptions:\n.*%-%-help.*\nFor older releases:\n +%-%-"
-        .. flag .. " N .*\n\nExit codes", run("%s " .. name .. " --help"))
-      assert.matches("\n## For older releases\n[^#]*`%-%-" .. flag .. " N`",
-        run("cat docs/reference/commands/" .. name .. ".md"))
-    end
-  end)
-
   it("of scripts/reference is its usage", function ()
     assert.matches("\n  scripts/reference  +all pages\n",
       run "scripts/reference --help")

@@ -45,6 +45,7 @@ describe("the rock #once", function ()
       run("chmod +x %s/cc", dir)
       -- To keep the spec quick, the copy of the checkout gets only a few files.
       local files = { "bindings/module.c", "core/base/slice.c",
+        "core/base/release.h",
         "lua/raft/init.lua", "lua/raft/compat/moved.lua", "spec/bugs/clients",
         "scripts/rock", "scripts/lib", "scripts/luaraft",
         "scripts/luarocks-offline.lua", "luaraft-scm-1.rockspec", "LICENSE",

@@ -152,8 +152,8 @@ describe("a slice of the search #once", function ()
 
   it("prints a command that repeats a failed seed", function ()
     local failure = slice_of("scenarios",
-      "spec/fixture/tells_options.lua").failures[1]
-    has(failure.text, "real_clients 1, wide_faults 1")
+      "spec/fixture/tells_seed.lua").failures[1]
+    has(failure.text, "the seed is 7")
     local code, text = Cluster.sh(failure.again .. " --no-shrink")
     assert.equal(1, code)
     has(text, "seed 7: " .. failure.text)
@@ -163,9 +163,8 @@ describe("a slice of the search #once", function ()
     local result, log = slice_of("profiles", "healed:quiet")
     assert.same({ "passed", 1 }, { result.verdict, result.passed })
     local sim = require "raft.sim"
-    local run = sim.run(sim.mix(sim.profiles.quiet, { seed = 7, heal = "some",
-      real_clients = 1, wide_faults = 1,
-      settings = require("raft.sim.settings").NEWEST }))
+    local run = sim.run(sim.mix(sim.profiles.quiet,
+      { seed = 7, heal = "some" }))
     assert.equal(1, run.partial_heals)
     has(select(2, Cluster.sh(log:match "begin ([^\n]+)" .. " --json")),
       run.trace_hash)
@@ -270,15 +269,6 @@ describe("scripts/seeds --time #once", function ()
     local _, text = seeds "--time 1s --profile quiet --from 9 --shard 2/2"
     assert.matches(" profiles, seed 1000009: %d+ passed, 0 failed", text)
     has(text, "findings: 0")
-  end)
-
-  it("runs most seeds with the newest settings", function ()
-    local sweep = "lua5.4 scripts/lib/search/sweep.lua 0 %d lua '' %s"
-    local flag = "--settings " .. require("raft.sim.settings").NEWEST
-    for _, subject in ipairs { "quiet", "healed:quiet" } do
-      has(select(2, Cluster.sh(sweep:format(7, subject))), flag .. " --seed 7")
-    end
-    has(select(2, Cluster.sh(sweep:format(8, "quiet"))), "quiet --seed 8")
   end)
 
   it("refuses options that it cannot follow", function ()
