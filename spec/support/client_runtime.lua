@@ -10,6 +10,8 @@ local assert = require "luassert"
 local core = require "raft.core"
 local probe = require "raft.probe"
 
+local STATUS = { cluster = ("a"):rep(16) }
+
 local function encode(value)
   return select(2, assert(core.encode(value)))
 end
@@ -22,10 +24,24 @@ end
 local Runtime = { encode = encode, decode = decode }
 Runtime.__index = Runtime
 
+-- 'options' are those of probe.client. A client asks each member for its status
+-- (core/client/learned.h), and the runtime answers for them all that they are
+-- of one cluster. With the option 'shows_status', the spec has to answer. So
+-- it has for the endpoint to which it sets the runtime's field 'silent'.
 function Runtime.new(options)
+  local shows_status = options.shows_status
+  options.shows_status = nil
   options.addresses = options.addresses or { "a:1", "b:1", "c:1" }
-  return setmetatable({ client = assert(probe.client(options)), said = {} },
-    Runtime)
+  return setmetatable({ client = assert(probe.client(options)),
+    shows_status = shows_status }, Runtime)
+end
+
+local function decode_params(request)
+  if request.command then
+    return { decode(request.command), request.session, request.sequence,
+      request.first }
+  end
+  return decode(request.params)
 end
 
 -- Returns the client's network operations since the last call. Each is a list
@@ -33,21 +49,22 @@ end
 -- "connect") or the request (for "send").
 function Runtime:did()
   local list = {}
-  for i, row in ipairs(self.client:done_with()) do
-    local what, endpoint, bytes = row[1], row[2], row[3]
-    if what == "send" then
-      local request = bytes
-      if request.command then
-        request.params = { decode(request.command), request.session,
-          request.sequence, request.first }
-      else
-        request.params = decode(request.params)
+  repeat
+    local has_answered = false
+    for _, row in ipairs(self.client:done_with()) do
+      local request = row[1] == "send" and row[3]
+      if request then
+        request.params = decode_params(request)
       end
-      list[i] = { what, endpoint, request }
-    else
-      list[i] = { what, endpoint, bytes }
+      if request and request.method == "status" and request.id == 0
+        and not self.shows_status and row[2] ~= self.silent then
+        self:answer(row[2], 0, STATUS)
+        has_answered = true
+      else
+        list[#list + 1] = row
+      end
     end
-  end
+  until not has_answered
   return list
 end
 

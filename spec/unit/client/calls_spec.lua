@@ -67,6 +67,7 @@ describe("client: calls", function ()
     local _, request = runtime:did_one "send"
     runtime.client:cancel(call)
     assert.equal("cancelled", runtime:completed_one().code)
+    assert.equal("cancel", select(2, runtime:did_one "send").method)
     runtime.client:cancel(call)
     runtime:answer(endpoint, request.id, "late")
     assert.same({}, runtime:completed())
@@ -171,16 +172,17 @@ describe("client: calls", function ()
     local _, request = runtime:did_one "send"
     runtime.client:message(endpoint, "\193")
     local did = runtime:did()
-    assert.equal("disconnect", did[1][1])
-    assert.equal("connect", did[2][1])
-    runtime.client:connected(did[2][2])
+    assert.same({ "cancel", "disconnect", "connect" },
+      { did[1][3].method, did[2][1], did[3][1] })
+    local other = did[3][2]
+    runtime.client:connected(other)
     local _, again = runtime:did_one "send"
     assert.same(request.params, again.params)
     for _, bytes in ipairs { encode { 1, 999999, core.null, 1 },
       encode { 2, "news", {} } } do
-      runtime.client:message(did[2][2], bytes)
+      runtime.client:message(other, bytes)
     end
-    runtime:answer(did[2][2], again.id, "done")
+    runtime:answer(other, again.id, "done")
     assert.equal("done", runtime:completed_one().result)
   end)
 

@@ -33,9 +33,9 @@ describe("client: a leader out of reach", function()
   end
 
   -- The follower has redirected a command, and the leader's dial is pending.
-  local function redirect(hosts_change)
+  local function redirect(no_forward)
     runtime = Runtime.new { addresses = { "a:1" }, no_session = true,
-      hosts_change = hosts_change }
+      shows_status = true, no_forward = no_forward }
     propose()
     runtime.client:connected(FOLLOWER)
     did()
@@ -46,7 +46,7 @@ describe("client: a leader out of reach", function()
 
   -- The follower has got that command again.
   local function forward()
-    redirect(true)
+    redirect()
     assert.equal("", after(99e3))
     assert.equal("check_read 0", after(1e3))
     runtime:answer(FOLLOWER, last.id, true)
@@ -60,7 +60,7 @@ describe("client: a leader out of reach", function()
   end
 
   it("costs nothing if it is in reach after all", function()
-    redirect(true)
+    redirect()
     accept_at_leader()
     assert.equal("propose 1", did())
     runtime:answer(LEADER, last.id, "done")
@@ -68,19 +68,19 @@ describe("client: a leader out of reach", function()
     assert.equal("propose 1", propose())
   end)
 
-  it("changes nothing for a client with fixed hosts", function()
-    redirect(false)
+  it("changes nothing for a client with no_forward", function()
+    redirect(true)
     assert.equal("", after(900e3))
   end)
 
   it("gets no forwarded command unless it lives", function()
-    redirect(true)
+    redirect()
     assert.equal("check_read 0", after(100e3))
     runtime:refuse(FOLLOWER, last.id, "not_leader")
     assert.equal("", after(800e3))
   end)
 
-  it("is awaited as before if the follower is too old", function()
+  it("is awaited as before if the follower does not forward", function()
     forward()
     runtime:refuse(FOLLOWER, last.id, "not_leader", REDIRECT)
     assert.equal("", after(800e3))
@@ -109,7 +109,7 @@ describe("client: a leader out of reach", function()
   end)
 
   it("makes the client leave a follower that fails the check", function()
-    redirect(true)
+    redirect()
     assert.equal("check_read 0", after(100e3))
     runtime:refuse(FOLLOWER, last.id, "not_leader", REDIRECT)
     assert.equal("disconnect 1, propose 0", after(900e3))
@@ -118,7 +118,7 @@ describe("client: a leader out of reach", function()
   end)
 
   it("lets the client check a follower before it leaves it", function()
-    redirect(true)
+    redirect()
     assert.equal("check_read 0", after(100e3))
     runtime.client:disconnected(FOLLOWER)
     runtime.client:disconnected(LEADER)
@@ -137,7 +137,7 @@ describe("client: a leader out of reach", function()
   end)
 
   it("makes the client leave a follower that ignores the check", function()
-    redirect(true)
+    redirect()
     local checked_at, stays = nil, {}
     for ms = 10, 9000, 10 do
       runtime.client:advance(10e3)
@@ -185,7 +185,7 @@ end)
 
 describe("client: a member without a leader", function()
   it("loses its connection after half a second, yet counts", function()
-    local runtime = Runtime.new { addresses = { "a:1" }, hosts_change = true,
+    local runtime = Runtime.new { addresses = { "a:1" }, shows_status = true,
       no_session = true }
     runtime.client:propose(Runtime.encode "x", 2e6)
     runtime.client:connected((runtime:did_one "connect"))
@@ -204,7 +204,7 @@ describe("client: a member without a leader", function()
   end)
 
   it("gets no retries then, so that a busy connection ends too", function()
-    local runtime = Runtime.new { addresses = { "a:1" }, hosts_change = true,
+    local runtime = Runtime.new { addresses = { "a:1" }, shows_status = true,
       no_session = true }
     for _ = 1, 2 do
       runtime.client:propose(Runtime.encode "x", 60e6)

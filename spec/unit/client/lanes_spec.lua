@@ -78,7 +78,7 @@ describe("client: lanes", function()
 end)
 
 describe("client: cancelled queries that wait", function()
-  -- Cancels two, and sends a command. Returns their ids, and that request.
+  -- Cancels two, and sends a command. Returns that request.
   local function cancel_two(runtime)
     local calls, sent = { wait(runtime), wait(runtime) }, runtime:did()
     runtime.client:cancel(calls[1])
@@ -88,7 +88,7 @@ describe("client: cancelled queries that wait", function()
     local _, notice = runtime:did_one "send"
     assert.same({ "cancel", ids }, { notice.method, notice.params })
     runtime.client:propose(encode "x")
-    return ids, (select(2, runtime:did_one "send"))
+    return (select(2, runtime:did_one "send"))
   end
 
   it("are told once, 256 at a time", function()
@@ -127,15 +127,16 @@ describe("client: cancelled queries that wait", function()
     assert.same({ 2, second, first }, { #sent, sent[1][2], sent[2][2] })
   end)
 
-  it("are not told if no member has them, or they do not wait", function()
+  it("are not told if no member has them", function()
     local runtime, endpoint = Runtime.ready()
     local refused = wait(runtime)
     local plain = runtime.client:query(encode "q", "linear", 1e6)
-    runtime:refuse(endpoint, runtime:did()[1][3].id, "overloaded")
+    local sent = runtime:did()
+    runtime:refuse(endpoint, sent[1][3].id, "overloaded")
     runtime.client:cancel(refused)
     runtime.client:cancel(plain)
     runtime.client:advance(0)
-    assert.same({}, runtime:did())
+    assert.same({ sent[2][3].id }, select(2, runtime:did_one "send").params)
   end)
 
   it("are not told over a connection that has ended", function()
@@ -148,32 +149,9 @@ describe("client: cancelled queries that wait", function()
     assert.same({}, runtime:did())
   end)
 
-  it("do not cost a connection with a request that cannot be repeated",
-    function()
+  it("do not cost their connection at a member that is overloaded", function()
     local runtime, endpoint = Runtime.ready()
-    local _, request = cancel_two(runtime)
-    runtime.client:ask(endpoint, "transfer", encode {})
-    runtime:did_one "send"
-    runtime:refuse(endpoint, request.id, "overloaded")
-    assert.same({}, runtime:did())
-  end)
-
-  it("cost their connection if an older member keeps them", function()
-    local runtime, endpoint = Runtime.ready()
-    local _, request = cancel_two(runtime)
-    runtime:refuse(endpoint, request.id, "overloaded")
-    assert.equal(endpoint, (runtime:did_one "disconnect"))
-    runtime.client:advance(1e5)
-    assert.equal(endpoint, (runtime:did_one "connect"))
-  end)
-
-  it("are forgotten once the member has answered them", function()
-    local runtime, endpoint = Runtime.ready()
-    local ids, request = cancel_two(runtime)
-    runtime:refuse(endpoint, ids[1], "cancelled")
-    runtime:refuse(endpoint, ids[2], "cancelled")
-    runtime:refuse(endpoint, ids[2], "cancelled") -- as for any late answer
-    runtime:refuse(endpoint, request.id, "overloaded")
+    runtime:refuse(endpoint, cancel_two(runtime).id, "overloaded")
     assert.same({}, runtime:did())
   end)
 end)
@@ -201,7 +179,7 @@ describe("client: a command that is given up", function()
   end
 
   it("is told to the member, and its outcome stays unknown", function()
-    local runtime, endpoint = Runtime.ready { cancels = true }
+    local runtime, endpoint = Runtime.ready()
     runtime.client:propose(encode "late", 1e6)
     local cancelled = runtime.client:propose(encode "cancelled")
     local sent = runtime:did()
@@ -222,7 +200,7 @@ describe("client: a command that is given up", function()
   end
 
   local function cancel_one()
-    local runtime = Runtime.ready { cancels = true }
+    local runtime = Runtime.ready()
     local call = runtime.client:propose(encode "cancelled")
     runtime:did()
     runtime.client:cancel(call)
@@ -242,7 +220,7 @@ describe("client: a command that is given up", function()
   end)
 
   it("is told before the client leaves a silent member", function()
-    local runtime = Runtime.ready { cancels = true }
+    local runtime = Runtime.ready()
     runtime.client:propose(encode "late", 1e6)
     runtime:did()
     runtime.client:advance(1e6)
@@ -266,7 +244,7 @@ describe("client: a command that is given up", function()
   end)
 
   it("is not told if it is urgent", function()
-    local runtime, endpoint = Runtime.ready { cancels = true }
+    local runtime, endpoint = Runtime.ready()
     runtime.client:propose(encode "release", 1e6, "urgent")
     runtime:did_one "send"
     runtime:keep_alive(endpoint, 1e6)

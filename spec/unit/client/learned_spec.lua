@@ -11,7 +11,7 @@ local OURS, OTHER = ("a"):rep(16), ("b"):rep(16)
 -- cluster, members, refusal } by address. Any other address is silent. Given a
 -- kind of read, the function sends a query, for which followers are too stale.
 local function client_of(hosts, options)
-  options.hosts_change, options.no_session = true, true
+  options.shows_status, options.no_session = true, true
   options.starts_at_first = true
   local runtime, addresses = Runtime.new(options), {}
 
@@ -85,20 +85,22 @@ local function aged(count)
   return propose, hosts
 end
 
-describe("client: a large command on a new connection", function()
+describe("client: a command on a new connection", function()
   local runtime
 
   before_each(function()
-    runtime = Runtime.new { addresses = { "a:1" }, hosts_change = true,
+    runtime = Runtime.new { addresses = { "a:1" }, shows_status = true,
       no_session = true }
     runtime.client:propose(Runtime.encode(("x"):rep(2000)), 5e6)
   end)
 
-  -- Returns the endpoint, and the first request.
+  -- Returns the endpoint, and the command if it follows the status request.
   local function accept()
     local endpoint = runtime:did_one "connect"
     runtime.client:connected(endpoint)
-    return endpoint, runtime:did()[1][3]
+    local did = runtime:did()
+    assert.equal("status", did[1][3].method)
+    return endpoint, did[2] and did[2][3]
   end
 
   local function outcome(endpoint, refused_id)
@@ -108,7 +110,7 @@ describe("client: a large command on a new connection", function()
     return runtime:completed_one().code
   end
 
-  it("is refused by a full member that reads only one request", function()
+  it("is refused by a full member that reads it, and hangs up", function()
     local endpoint, request = accept()
     assert.equal("overloaded", outcome(endpoint, request.id))
   end)
@@ -182,9 +184,11 @@ describe("client: learned addresses", function()
   end)
 
   it("report a leader that takes no more connections", function()
+    local function refusal(method)
+      return method ~= "status" and "overloaded"
+    end
     local propose = client_of({ ["a:1"] = { leader = "x:1" },
-      ["x:1"] = { refusal = function() return "overloaded" end } },
-      { addresses = { "a:1" } })
+      ["x:1"] = { refusal = refusal } }, { addresses = { "a:1" } })
     assert.equal("overloaded", (propose()))
   end)
 
@@ -234,7 +238,7 @@ describe("client: learned addresses", function()
   it("let an own client's status of a stopped member time out", function()
     for is_connected, code in pairs { [true] = "timeout",
         [false] = "unreachable" } do
-      local runtime = Runtime.new { hosts_change = true, is_own = true }
+      local runtime = Runtime.new { shows_status = true, is_own = true }
       runtime.client:ask(1, "status", Runtime.encode {})
       if is_connected then
         runtime.client:connected((runtime:did_one "connect"))

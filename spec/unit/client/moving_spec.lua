@@ -12,7 +12,7 @@ local function sent(runtime)
     for _, row in ipairs(runtime:did()) do
       if row[1] == "connect" then
         runtime.client:connected(row[2])
-      elseif row[1] == "send" then
+      elseif row[1] == "send" and row[3].method ~= "cancel" then
         return row[2], row[3]
       end
     end

@@ -7,7 +7,6 @@ local core = require "raft.core"
 local Runtime = require "spec.support.client_runtime"
 
 local encode = Runtime.encode
-local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 -- Runs for 'ms' milliseconds, in which members accept connections but never
 -- answer. Returns the times, in ms, at which the client sends a request.
@@ -18,7 +17,7 @@ local function attempts(runtime, ms)
     for _, row in ipairs(runtime:did()) do
       if row[1] == "connect" then
         runtime.client:connected(row[2])
-      elseif row[1] == "send" then
+      elseif row[1] == "send" and row[3].method ~= "cancel" then
         times[#times + 1] = time
       end
     end
@@ -72,7 +71,9 @@ describe("client: timeouts", function()
     runtime.client:advance(3.9e5)
     assert.same({}, runtime:did())
     runtime.client:advance(0.2e5)
-    assert.same({ "disconnect", endpoint }, { unpack(runtime:did()[1], 1, 2) })
+    local did = runtime:did()
+    assert.same({ "cancel", "disconnect", endpoint },
+      { did[1][3].method, did[2][1], did[2][2] })
   end)
 
   it("skips a silent member while the others elect a leader", function()
@@ -87,7 +88,7 @@ describe("client: timeouts", function()
           again = again or ms
         elseif row[1] == "connect" then
           runtime.client:connected(row[2])
-        elseif row[1] == "send" then
+        elseif row[1] == "send" and row[2] ~= silent then
           runtime:refuse(row[2], row[3].id, "not_leader")
         end
       end
@@ -126,29 +127,29 @@ describe("client: timeouts", function()
       runtime, silent = Runtime.ready()
       runtime.client:propose(encode "x", 60e6)
       runtime:did_one "send"
-      to_silent = {}
+      runtime.silent, to_silent = silent, {}
       redirect(silent, 700)
     end)
 
     it("finds the successor while the old leader is cut off", function()
       assert.equal("propose", redirect((silent + 1) % 3, 50))
-      assert.same({ "disconnect", "connect" }, to_silent)
+      assert.same({ "cancel", "disconnect", "connect" }, to_silent)
     end)
 
     it("finds the successor while the old leader is stopped", function()
       runtime.client:connected(silent)
       redirect(silent, 100)
       assert.equal("propose", redirect((silent + 1) % 3, 50))
-      assert.same({ "disconnect", "connect", "status" }, to_silent)
+      assert.same({ "cancel", "disconnect", "connect", "status" }, to_silent)
     end)
 
     it("returns to the leader as soon as it responds", function()
       runtime.client:connected(silent)
       runtime:answer(silent, 0, "running")
       redirect(silent, 50)
-      assert.equal("propose", to_silent[4])
+      assert.equal("propose", to_silent[5])
       redirect(silent, 800) -- the slow connect does not extend the timeout
-      assert.equal("disconnect", to_silent[5])
+      assert.equal("disconnect", to_silent[7])
     end)
   end)
 
@@ -199,7 +200,8 @@ describe("client: timeouts", function()
     end
 
     before_each(function()
-      runtime, due, time = Runtime.new { addresses = { "a:1" } }, {}, 0
+      runtime = Runtime.new { addresses = { "a:1" }, shows_status = true }
+      due, time = {}, 0
     end)
 
     it("gets answers while new calls keep coming", function()
@@ -218,7 +220,7 @@ describe("client: timeouts", function()
     end)
   end)
 
-  it("waits longer after each silence, for members without keep-alives",
+  it("waits longer after each silence, for a member that is stalled",
     function()
       local runtime = Runtime.ready { addresses = { "a:1" } }
       runtime.client:propose(encode "x", 60e6)
@@ -271,11 +273,13 @@ describe("client: timeouts", function()
   it("says not_leader when nobody has led until the deadline", function()
     local runtime = Runtime.new { addresses = { "a:1" } }
     runtime.client:query(encode "x", "linear", 1e6)
-    runtime:did_one "connect"
-    runtime.client:connected(0)
     for _ = 1, 1100 do
       for _, row in ipairs(runtime:did()) do
-        runtime:refuse(0, row[3].id, "not_leader", core.map {})
+        if row[1] == "connect" then
+          runtime.client:connected(0)
+        elseif row[1] == "send" then
+          runtime:refuse(0, row[3].id, "not_leader", core.map {})
+        end
       end
       runtime.client:advance(1000)
     end

@@ -11,7 +11,7 @@ describe("client: connecting again", function()
 
   local function start(options)
     runtime = Runtime.new { addresses = options.addresses or { "a:1" },
-      hosts_change = true, no_session = true, deadline_us = 60e6 }
+      shows_status = true, no_session = true, deadline_us = 60e6 }
     client, member, parked, sent = runtime.client, options, {}, {}
     counts = { connect = 0, disconnect = 0, move = 0, send = 0 }
     client:advance(10e6)
@@ -20,7 +20,7 @@ describe("client: connecting again", function()
   local function on_request(endpoint, request)
     local kind = request.method == "query" and (request.params[2] or "linear")
       or request.method
-    if kind == "status" then
+    if kind == "status" or kind == "cancel" then
       return
     end
     sent[#sent + 1] = request.id

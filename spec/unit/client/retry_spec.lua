@@ -7,12 +7,24 @@ local encode = Runtime.encode
 local new = Runtime.new
 local ready = Runtime.ready
 
+-- Returns the endpoints of the client's last operations, by their names.
+local function endpoints(runtime)
+  local found = {}
+  for _, row in ipairs(runtime:did()) do
+    found[row[1]] = row[2]
+  end
+  return found
+end
+
 -- Sends a status request, which the client never retries, and lets 450 ms pass
--- without a response.
+-- without a response. So the client keeps that connection at a parked endpoint.
+-- Returns that endpoint, and the one to which the client connects next.
 local function stay_silent(runtime, endpoint)
   runtime.client:ask(endpoint, "status", encode {})
   runtime:did_one "send"
   runtime.client:advance(4.5e5)
+  local did = endpoints(runtime)
+  return did.move, did.connect
 end
 
 describe("client: retry", function ()
@@ -166,14 +178,13 @@ describe("client: retry", function ()
       local runtime, endpoint = ready()
       runtime.client:propose(encode "x")
       local _, request = runtime:did_one "send"
-      stay_silent(runtime, endpoint)
-      local other = runtime:did_one "connect"
+      local parked, other = stay_silent(runtime, endpoint)
       assert.not_equal(endpoint, other)
       runtime.client:connected(other)
       local _, again = runtime:did_one "send"
       assert.same(request.params, again.params)
       -- A late success response to the first attempt still completes the call.
-      runtime:answer(endpoint, request.id, "late")
+      runtime:answer(parked, request.id, "late")
       assert.equal("late", runtime:completed_one().result)
       runtime:answer(other, again.id, "late")
       assert.same({}, runtime:completed())
@@ -196,25 +207,25 @@ describe("client: retry", function ()
       runtime.client:propose(encode "once")
       local endpoint = runtime:did_one "connect"
       runtime.client:connected(endpoint)
-      runtime:did_one "send"
+      local _, once = runtime:did_one "send"
       runtime.client:query(encode "q", "linear")
       runtime:did_one "send"
       runtime.client:advance(1.1e6)
-      for _, row in ipairs(runtime:did()) do
-        assert.not_equal("disconnect", row[1])
-      end
+      local did = endpoints(runtime)
+      assert.not_equal(did.move, did.disconnect)
+      runtime:answer(did.move, once.id, "late")
+      assert.equal("late", runtime:completed_one().result)
     end)
 
   it("ignores a late refusal of an earlier try", function ()
     local runtime, endpoint = ready()
     runtime.client:propose(encode "x")
     local _, request = runtime:did_one "send"
-    stay_silent(runtime, endpoint)
-    local other = runtime:did_one "connect"
+    local parked, other = stay_silent(runtime, endpoint)
     runtime.client:connected(other)
     runtime:did_one "send"
-    runtime:refuse(endpoint, request.id, "not_leader", core.map {})
-    runtime:refuse(endpoint, request.id, "overloaded")
+    runtime:refuse(parked, request.id, "not_leader", core.map {})
+    runtime:refuse(parked, request.id, "overloaded")
     runtime.client:advance(3e5)
     assert.same({}, runtime:did())
     assert.same({}, runtime:completed())
@@ -258,7 +269,7 @@ describe("client: retry", function ()
     runtime.client:connected(endpoint)
     runtime:did_one "send"
     runtime.client:advance(4.9e6)
-    assert.same({}, runtime:did())
+    assert.is_nil(endpoints(runtime).send)
     assert.same({}, runtime:completed())
     runtime.client:advance(0.2e6)
     assert.equal("timeout", runtime:completed_one().code)
