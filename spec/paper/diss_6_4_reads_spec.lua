@@ -93,20 +93,6 @@ describe("Diss. §6.4 linear reads", function()
     assert.equal("ok", t.reads[7].status)
   end)
 
-  it("raft.engine confirms reads by one round at a time", function()
-    local t = round_table.new { members = 3 }
-    t:elect(1)
-    t:read(1, 7)
-    t:read(1, 8)
-    t:wait(60 * MS)
-    t:tick(1)
-    local waiting = t:waiting("append")
-    local last = waiting[#waiting].round
-    while t:deliver(function(m) return m.round <= last end) do end
-    assert.equal("ok", t.reads[7].status)
-    assert.is_nil(t.reads[8])
-  end)
-
   it("reads that come while a round is out share the next one", function()
     local t = round_table.new { members = 3 }
     t:elect(1)

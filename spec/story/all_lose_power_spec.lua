@@ -27,9 +27,9 @@ describe("story: all lose power at once #recorded", function()
       1003.233 ms 1 t1 wal.recovered last=1 term=1 cut=0 segments=1
       1003.970 ms 3 t1 wal.recovered last=1 term=1 cut=0 segments=1
       1004.365 ms 2 t1 wal.recovered last=1 term=1 cut=0 segments=1
-      1353.225 ms 1 t2 wal.recovered last=13 term=2 cut=0 segments=2
-      1355.094 ms 2 t2 wal.recovered last=13 term=2 cut=0 segments=2
-      1355.762 ms 3 t2 wal.recovered last=13 term=2 cut=0 segments=2
+      1355.830 ms 1 t2 wal.recovered last=15 term=2 cut=0 segments=2
+      1357.855 ms 2 t2 wal.recovered last=15 term=2 cut=0 segments=2
+      1358.692 ms 3 t2 wal.recovered last=15 term=2 cut=0 segments=2
     ]])
   end)
 end)

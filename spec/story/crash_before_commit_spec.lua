@@ -32,7 +32,7 @@ describe("story: the leader crashes before it can commit #recorded", function()
         cluster:status(id).result_hash)
     end
     story.told(cluster, "^raft%.truncate", [[
-      2978.555 ms 1 t3 truncate from=5 last=5
+      2980.152 ms 1 t3 truncate from=7 last=7
     ]])
   end)
 end)

@@ -33,21 +33,21 @@ describe("story: the leader is cut off #recorded", function()
       + reason="found the leader of this term"
       1326.491 ms 1 t2 role from=follower to=follower leader=2
       + reason="found the leader of this term"
-      1701.987 ms 1 t2 role from=follower to=pre_candidate leader=none
+      1622.955 ms 3 t2 role from=follower to=pre_candidate leader=none
       + reason="no message from a leader in time"
-      1706.476 ms 1 t3 role from=pre_candidate to=candidate
+      1627.329 ms 3 t3 role from=pre_candidate to=candidate
       + leader=none reason="a majority granted pre-votes"
-      1710.040 ms 3 t3 role from=follower to=follower leader=none
+      1632.080 ms 1 t3 role from=follower to=follower leader=none
       + reason="received a higher term"
-      1713.080 ms 1 t3 role from=candidate to=leader leader=1
+      1633.683 ms 3 t3 role from=candidate to=leader leader=3
       + reason="a majority voted"
-      1715.889 ms 3 t3 role from=follower to=follower leader=1
+      1636.223 ms 1 t3 role from=follower to=follower leader=3
       + reason="found the leader of this term"
-      1851.275 ms 2 t2 role from=leader to=follower leader=none
+      1853.894 ms 2 t2 role from=leader to=follower leader=none
       + reason="no majority answered in time"
-      2295.578 ms 2 t2 role from=follower to=pre_candidate leader=none
+      2281.273 ms 2 t2 role from=follower to=pre_candidate leader=none
       + reason="no message from a leader in time"
-      2913.301 ms 2 t3 role from=pre_candidate to=follower leader=1
+      2934.925 ms 2 t3 role from=pre_candidate to=follower leader=3
       + reason="received a higher term"
     ]])
   end)

@@ -47,6 +47,7 @@ describe("story: a first election #recorded", function()
         1375.187 ms 3 t2 append first=2 count=1
         1375.187 ms 3 t2 send kind=append to=1 term=2 a=1 b=1 c=0
         1375.187 ms 3 t2 send kind=append to=2 term=2 a=1 b=1 c=0
+        1375.187 ms 3 t2 append first=3 count=1
       ]])
     end)
 end)
