@@ -49,7 +49,6 @@ describe("an erasure", function ()
   local function begin(limits)
     trio = Trio.new(limits or { retained_entries = 1000 })
     made, old_snapshots = trio.made, {}
-    made:keep_history(trio.follower, true)
     trio:restart(trio.follower)
     assert.is_true(erase(1, trio.follower))
     for _ = 1, 3 do

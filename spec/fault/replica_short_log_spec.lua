@@ -7,7 +7,6 @@
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
-local PROBE, STANDING = 64, 2048
 local LOST = "^the log lacks applied entry %d+, and ends at %d+: replace the"
 
 describe("replica: the end of the log", function ()
@@ -19,7 +18,6 @@ describe("replica: the end of the log", function ()
       batch_bytes = 4096 } }
     assert(made:init())
     for id = 1, 3 do
-      made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE + STANDING)
       made:set_source(id, "one")
       made:start(id)
     end

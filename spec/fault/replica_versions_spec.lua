@@ -8,7 +8,6 @@ local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
 local SECOND = 1e6
-local WITH_MAJORITY = harness.FORMAT_2 + 512
 
 describe("replica: a machine with its own files", function ()
   local trio, made, follower
@@ -46,9 +45,8 @@ describe("replica: version 1 of a machine with ticks", function ()
     assert(made:init())
   end)
 
-  local function start(id, source, features, has_ticks)
+  local function start(id, source, has_ticks)
     made:kill(id)
-    made:set_version(id, 1, 1, features)
     made:set_source(id, source)
     made:set_ticks(id, has_ticks)
     made:start(id)
@@ -59,16 +57,21 @@ describe("replica: version 1 of a machine with ticks", function ()
   end
 
   it("stops a member that has applied commands with another file", function ()
+    for id = 1, 3 do
+      start(id, "", false)
+    end
+    made:run(3 * SECOND)
+    harness.fill(made, harness.leader(made, 3), 1) -- no longer a new cluster
     for id, source in ipairs { "one", "one", "other" } do
-      start(id, source, WITH_MAJORITY, false)
+      start(id, source, false)
     end
     made:run(3 * SECOND)
     harness.fill(made, harness.leader(made, 3), 2)
     made:run(3 * SECOND)
-    assert.same({ 0, 2 }, { version(3), #made:applied(3) })
+    assert.same({ 0, 3 }, { version(3), #made:applied(3) })
     harness.cut_off(made, 3, true)
-    start(1, "one", WITH_MAJORITY, true)
-    start(2, "one", WITH_MAJORITY, true)
+    start(1, "one", true)
+    start(2, "one", true)
     made:run(5 * SECOND)
     assert.equal(1, version(1))
     harness.cut_off(made, 3, false)

@@ -17,6 +17,7 @@
 
 #define CLUSTER_MEMBERS_MAX 8
 #define CLUSTER_REQUESTS_MAX 64 /* pending for one state machine */
+#define CLUSTER_OWN 0x7fffffff  /* the connection of cluster_snapshot */
 
 enum cluster_state { CLUSTER_DOWN, CLUSTER_OPENING, CLUSTER_UP, CLUSTER_STOPPED,
                   CLUSTER_CLOSED, CLUSTER_REFUSED };
@@ -66,11 +67,8 @@ struct cluster_member {
   uint64_t held_version;
   bool disk_held;
   uint32_t command_us;    /* what the machine reports for each command */
-  bool keeps_history;     /* as real members do */
   bool holds_features;    /* starts as with --hold-features */
-  /* Kept across restarts if the spec has given the member the feature
-  ** STANDING. */
-  struct replica_past past;
+  struct replica_past past; /* kept across restarts, like a file */
   bool replaces_state;    /* starts as with --replace-state */
   bool machine_held;
   bool machine_keeps;     /* the machine's state survives a restart */
@@ -95,12 +93,12 @@ struct cluster_member {
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* error code with which commands fail; 0: none */
   char vm[16];
-  char source[16];        /* the text of the machine's file; empty: no file */
+  char source[1024];      /* the text of the machine's file; empty: no file */
   /* The authenticated sender of the next request. Unused if its name is
   ** empty. */
   struct raft_client client;
   /* The version that the member announces. If version.protocol is 0, it
-  ** announces this build's protocol and stored format 1. */
+  ** announces that of this build. */
   struct wire_version version;
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
   size_t request_count;
@@ -129,6 +127,10 @@ struct cluster {
   bool has_tls;    /* the members apply the rules of a cluster with TLS */
   bool has_peers;  /* likewise, of one with the option 'peers' */
   raft_id witness; /* or 0 */
+  /* If one of these is set, the members admit spares, and keep as many voters
+  ** as they began with. */
+  raft_time replace_after_us;
+  raft_time swap_after_us;
   enum replica_abandoned abandoned;
   struct cluster_queue messages;
   struct cluster_queue answers;
@@ -138,6 +140,7 @@ struct cluster {
   bool holds_flushes; /* events follow each other within one loop iteration */
   struct raft_buffer traces; /* lines of text */
   uint64_t refused; /* number of messages and greetings that were refused */
+  int own_error;    /* of the last answer on the connection CLUSTER_OWN */
   int init_status;
   struct raft_detail init_detail;
   /* Text of the failed assertion that stopped the cluster. */
@@ -195,7 +198,9 @@ int cluster_greet (struct cluster *cluster, raft_id id, const uint8_t *data,
 ** replica's error code, or RAFT_ECLOSED if the member is not running. */
 int cluster_request (struct cluster *cluster, raft_id id, uint64_t connection,
                      const struct wire_view *bytes, bool is_admin);
-int cluster_snapshot (struct cluster *cluster, raft_id id);
+/* Asks for a snapshot as an operator does, or with 'is_by_product' as an
+** upgrade does, which removes no files of the log (snapshot/history.c). */
+int cluster_snapshot (struct cluster *cluster, raft_id id, bool is_by_product);
 void cluster_hang_up (struct cluster *cluster, raft_id id, uint64_t connection);
 
 /* Performs one pending request of a member's disk, even if the spec has paused

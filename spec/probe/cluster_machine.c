@@ -13,8 +13,10 @@
 #include "base/panic.h"
 #include "bindings/compat.h"
 #include "bindings/value/field.h"
+#include "replica/checks.h"
 #include "replica/host.h"
 #include "replica/slow.h"
+#include "wire/message.h"
 #include "wire/upgrade.h"
 #include "wire/value.h"
 
@@ -247,14 +249,24 @@ static void perform_image (struct cluster_member *member,
   }
 }
 
-int cluster_snapshot (struct cluster *cluster, raft_id id) {
+int cluster_snapshot (struct cluster *cluster, raft_id id, bool is_by_product) {
+  static const uint8_t request[] = "\x94\x00\x01\xa8snapshot\x90";
+  struct wire_view bytes = { request, sizeof request - 1 };
   struct cluster_member *member = &cluster->members[id];
   struct raft_guard guard;
   volatile int status = RAFT_ECLOSED;
-  if (member->state == CLUSTER_UP) {
-    CLUSTER_CALL (cluster, guard, status = replica_snapshot (member->replica));
-    cluster_settle (cluster);
+  if (member->state != CLUSTER_UP) {
+    return RAFT_ECLOSED;
   }
+  if (is_by_product) {
+    CLUSTER_CALL (cluster, guard, status = replica_snapshot (member->replica));
+  } else {
+    cluster->own_error = RAFT_OK;
+    status = cluster_request (cluster, id, CLUSTER_OWN, &bytes, true);
+    status = status == RAFT_OK ? cluster->own_error : status;
+    cluster_hang_up (cluster, id, CLUSTER_OWN);
+  }
+  cluster_settle (cluster);
   return status;
 }
 
@@ -478,11 +490,6 @@ static int cluster_l_set_command_us (lua_State *L) {
   return 0;
 }
 
-static int cluster_l_keep_history (lua_State *L) {
-  cluster_member_at (L, 2)->keeps_history = true;
-  return 0;
-}
-
 static int cluster_l_report_space (lua_State *L) {
   struct cluster_member *member = cluster_member_at (L, 2);
   uint64_t bytes = (uint64_t)luaL_checknumber (L, 3);
@@ -545,6 +552,9 @@ static int cluster_l_report (lua_State *L) {
   struct wire_upgrade_report report = { 0 };
   struct raft_buffer out;
   struct raft_slice bytes;
+  struct wal_position position;
+  luaL_argcheck (L, from->replica != NULL, 2, "the member is down");
+  position = replica_position (from->replica);
   report.term = (raft_term)luaL_checknumber (L, 4);
   report.subject = (enum wire_upgrade_subject)luaL_checkinteger (L, 5);
   report.hash = (uint64_t)luaL_checknumber (L, 6);
@@ -553,6 +563,8 @@ static int cluster_l_report (lua_State *L) {
     = (const uint8_t *)luaL_checklstring (L, 8, &report.text.size);
   raft_buffer_init (&out, &raft_memory_plain);
   if (wire_upgrade_encode (&out, 0, from->id, to->id, &report) == RAFT_OK
+      && wire_message_add_position (&out, position.start, position.batch)
+           == RAFT_OK
       && raft_slice_copy (&raft_memory_plain, out.data, out.size, &bytes)
            == RAFT_OK) {
     from->net.send (&from->net, to->id, NET_NORMAL, bytes);
@@ -573,7 +585,6 @@ void cluster_machine_add_methods (lua_State *L) {
     { "flush_late", cluster_l_flush_late },
     { "should_cancel", cluster_l_should_cancel },
     { "set_command_us", cluster_l_set_command_us },
-    { "keep_history", cluster_l_keep_history },
     { "report_space", cluster_l_report_space },
     { "skew", cluster_l_skew },
     { "set_image_hash", cluster_l_set_image_hash },

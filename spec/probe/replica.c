@@ -53,7 +53,7 @@ static int push_request (lua_State *L, int status) {
 static int cluster_make (lua_State *L) {
   struct field_table options = field_open (L, 1, "cluster",
     "members voters seed hash_interval traces limits tls witness abandoned "
-    "peers ");
+    "peers replace_after_us swap_after_us ");
   raft_id count = (raft_id)field_number (&options, "members", 1,
                                          CLUSTER_MEMBERS_MAX);
   struct cluster_handle *handle = lua_newuserdata (L, sizeof *handle);
@@ -76,6 +76,10 @@ static int cluster_make (lua_State *L) {
   cluster->has_tls = field_boolean (&options, "tls");
   cluster->has_peers = field_boolean (&options, "peers");
   cluster->witness = field_number (&options, "witness", 0, count);
+  cluster->replace_after_us
+    = field_number (&options, "replace_after_us", 0, RAFT_TIME_MAX);
+  cluster->swap_after_us
+    = field_number (&options, "swap_after_us", 0, RAFT_TIME_MAX);
   cluster->abandoned = (unsigned)field_number (&options, "abandoned", 0, 2);
   if (field_boolean (&options, "traces")) {
     cluster->tracer.levels = RAFT_TRACE_ALL & ~(unsigned)RAFT_TRACE_WIRE;
@@ -119,6 +123,7 @@ static int cluster_l_wipe (lua_State *L) {
   cluster_kill (member->cluster, member->id);
   sim_disk_free (member->disk);
   member->disk = sim_disk_new ();
+  member->past = (struct replica_past){ 0 };
   return 0;
 }
 
@@ -359,12 +364,12 @@ static int cluster_l_finish_disk (lua_State *L) {
   return check_panic (L);
 }
 
-/* cluster:snapshot (id) starts a snapshot, and runs all pending work of the
-** cluster. Returns true, or nil, a message and an error code. */
+/* cluster:snapshot (id [, is_by_product]) starts a snapshot, and runs all
+** pending work. Returns true, or nil, a message and an error code. */
 static int cluster_l_snapshot (lua_State *L) {
   struct cluster_member *member = cluster_member_at (L, 2);
-  int status = cluster_snapshot (member->cluster, member->id);
-  return push_request (L, status);
+  return push_request (L, cluster_snapshot (member->cluster, member->id,
+                                            lua_toboolean (L, 3)));
 }
 
 /* cluster:set_seed (seed): the members' random numbers begin anew. */
@@ -501,6 +506,20 @@ static int cluster_l_greet (lua_State *L) {
                                          (raft_id)luaL_optnumber (L, 4, 0)));
 }
 
+/* cluster:greeting (id) returns the greeting with which the member dials. */
+static int cluster_l_greeting (lua_State *L) {
+  const struct cluster_member *member = cluster_member_at (L, 2);
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct wire_greeting greeting;
+  luaL_argcheck (L, member->state == CLUSTER_UP, 2, "the member is down");
+  replica_greeting (member->replica, RAFT_ID_NONE, &greeting);
+  if (wire_greeting_encode (out, &greeting) != RAFT_OK) {
+    return luaL_error (L, "out of memory");
+  }
+  lua_pushlstring (L, (const char *)out->data, out->size);
+  return 1;
+}
+
 /* cluster:replacement_code (id, member) returns the name of that code. */
 static int cluster_l_replacement_code (lua_State *L) {
   lua_pushstring (L, raft_error_name (replica_replacement_code (
@@ -522,6 +541,7 @@ static const luaL_Reg cluster_methods[] = {
   { "settle", cluster_l_settle },
   { "state", cluster_l_state },
   { "hear", cluster_l_greet },
+  { "greeting", cluster_l_greeting },
   { "replacement_code", cluster_l_replacement_code },
   { "send", cluster_l_send },
   { "administer", cluster_l_administer },

@@ -28,9 +28,9 @@ end
 ---@param abandoned string? the option of the members
 ---@return table callers
 function Callers.new(members, abandoned)
-  local made = harness.new({ members = members,
+  local made = harness.new { members = members,
     abandoned = ABANDONED[abandoned],
-    limits = { connections = 50000, key_expire_us = 10e6 } }, 2)
+    limits = { connections = 50000, key_expire_us = 10e6 } }
   local id = harness.leader(made, members) % (members or 1) + 1
   return new(made, id, id)
 end

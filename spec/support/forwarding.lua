@@ -10,13 +10,10 @@ local probe = require "raft.probe"
 local Forwarding = {}
 Forwarding.__index = Forwarding
 
---- The feature bits of a member that forwards (core/wire/version.h).
-Forwarding.FEATURES = harness.FORMAT_2 + 8192
-
 --- Starts the members. The result has the cluster as 'made', and the ids
 --- 'leader', 'follower' and 'other'.
 ---@param limits table?
----@param more { tls: boolean?, witness: integer?, features: integer? }?
+---@param more { tls: boolean?, witness: integer?, abandoned: integer? }?
 ---@return table cluster
 function Forwarding.new(limits, more)
   more = more or {}
@@ -24,7 +21,6 @@ function Forwarding.new(limits, more)
     tls = more.tls, witness = more.witness, abandoned = more.abandoned }
   assert(made:init())
   for id = 1, 3 do
-    made:set_version(id, 1, 1, Forwarding.FEATURES + (more.features or 0))
     made:start(id)
   end
   made:run(2e6)

@@ -12,8 +12,11 @@ local probe = require "raft.probe"
 
 local harness = {}
 
--- The feature bits that a member announces if it supports stored format 2.
-harness.FORMAT_2 = 31
+-- Feature bits (core/wire/version.h): those of this build, those of them that
+-- the members agree on in the log, and one that stands for a later release.
+harness.FEATURES = 0x1ffdf
+harness.AGREED = 0x8510
+harness.LATER = 0x100000
 
 local function encode(value)
   return select(2, assert(core.encode(value)))
@@ -28,18 +31,27 @@ Client.__index = Client
 
 --- Creates and starts members, and gives them time to elect a leader.
 -- @param options as for probe.cluster, for example { members = 3 }
--- @param format if 2, the members announce stored format 2
-function harness.new(options, format)
+function harness.new(options)
   local made = probe.cluster(options)
   assert(made:init())
   for id = 1, options.members or 1 do
-    if format == 2 then
-      made:set_version(id, 1, 1, harness.FORMAT_2)
-    end
     made:start(id)
   end
   made:run(2e6)
   return made
+end
+
+--- Starts or restarts member 'id' as a build with the feature bits 'features'
+-- (default: as this build). It keeps them for its later starts.
+function harness.start_as(made, id, features)
+  made:kill(id)
+  made:set_version(id, 1, 1, features or harness.FEATURES)
+  made:start(id)
+end
+
+--- Returns a member's status. Answers to other requests are discarded.
+function harness.status(made, id)
+  return harness.client(made, id, 99):ask("status", {}).result
 end
 
 --- Returns the id of the leader among the first 'members' members (default: 1).

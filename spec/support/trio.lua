@@ -22,7 +22,6 @@ function Trio.new(limits)
   local made = probe.cluster { members = 3, limits = limits, traces = true }
   assert(made:init())
   for id = 1, 3 do
-    made:set_version(id, 1, 1, harness.FORMAT_2)
     made:set_source(id, "one")
     made:start(id)
   end

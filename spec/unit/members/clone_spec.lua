@@ -6,7 +6,7 @@
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
-local AGREE, POSITION, NEW = 1, 8, 2 ^ 30 -- feature bits
+local OWN, LATER = harness.FEATURES, harness.LATER
 local ORIGINAL, CLONE = 7, 8 -- start numbers
 
 describe("replica: a clone", function ()
@@ -21,16 +21,18 @@ describe("replica: a clone", function ()
     made = probe.cluster { members = 3, peers = has_peers }
     assert(made:init())
     for id = 1, 3 do
-      made:set_version(id, 1, 1, AGREE + POSITION + (id == 2 and 0 or NEW))
+      made:set_version(id, 1, 1, OWN + (id == 2 and 0 or LATER))
       made:start(id)
     end
     made:run(3e6)
+    harness.fill(made, harness.leader(made, 3), 1)
+    made:run(1e6)
     second = status(2)
   end
 
   local function greet(id, number, dialled)
     assert(made:hear(id, probe.greeting_encode { role = "member", member = 2,
-      protocol = 1, features = AGREE + POSITION + NEW, start = number,
+      protocol = 1, features = OWN + LATER, start = number,
       cluster = second.cluster, incarnation = second.incarnation_id,
       group = 0, machine_hash = 0, vm = "C" }, dialled))
   end
@@ -45,7 +47,7 @@ describe("replica: a clone", function ()
     start(true)
     assert.equal("exists", code_after(ORIGINAL, CLONE))
     assert.equal("rolled_back", code_after(ORIGINAL, ORIGINAL))
-    assert.equal("exists", code_after(0, 0), "builds without start numbers")
+    assert.equal("exists", code_after(0, 0), "without start numbers")
     made:link_down(1, 2, "ended")
     assert.equal("exists", code_after(ORIGINAL, ORIGINAL), "a late greeting")
   end)
@@ -64,12 +66,12 @@ describe("replica: a clone", function ()
       greet(3, CLONE, way == "link" and 2 or nil)
     end
     made:run(5e6)
-    return status(1).features_agreed
+    return status(1).features_agreed - harness.AGREED
   end
 
   it("brings no features until the address leads to it", function ()
     assert.equal(0, agreed_after "incoming")
-    assert.equal(NEW, agreed_after("incoming", "link"))
-    assert.equal(NEW, agreed_after("link", "incoming"))
+    assert.equal(LATER, agreed_after("incoming", "link"))
+    assert.equal(LATER, agreed_after("link", "incoming"))
   end)
 end)

@@ -9,8 +9,6 @@ local members = require "spec.support.members_harness"
 local probe = require "raft.probe"
 
 local REQUEST, ANSWER = 5, 6 -- subjects of core/wire/upgrade.h
--- AGREE and FORMAT_2. With POSITION, members would drop the messages of report.
-local FEATURES = 1 + 16
 local S = 1e6
 
 local function encode(value)
@@ -21,11 +19,10 @@ end
 -- Member 5 never starts.
 local made, leader, follower, third
 
-local function start(features)
+local function start()
   made = probe.cluster { members = 5, voters = 3, traces = true }
   assert(made:init())
   for id = 1, 4 do
-    made:set_version(id, 1, 1, features or FEATURES)
     made:set_source(id, "code")
     made:start(id)
   end
@@ -73,7 +70,7 @@ local function lost_upgrade()
 end
 
 describe("a leader", function ()
-  before_each(function () start() end)
+  before_each(start)
 
   it("serves the forwarded requests of members only", function ()
     local transfer = encode { "transfer", { third } }
@@ -107,10 +104,9 @@ describe("a leader", function ()
 end)
 
 describe("a forwarded request", function ()
-  before_each(function () start() end)
+  before_each(start)
 
   it("gets the leader's result or refusal", function ()
-    start(harness.FORMAT_2) -- so that other bytes follow the text of an answer
     assert.equal(leader, order(1, "forward", { "members", {} })().result.id)
     local answer = order(1, "forward", { "transfer", { 9 } })()
     assert.same({ "invalid",
@@ -195,11 +191,6 @@ describe("a forwarded request", function ()
     assert.is_nil(answer(1))
     made:hold_machine(follower, false)
     assert.equal(2, answer(1).result.number)
-  end)
-
-  it("is refused if the leader's build cannot read it", function ()
-    start(1)
-    assert.equal("unsupported", order(1, "forward", { "members", {} })().code)
   end)
 
   it("gets the answer to a transfer in the next term", function ()

@@ -10,7 +10,6 @@ local harness = require "spec.support.harness"
 local members_harness = require "spec.support.members_harness"
 local probe = require "raft.probe"
 
-local FORMAT_2 = require("spec.support.harness").FORMAT_2
 local OTHER = "00000000000000ff" -- the id of another cluster
 
 -- Encodes 16 hexadecimal digits as a MessagePack uint 64.
@@ -28,9 +27,9 @@ local function refusal(code, cluster, member, why)
 end
 
 local function greeting(given)
-  local whole = { role = "member", protocol = 1, features = 0, group = 0,
-    machine_hash = 0, vm = "C", bulk = false, member = 2, incarnation = 255,
-    cluster = OTHER }
+  local whole = { role = "member", protocol = 1, features = harness.FEATURES,
+    group = 0, machine_hash = 0, vm = "C", bulk = false, member = 2,
+    incarnation = 255, cluster = OTHER }
   for key, value in pairs(given) do
     whole[key] = value
   end
@@ -237,16 +236,14 @@ describe("replica: a refusal", function ()
 
   it("warns of no machine file before a leader has said that files run",
     function ()
-      made:kill(1)
-      made:set_version(1, 1, 1, FORMAT_2)
-      made:start(1)
-      made:run(1e5)
-      assert.is_nil(hear(greeting { cluster = own, machine_hash = 77,
-        features = FORMAT_2 }))
+      assert.is_nil(hear(greeting { cluster = own, machine_hash = 77 }))
       assert.equal(0, count_of(made:traces(), "replica.machine "))
     end)
 
   it("is not caused by a different machine, which is logged once", function ()
+    made:start(3) -- now a leader says that files run
+    made:run(3e6)
+    made:traces()
     for _, hash in ipairs { 77, 77, 78, 78 } do
       assert.is_nil(hear(greeting { cluster = own, machine_hash = hash }))
     end

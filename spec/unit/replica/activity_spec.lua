@@ -23,7 +23,6 @@ local function open(sources, has_ticks)
     segment_bytes = 4096, batch_bytes = 1024 } }
   assert(made:init())
   for id = 1, 3 do
-    made:set_version(id, 1, 1, harness.FORMAT_2)
     made:set_ticks(id, has_ticks)
   end
   for id, source in ipairs(sources) do

@@ -185,13 +185,13 @@ describe("replica: calls", function ()
     for i, answer in ipairs(harness.answers(made)) do
       assert.same({ i, i }, { answer.id, answer.result })
     end
-    -- The first append is the no-op, and the second reaches the limit of three
-    -- entries. Later appends are limited to 400 bytes, including headers.
+    -- After the no-op and the agreement on features, an append reaches the
+    -- limit of three entries. Later ones are limited to 400 bytes with headers.
     local counts = {}
     for count in made:traces():gmatch "raft.append first=%d+ count=(%d+)" do
       table.insert(counts, tonumber(count))
     end
-    assert.same({ 1, 3, 2, 1, 1 }, { unpack(counts, 1, 5) })
+    assert.same({ 1, 1, 3, 2, 1, 1 }, { unpack(counts, 1, 6) })
   end)
 
   it("of a connection that is gone are applied and not answered", function ()

@@ -112,11 +112,10 @@ describe("replica: cancel_keys", function ()
 end)
 
 describe("replica: cancel_keys with a mark", function ()
-  local MARKS = 16384 -- the feature (core/wire/version.h)
   local cluster, ann
 
-  local function start(features)
-    cluster = Forwarding.new(nil, { tls = true, features = features })
+  local function start()
+    cluster = Forwarding.new(nil, { tls = true })
     ann = cluster:direct(cluster.leader, "ann")
   end
 
@@ -133,9 +132,7 @@ describe("replica: cancel_keys with a mark", function ()
     assert.equal("ok", ask(client or ann, "cancel_keys", { keys, mark }))
   end
 
-  before_each(function ()
-    start(MARKS)
-  end)
+  before_each(start)
 
   it("refuses each earlier attempt, and no repetition", function ()
     cancel({ "own", "other" }, { 7, 5 })
@@ -159,17 +156,14 @@ describe("replica: cancel_keys with a mark", function ()
     assert.equal("ok", propose("unmarked", { 7, 1 }))
   end)
 
-  it("passes a follower, which drops it for an older leader", function ()
-    for features, again in pairs { [MARKS] = "unknown", [0] = "ok" } do
-      start(features)
-      local client = cluster:connect "ann"
-      cancel({ "first" }, { 7, 5 }, client)
-      cancel({ "second" }, { 7, 5 })
-      assert.same({ "unknown", again, "unknown", again }, {
-        propose("first", { 7, 1 }), propose("first", { 7, 2 }),
-        propose("second", { 7, 1 }, client),
-        propose("second", { 7, 2 }, client) })
-    end
+  it("passes a follower", function ()
+    local client = cluster:connect "ann"
+    cancel({ "first" }, { 7, 5 }, client)
+    cancel({ "second" }, { 7, 5 })
+    assert.same({ "unknown", "unknown", "unknown", "unknown" }, {
+      propose("first", { 7, 1 }), propose("first", { 7, 2 }),
+      propose("second", { 7, 1 }, client),
+      propose("second", { 7, 2 }, client) })
   end)
 
   it("keeps 65,536 keys, and evicts from the largest sender", function ()
@@ -200,7 +194,7 @@ describe("replica: cancel_keys with a mark", function ()
 
   it("fails if memory runs out, and can be repeated", function ()
     for nth = 1, 3 do
-      start(MARKS)
+      start()
       ask(ann, "status", {})
       cluster.made:fail_memory(cluster.leader, nth, 1)
       assert.not_equal("ok",

@@ -13,7 +13,6 @@ local function cluster(sources, limits)
     hash_interval = 4, limits = limits }
   assert(made:init())
   for id, source in ipairs(sources) do
-    made:set_version(id, 1, 1, harness.FORMAT_2)
     made:set_source(id, source)
     made:start(id)
   end
@@ -33,12 +32,20 @@ end
 
 describe("replica: version 1", function ()
   it("is not written while the results of the members differ", function ()
-    local sources = { "one", "two" }
-    local made, leader = cluster(sources)
+    local made, leader = cluster { "", "" }
     local follower = 3 - leader
     made:skew(follower, 1)
     harness.fill(made, leader, 12)
-    made:set_source(follower, sources[leader])
+    for id = 1, 2 do -- only a cluster that has been used serves without version
+      made:kill(id)
+      made:set_source(id, "one")
+    end
+    made:set_source(follower, "two")
+    restart(made, leader)
+    restart(made, follower)
+    assert.equal(leader, harness.leader(made, 2))
+    harness.fill(made, leader, 12)
+    made:set_source(follower, "one")
     restart(made, follower)
     local status = page(made, leader)
     assert.is_true(status.diverged)
@@ -61,7 +68,6 @@ describe("replica: the warning of different machine files", function ()
     local made = probe.cluster { members = 3, traces = true }
     assert(made:init())
     for id, source in ipairs { ... } do
-      made:set_version(id, 1, 1, harness.FORMAT_2)
       made:set_source(id, source)
     end
     return made

@@ -11,7 +11,6 @@ local probe = require "raft.probe"
 local pack, split = canonical.encode, forwarded.split
 local GROUP = 0
 local FORWARD = 72 -- WIRE_MESSAGE_FORWARD in core/wire/message.h
-local STANDING = 64 + 2048 -- the features by which a witness makes itself known
 local ID_AT_LEADER = 5 -- a position in the body of the message
 
 -- Opens a channel from member 'id', and sends one request in it. Returns the
@@ -46,8 +45,7 @@ describe("replica: a leader", function ()
         case.is_served and "accepts" or "refuses", case.name, case.role,
         case.tls and "with" or "without"), function ()
       local witness = case.role == "witness" and 3 or nil
-      local cluster = Forwarding.new(nil,
-        { tls = case.tls, witness = witness, features = STANDING })
+      local cluster = Forwarding.new(nil, { tls = case.tls, witness = witness })
       if witness then
         cluster.made:round_trip(witness, cluster.leader, 1000) -- sends a probe
         cluster.made:settle()

@@ -70,21 +70,6 @@ describe("replica: a follower that forwards", function ()
     assert.same({ "too_large", "ok" }, cluster:outcomes(client))
   end)
 
-  it("redirects if the leader is of an older release", function ()
-    for _, id in ipairs { leader, cluster.other } do
-      made:kill(id)
-      made:set_version(id, 1, 1, harness.FORMAT_2)
-      made:start(id)
-    end
-    made:run(3 * SECOND)
-    if harness.leader(made, 3) == follower then
-      cluster:direct(follower):order("transfer", { leader })
-      made:run(SECOND)
-    end
-    assert.equal(harness.leader(made, 3),
-      cluster:connect():apply "a".detail.leader)
-  end)
-
   it("states no name as a learner", function ()
     demote()
     local ann = cluster:connect "ann"

@@ -37,7 +37,7 @@ describe("replica: keep-alives", function ()
     end)
 
   it("come at once under overload, to clients that want them", function ()
-    local made = harness.new({}, 2)
+    local made = harness.new {}
     local impatient = harness.client(made, harness.leader(made), 1)
     local plain = harness.client(made, 1, 2)
     local patient = harness.client(made, 1, 3)

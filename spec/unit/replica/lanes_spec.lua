@@ -9,7 +9,7 @@ local LONG = ("x"):rep(100) -- of another class than a short command
 
 local function behind(limits, members)
   limits.backlog_us = 1
-  local made = harness.new({ limits = limits, members = members }, 2)
+  local made = harness.new { limits = limits, members = members }
   local leader = harness.leader(made, members)
   made:hold_machine(leader, true)
   return made, harness.client(made, leader, 1), harness.client(made, leader, 2)

@@ -212,7 +212,7 @@ describe("replica: life cycle", function ()
     made:start(1)
     local state, code, text = made:state(1)
     assert.same({ "refused", "machine" }, { state, code })
-    assert.matches("holds index 3, the log ends at 1", text)
+    assert.matches("holds index 4, the log ends at 1", text)
   end)
 
   it("gives a machine that kept its state only what it lacks", function ()

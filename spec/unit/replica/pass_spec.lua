@@ -14,7 +14,7 @@ describe("replica: a connection whose commands wait for the machine", function()
   end
 
   before_each(function()
-    made = harness.new({}, 2)
+    made = harness.new {}
     client = harness.client(made, harness.leader(made), 1)
     made:set_command_us(1, 1e6) -- the log takes one command at a time
     client:apply "0"

@@ -19,7 +19,6 @@ local function open(limits)
   made = probe.cluster { members = 3, limits = limits }
   assert(made:init())
   for id = 1, 3 do
-    made:set_version(id, 1, 1, harness.FORMAT_2)
     made:set_source(id, "one")
     made:start(id)
   end
@@ -118,14 +117,14 @@ describe("replica: a runaway query", function ()
 
   for _, cached in ipairs { 1, 5000, 1000000 } do
     it("replays no retry, with a cache of " .. cached .. " bytes", function ()
-      open { cached_bytes = cached, session_bytes = 20000 }
+      open { cached_bytes = cached, session_bytes = 10000 }
       local session = client:open_session()
       client:ask("propose", { "keyed", { key = "k" } })
       made:snapshot(leader)
       made:run(SECOND)
       client:ask("propose", { "keyed", { key = "k" } })
       local last
-      for sequence = 1, 300 do -- their results make the session expire
+      for sequence = 1, 300 do -- their records make the session expire
         last = client:ask("propose", { sequence % 2 == 0 and "who" or "big",
           session, sequence, 1 })
         assert.is_true(sequence ~= 2 or last.result == "ann", last.message)
@@ -142,6 +141,9 @@ describe("replica: a runaway query", function ()
     assert.equal("apply_failed", run_away(follower).code)
     assert.equal("up", (made:state(follower)))
     made:skew(follower, 0)
+    for id = 1, 3 do -- probes tell the members which of them are sound
+      made:round_trip(id, id % 3 + 1, 100)
+    end
     harness.fill(made, leader, 256)
     made:run(SECOND)
     assert.equal("diverged", (select(2, made:state(follower))))

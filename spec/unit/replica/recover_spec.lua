@@ -115,12 +115,16 @@ describe("replica: a survivor", function ()
   end)
 
   it("keeps only the part of a batch that follows the snapshot", function ()
-    local made = harness.new { members = 3, limits = { snapshot_bytes = 500,
-      retained_entries = 1, apply_entries = 2, apply_bytes = 2 ^ 20 } }
+    local made = harness.new { members = 3, limits = { retained_entries = 1,
+      apply_entries = 2, apply_bytes = 2 ^ 20 } }
     local client = harness.client(made, harness.leader(made, 3))
+    made:hold_machine(2, true)
     for i = 1, 9 do -- proposed together, so they form one batch
       client:propose("command" .. i)
     end
+    made:run(1e6)
+    assert(made:snapshot(2))
+    made:hold_machine(2, false)
     made:run(1e6)
     local before = made:status(2)
     local commands = harness.applied(made, 2)
@@ -142,7 +146,8 @@ describe("replica: a survivor", function ()
       local first, value = recover(made, 2)
       local second, again = recover(made, 2)
       assert.not_equal(first.cluster, second.cluster)
-      assert.equal(value.recovered, again.recovered) -- the old incarnation
+      assert.equal(tonumber(old.incarnation, 16), value.recovered)
+      assert.equal(tonumber(first.incarnation, 16), again.recovered)
       assert.equal(old.last_time + 1, first.last_time)
       assert.equal(old.last_time + 2, second.last_time)
     end)

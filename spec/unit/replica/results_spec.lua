@@ -36,14 +36,8 @@ describe("replica: a large result", function ()
 end)
 
 describe("replica: a session number that is drawn twice", function ()
-  local RANDOM_SESSIONS = 256
-
   it("goes to the first client only", function ()
-    local made = harness.new({}, 2)
-    made:kill(1)
-    made:set_version(1, 1, 1, harness.FORMAT_2 + RANDOM_SESSIONS)
-    made:start(1)
-    made:run(3e6)
+    local made = harness.new {}
     local answers = {}
     for i = 1, 2 do
       made:set_seed(7)

@@ -6,7 +6,6 @@ local core = require "raft.core"
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
-local PROBE, STANDING = 64, 2048
 local COMMANDS = { "command1", "command2" }
 
 describe("replica: a member that restarts alone", function ()
@@ -16,7 +15,6 @@ describe("replica: a member that restarts alone", function ()
     made = probe.cluster { members = 3, limits = { apply_entries = 1 } }
     assert(made:init())
     for member = 1, 3 do
-      made:set_version(member, 1, 1, harness.FORMAT_2 + PROBE + STANDING)
       made:set_source(member, "one")
       made:start(member)
     end

@@ -9,8 +9,7 @@
 -- commands so far.
 
 local harness = require "spec.support.harness"
-
-local PROBE = 64 -- the feature with which members report their clocks
+local old_log = require "spec.support.old_log"
 
 local function keyed(client, command, key)
   return client:ask("propose", { command, { key = key } })
@@ -40,7 +39,7 @@ end
 
 describe("replica: the name of a client", function ()
   it("reaches the machine, with and without a session", function ()
-    local ann, bob, nameless = three_clients(harness.new({}, 2))
+    local ann, bob, nameless = three_clients(harness.new {})
     local session, shared = ann:open_session(), nameless:open_session()
     assert.equal("ann", ann:ask("propose", { "who", session, 1, 1 }).result)
     assert.equal("bob", bob:ask("propose", { "who" }).result)
@@ -50,7 +49,7 @@ describe("replica: the name of a client", function ()
   end)
 
   it("owns its session, also after a replay and a snapshot", function ()
-    local made = harness.new({}, 2)
+    local made = harness.new {}
     local ann, bob, nameless = three_clients(made)
     local session = ann:open_session()
     for round = 1, 3 do
@@ -67,8 +66,9 @@ describe("replica: the name of a client", function ()
     assert.is_nil(ann:ask("close_session", { session }).code)
   end)
 
+  -- A client can know the number of such a session only if that is an index.
   it("owns a session that the leader has not applied yet", function ()
-    local made = harness.new({}, 2)
+    local made = old_log.begin(old_log.RANDOM_SESSIONS)
     local ann, bob = three_clients(made)
     local session = status(made).last + 1
     made:hold_disk(1, true)
@@ -87,14 +87,9 @@ describe("replica: the name of a client", function ()
   end)
 
   it("is not dropped by a leader that still replays the agreement", function ()
-    local made = harness.new { members = 3, limits = { apply_entries = 1 } }
-    harness.fill(made, harness.leader(made, 3), 3)
-    for id = 1, 3 do
-      made:crash(id)
-      made:set_version(id, 1, 1, harness.FORMAT_2)
-      made:start(id)
-    end
-    made:run(3e6)
+    local made = old_log.begin(old_log.ALL, { apply_entries = 1 })
+    harness.fill(made, 1, 3)
+    old_log.update(made)
     made:crash(3) -- the next leader will not learn member 3's features
     for id = 1, 2 do
       made:crash(id)
@@ -110,19 +105,11 @@ describe("replica: the name of a client", function ()
     made:run(1e6)
     assert.equal("ann", ann:ask("propose", { "who" }).result)
   end)
-
-  it("is not stored in format 1, which also refuses keys", function ()
-    local ann = three_clients(harness.new {})
-    assert.equal("", ann:ask("propose", { "who" }).result)
-    local answer = keyed(ann, "a", "k")
-    assert.equal("unsupported", answer.code)
-    assert.matches("format 2, which member 1 has not announced", answer.message)
-  end)
 end)
 
 describe("replica: an idempotency key", function ()
   it("returns the first result, after a replay and a snapshot", function ()
-    local made = harness.new({}, 2)
+    local made = harness.new {}
     local ann, bob, nameless = three_clients(made)
     for round = 1, 3 do
       assert.equal(1, keyed(ann, "a", "k").result)
@@ -139,7 +126,7 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("counts once within a batch, and at the next leader", function ()
-    local made = harness.new({ members = 3 }, 2)
+    local made = harness.new { members = 3 }
     local first = harness.leader(made, 3)
     local client = harness.client(made, first)
     client:send("propose", { "a", { key = "k" } })
@@ -152,8 +139,8 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("is kept for its time, while new keys are refused", function ()
-    local made = harness.new({ limits = { key_bytes = 300,
-      key_expire_us = 10e6 } }, 2)
+    local made = harness.new { limits = { key_bytes = 300,
+      key_expire_us = 10e6 } }
     local ann = three_clients(made)
     assert.equal(1, keyed(ann, "a", "1").result)
     assert.equal(2, keyed(ann, "a", "2").result)
@@ -171,7 +158,7 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("loses only its result far beyond the limit, and says so", function ()
-    local made = harness.new({ limits = { key_bytes = 1000 } }, 2)
+    local made = harness.new { limits = { key_bytes = 1000 } }
     local ann = three_clients(made)
     ann:send("propose", { "big", { key = "1" } })
     assert.equal(3000, #keyed(ann, "big", "2").result)
@@ -192,8 +179,8 @@ describe("replica: an idempotency key", function ()
 
   it("makes room after its time, although the log is ahead of the clock",
     function ()
-      local made = harness.new({ limits = { key_bytes = 300,
-        key_expire_us = 60e6 } }, 2)
+      local made = harness.new { limits = { key_bytes = 300,
+        key_expire_us = 60e6 } }
       local ann = three_clients(made)
       made:set_wall_ahead(1, 86400e6)
       assert.equal(1, ann:ask("propose", { "a" }).result)
@@ -211,12 +198,6 @@ describe("replica: an idempotency key", function ()
       for _, leader_is_ahead in ipairs { true, false } do
         local made = harness.new { members = 3, limits = { key_bytes = 300,
           key_expire_us = 60e6 } }
-        for id = 1, 3 do
-          made:crash(id)
-          made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE)
-          made:start(id)
-        end
-        made:run(3e6)
         local leader = harness.leader(made, 3)
         local ann = harness.client(made, leader)
         for id = 1, 3 do
@@ -234,8 +215,8 @@ describe("replica: an idempotency key", function ()
 
   it("is granted at the limit to a client that uses little", function ()
     for _, from_snapshot in ipairs { false, true } do
-      local made = harness.new({ limits = { key_bytes = 16000,
-        key_expire_us = 10e6 } }, 2)
+      local made = harness.new { limits = { key_bytes = 16000,
+        key_expire_us = 10e6 } }
       local ann, bob = three_clients(made)
       assert.equal(6, fill(bob, "big"))
       restart(made, from_snapshot)
@@ -247,7 +228,7 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("is granted far beyond the limit, to a bounded number", function ()
-    local made = harness.new({ limits = { key_bytes = 16000 } }, 2)
+    local made = harness.new { limits = { key_bytes = 16000 } }
     local ann, bob = three_clients(made)
     assert.equal(1, fill(bob, ("big"):rep(20)))
     assert.equal(1, fill(ann, "a"))
@@ -259,7 +240,7 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("is refused unless it is a string of 1 to 255 bytes", function ()
-    local ann = three_clients(harness.new({}, 2))
+    local ann = three_clients(harness.new {})
     for _, option in ipairs { { key = "" }, { key = ("k"):rep(256) }, 7,
       { key = 7 }, { id = "k" }, { key = "k", other = 1 } } do
       assert.equal("malformed", ann:ask("propose", { "a", option }).code)
@@ -268,7 +249,7 @@ describe("replica: an idempotency key", function ()
 
   it("counts once whichever allocation fails", function ()
     for nth = 1, 25 do
-      local made = harness.new({}, 2)
+      local made = harness.new {}
       local ann = three_clients(made)
       made:fail_memory(1, nth)
       ann:send_quietly("propose", { "a", { key = "1" } })
@@ -286,7 +267,7 @@ describe("replica: an idempotency key", function ()
 
   for _, row in ipairs { { 5000, "" }, { 70000, " #full" } } do
     it(("is one of %d in a snapshot%s"):format(row[1], row[2]), function ()
-      local made = harness.new({}, 2)
+      local made = harness.new {}
       local ann = three_clients(made)
       for i = 1, row[1] do
         ann:send("propose", { "a", { key = "key " .. i } })

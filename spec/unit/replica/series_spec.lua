@@ -7,19 +7,12 @@
 
 local harness = require "spec.support.harness"
 local helper = require "spec.support.helper"
+local old_log = require "spec.support.old_log"
 
-local WITH_SERIES = harness.FORMAT_2 + 1024
 local A, B = "luaraft-series-a.", "luaraft-series-b."
 
 local function status(made, id)
   return harness.client(made, id or 1, 99):ask("status", {}).result
-end
-
-local function update(made, id)
-  made:crash(id)
-  made:set_version(id, 1, 1, WITH_SERIES)
-  made:start(id)
-  made:run(3e6)
 end
 
 local function restart(made, from_snapshot)
@@ -28,12 +21,13 @@ local function restart(made, from_snapshot)
     made:run(1e6)
     assert.equal(made:status(1).applied, status(made).snapshot_index)
   end
-  update(made, 1)
+  made:crash(1)
+  made:start(1)
+  made:run(3e6)
 end
 
 local function new(limits)
-  local made = harness.new({ limits = limits }, 2)
-  update(made, 1)
+  local made = harness.new { limits = limits }
   return made, harness.client(made, 1, 1, "ann")
 end
 
@@ -100,17 +94,15 @@ describe("replica: a key of a series", function ()
     assert.equal(5, outcome(ann, B .. 1))
   end)
 
-  it("is an ordinary key until all members know series", function ()
-    local made = harness.new({ members = 3 }, 2)
+  it("is an ordinary key before the agreement on series", function ()
+    local made = old_log.begin(old_log.KEY_SERIES)
     local function leader()
       return harness.client(made, harness.leader(made, 3))
     end
-    update(made, 1)
-    update(made, 2)
     assert.same({ 1, 2, 1 }, { outcome(leader(), A .. 1),
       outcome(leader(), A .. 2), outcome(leader(), A .. 1) })
     assert.equal("unsupported", leader():ask("forget", { A .. 2 }).code)
-    update(made, 3)
+    old_log.update(made)
     restart(made, true)
     assert.same({ 2, 3, 4, 2, "result_lost" }, { outcome(leader(), A .. 2),
       outcome(leader(), A .. 3), outcome(leader(), A .. 4),
@@ -229,7 +221,7 @@ describe("replica: forget", function ()
   end)
 
   it("needs a key, and the leader", function ()
-    local made = harness.new({ members = 3 }, 2)
+    local made = harness.new { members = 3 }
     local follower = harness.client(made, harness.leader(made, 3) % 3 + 1)
     assert.equal("not_leader", follower:ask("forget", { "k" }).code)
     for _, params in ipairs { {}, { 7 }, { "a", "b" } } do

@@ -4,30 +4,18 @@
 
 local core = require "raft.core"
 local harness = require "spec.support.harness"
+local old_log = require "spec.support.old_log"
 local probe = require "raft.probe"
 
-local KEEP_SESSIONS, LOGGED_LIMITS = 32768, 65536 -- core/wire/version.h
-local FORMAT_1 = 15
-local OLD = harness.FORMAT_2
-local NEW = OLD + KEEP_SESSIONS + LOGGED_LIMITS
+local SESSION_OPEN = 4 -- RAFT_ENTRY_SESSION_OPEN
 
-local function start(made, id, features)
-  made:set_version(id, 1, 1, features)
-  made:start(id)
-end
-
--- Starts a member for each element of 'builds', in a cluster of three.
--- With 'source', they write version 1 once all of them run.
-local function cluster(builds, limits, source)
+-- Starts 'running' members of three. Without 'source', they write no version.
+local function cluster(running, limits, source)
   local made = probe.cluster { members = 3, limits = limits }
   assert(made:init())
-  if source then
-    for id = 1, 3 do
-      made:set_source(id, source)
-    end
-  end
-  for id, features in ipairs(builds) do
-    start(made, id, features)
+  for id = 1, running do
+    made:set_source(id, source or "")
+    made:start(id)
   end
   made:run(3e6)
   return made
@@ -70,7 +58,7 @@ end
 
 describe("replica: at session_bytes", function ()
   it("members free the oldest results, and keep the session", function ()
-    local made = cluster({ NEW, NEW, NEW }, { session_bytes = 5000 })
+    local made = cluster(3, { session_bytes = 5000 })
     local session = fill(made)
     trim(made)
     local client = client_of(made)
@@ -86,7 +74,7 @@ describe("replica: at session_bytes", function ()
 
   it("a member whose database has cost it the results decides alike",
     function ()
-      local made = cluster({ NEW, NEW, NEW }, { session_bytes = 5000 })
+      local made = cluster(3, { session_bytes = 5000 })
       local follower = harness.leader(made, 3) % 3 + 1
       made:keep_machine(follower, true)
       local session = fill(made)
@@ -100,7 +88,7 @@ describe("replica: at session_bytes", function ()
     end)
 
   it("members close a session whose records alone are too many", function ()
-    local made = cluster({ NEW, NEW, NEW }, { session_bytes = 127 })
+    local made = cluster(3, { session_bytes = 127 })
     local session = fill(made)
     trim(made)
     assert.equal("session_expired",
@@ -108,7 +96,7 @@ describe("replica: at session_bytes", function ()
   end)
 
   it("members keep a session whose records just fit", function ()
-    local made = cluster({ NEW, NEW, NEW }, { session_bytes = 128 })
+    local made = cluster(3, { session_bytes = 128 })
     local session = fill(made)
     trim(made)
     assert.is_nil(client_of(made):apply("next", session, 3, 1).code)
@@ -116,7 +104,7 @@ describe("replica: at session_bytes", function ()
 
   it("a rebuilt machine gets the commands of a session that was kept",
     function ()
-      local made = cluster({ NEW, NEW, NEW }, { session_bytes = 5000 }, "one")
+      local made = cluster(3, { session_bytes = 5000 }, "one")
       local follower = harness.leader(made, 3) % 3 + 1
       local session = fill(made)
       trim(made)
@@ -129,24 +117,38 @@ describe("replica: at session_bytes", function ()
       assert.equal(1, count(made, follower, "next"))
     end)
 
-  it("new members close it beside an older one, and so does their replay",
-    function ()
-      local made = cluster({ NEW, NEW, OLD }, { session_bytes = 5000 })
-      local session = fill(made)
+  describe("before the agreement to keep sessions,", function ()
+    local made, session
+
+    before_each(function ()
+      made = old_log.begin(old_log.KEEP_SESSIONS, { session_bytes = 5000 },
+        "one")
+      session = fill(made)
       trim(made)
       assert.equal("session_expired",
         client_of(made):apply("next", session, 3, 1).code)
-      made:kill(3)
-      start(made, 3, NEW)
-      made:run(3e6)
-      restart(made, 1, 2, 3)
+    end)
+
+    it("members close it, also in their replay", function ()
+      old_log.update(made)
       for id = 1, 3 do
-        assert.equal(0, count(made, id, "next"))
+        assert.same({ 2, 0 },
+          { count(made, id, "big"), count(made, id, "next") })
       end
       session = fill(made)
       trim(made)
       assert.is_nil(client_of(made):apply("next", session, 3, 1).code)
     end)
+
+    it("a rebuild closes it too", function ()
+      old_log.update(made)
+      made:performed(2)
+      harness.client(made, 2):query("runaway", "stale")
+      made:run(3e6)
+      assert.matches("^query open", made:performed(2))
+      assert.same(made:applied(1), made:applied(2))
+    end)
+  end)
 end)
 
 describe("replica: session limits before version 1", function ()
@@ -169,7 +171,7 @@ describe("replica: session limits before version 1", function ()
   end
 
   it("stay those that the entries ran with", function ()
-    local made = cluster({ NEW, NEW }, LOW)
+    local made = cluster(2, LOW)
     local client = client_of(made)
     local session = client:open_session()
     client:open_session()
@@ -177,13 +179,13 @@ describe("replica: session limits before version 1", function ()
     expect_refusal(made, session)
     made:set_limits(HIGH)
     restart(made, 1, 2)
-    start(made, 3, NEW)
+    made:start(3)
     made:run(3 * SECOND)
     expect_same(made, 1, 2, 3)
   end)
 
   it("change when the next session is opened", function ()
-    local made = cluster({ NEW, NEW }, HIGH)
+    local made = cluster(2, HIGH)
     for _ = 1, 5 do
       client_of(made):open_session()
     end
@@ -196,7 +198,7 @@ describe("replica: session limits before version 1", function ()
   end)
 
   it("are kept with a snapshot, also with one that is sent", function ()
-    local made = cluster({ NEW, NEW }, { sessions = LOW.sessions,
+    local made = cluster(2, { sessions = LOW.sessions,
       session_expire_us = LOW.session_expire_us, retained_entries = 0 })
     local session = client_of(made):open_session()
     for _ = 1, 4 do
@@ -209,7 +211,7 @@ describe("replica: session limits before version 1", function ()
     expect_refusal(made, session)
     made:set_limits(HIGH)
     restart(made, 1, 2)
-    start(made, 3, NEW)
+    made:start(3)
     made:run(3 * SECOND)
     assert.equal(1, #harness.snapshots(made, 3))
     expect_same(made, 1, 2, 3)
@@ -218,7 +220,7 @@ describe("replica: session limits before version 1", function ()
   end)
 
   it("include session_bytes, also after a snapshot", function ()
-    local made = cluster({ NEW, NEW }, { session_bytes = 5000 })
+    local made = cluster(2, { session_bytes = 127 })
     local session = fill(made)
     made:snapshot(1)
     made:run(SECOND)
@@ -232,12 +234,8 @@ describe("replica: session limits before version 1", function ()
   -- 280 MB exceed the member's own limit by more than one batch can add.
   it("may fill a snapshot beyond the member's own, in format 1 #full",
     function ()
-      local made = probe.cluster { members = 1, traces = true,
-        limits = { session_bytes = 2 ^ 30 } }
-      local client = harness.client(made, 1)
-      assert(made:init())
-      start(made, 1, FORMAT_1 + LOGGED_LIMITS)
-      made:run(3 * SECOND)
+      local made, client = old_log.begin(old_log.ALL,
+        { session_bytes = 2 ^ 30 })
       local session = client:open_session()
       made:set_limits { session_bytes = 5000 }
       restart(made, 1)
@@ -252,32 +250,19 @@ describe("replica: session limits before version 1", function ()
       assert.is_true(made:status(1).session_bytes > 280e6)
     end)
 
-  it("are not sent to an older member, which cannot read them", function ()
-    local made = cluster({ NEW, NEW }, { sessions = 2, retained_entries = 0 })
-    client_of(made):open_session()
-    for _ = 1, 4 do
-      harness.fill(made, harness.leader(made, 3), 3)
-      made:run(SECOND / 10)
-      made:snapshot(1)
-      made:snapshot(2)
-    end
-    made:set_limits(HIGH)
-    start(made, 3, OLD)
-    made:run(3 * SECOND)
-    assert.equal(1, #harness.snapshots(made, 3))
-    assert.equal(HIGH.sessions,
-      harness.client(made, 3):ask("status", {}).result.sessions_limit)
-  end)
-
   it("give way to those of version 1", function ()
-    local made = cluster({ NEW, NEW }, HIGH, "one")
+    local made = cluster(2, HIGH)
+    client_of(made):apply "so that version 1 needs all members"
     for _ = 1, 5 do
       client_of(made):open_session()
     end
     made:set_limits(LOW)
+    for id = 1, 3 do
+      made:set_source(id, "one")
+    end
     restart(made, 1, 2)
     assert.equal(5, made:status(1).sessions)
-    start(made, 3, NEW)
+    made:start(3)
     made:run(3 * SECOND)
     for id = 1, 3 do
       assert.equal(2, made:status(id).sessions)
@@ -289,7 +274,7 @@ describe("replica: session limits before version 1", function ()
     local made = probe.cluster { members = 1, limits = LOW }
     local client = harness.client(made, 1)
     assert(made:init())
-    start(made, 1, NEW)
+    made:start(1)
     made:run(3 * SECOND)
     client:apply "before version 1"
     made:set_source(1, "one")
@@ -321,21 +306,19 @@ describe("replica: session limits before version 1", function ()
     assert.is_nil(client:apply("next", session, 26, 1).code)
   end)
 
+  -- Before 1.10, the entry that opens a session had no limits.
   it("are this start's for the entries of an older release", function ()
-    local made = cluster({ NEW, NEW }, HIGH)
-    client_of(made):open_session()
+    local made, client = old_log.begin(old_log.RANDOM_SESSIONS, HIGH)
+    client:open_session()
     made:set_limits(LOW)
-    for id, features in ipairs { OLD, OLD } do
-      made:kill(id)
-      start(made, id, features)
+    restart(made, 1)
+    local session = made:status(1).last + 1
+    for _ = 1, 3 do
+      made:append(1, SESSION_OPEN, "")
     end
-    made:run(3 * SECOND)
-    local session = client_of(made):open_session()
-    client_of(made):open_session()
-    client_of(made):open_session()
     expect_refusal(made, session)
-    start(made, 3, NEW)
-    made:run(3 * SECOND)
+    assert.is_nil(client:apply("newest", session + 2, 1, 1).code)
+    old_log.update(made)
     expect_same(made, 1, 2, 3)
   end)
 end)

@@ -1,33 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests which number a new session gets: a random one, or the index of its
--- entry while a member runs an older build.
+-- entry in a log from before the agreement on random numbers.
 
 local core = require "raft.core"
 local harness = require "spec.support.harness"
+local old_log = require "spec.support.old_log"
 local probe = require "raft.probe"
-
-local OLDER = harness.FORMAT_2
-local NEWER = OLDER + 256
-
--- Starts one member for each set of features in 'builds'.
-local function cluster(builds)
-  local made = probe.cluster { members = #builds }
-  assert(made:init())
-  for id, features in ipairs(builds) do
-    made:set_version(id, 1, 1, features)
-    made:start(id)
-  end
-  made:run(3e6)
-  return made
-end
-
-local function update(made, id, features)
-  made:crash(id)
-  made:set_version(id, 1, 1, features)
-  made:start(id)
-  made:run(3e6)
-end
 
 local function at_leader(made)
   return harness.client(made, harness.leader(made, 3))
@@ -39,7 +18,7 @@ end
 
 describe("replica: the number of a session", function ()
   it("has 14 digits, and is the same on all members", function ()
-    local made = cluster { NEWER, NEWER, NEWER }
+    local made = harness.new { members = 3 }
     local client = at_leader(made)
     local session, other = client:open_session(), client:open_session()
     assert.is_true(is_drawn(session) and is_drawn(other) and session ~= other)
@@ -50,7 +29,7 @@ describe("replica: the number of a session", function ()
   end)
 
   it("survives in a snapshot", function ()
-    local made = cluster { NEWER }
+    local made = harness.new {}
     local client = harness.client(made, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
@@ -62,13 +41,14 @@ describe("replica: the number of a session", function ()
     assert.is_true(is_drawn(client:open_session()))
   end)
 
-  it("is an index until the last older member is updated", function ()
-    local made = cluster { NEWER, NEWER, OLDER }
-    local client = at_leader(made)
+  it("stays an index if it is from before the agreement", function ()
+    local made, client = old_log.begin(old_log.RANDOM_SESSIONS)
     local session = client:open_session()
-    assert.equal(made:status(client.id).applied, session)
+    assert.equal(made:status(1).applied, session)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    update(made, 3, NEWER)
+    old_log.update(made)
+    made:crash(1)
+    made:run(3e6)
     client = at_leader(made)
     assert.is_true(is_drawn(client:open_session()))
     assert.equal(1, client:apply("once", session, 1, 1).result)
@@ -76,48 +56,41 @@ describe("replica: the number of a session", function ()
 
   -- A leader that has just started has not applied its log yet, so it does not
   -- know what the members have agreed on.
-  for what, third in pairs { random = NEWER, ["an index"] = OLDER } do
-    it("is " .. what .. " also at a leader that knows no features", function ()
-      local made = cluster { NEWER, NEWER, OLDER }
-      harness.fill(made, harness.leader(made, 3), 300) -- more than one batch
-      update(made, 3, third)
-      for id = 1, 3 do
-        made:crash(id)
-      end
-      for id = 1, 2 do
-        made:start(id)
-        made:run(1000)
-        made:hold_machine(id, true)
-      end
-      made:run(3e6)
-      local client = at_leader(made)
-      assert.is_true(client:ask("status", {}).result.features_agreed < 256)
-      client:send("open_session", {})
-      made:run(1000)
-      made:hold_machine(client.id, false)
-      made:run(1e6)
-      assert.equal(third == NEWER, is_drawn(harness.answers(made)[1].result))
-    end)
-  end
+  it("is random also at a leader that knows no features", function ()
+    local made, client = old_log.begin(old_log.RANDOM_SESSIONS)
+    harness.fill(made, 1, 300) -- more than one batch
+    made:kill(1)
+    made:set_version(1, 1, 1, harness.FEATURES)
+    harness.start_held(made, 1)
+    made:run(3e6)
+    assert.not_equal(harness.AGREED, harness.status(made, 1).features_agreed)
+    client:send("open_session", {})
+    made:run(1000)
+    made:hold_machine(1, false)
+    made:run(1e6)
+    assert.is_true(is_drawn(harness.answers(made)[1].result))
+  end)
 
-  for what, build in pairs { ["this build"] = NEWER, ["an older"] = OLDER } do
-    it("from " .. what .. " is not reused after a recovery", function ()
-      local made = cluster { build, build, build }
-      local client = at_leader(made)
-      local kept, lagging = client:open_session(), client.id % 3 + 1
-      made:run(1e6)
-      made:crash(lagging)
-      local lost = {}
+  for what, lacking in pairs { ["a random one"] = 0,
+    ["an index"] = old_log.RANDOM_SESSIONS } do
+    it("is not reused after a recovery, if it is " .. what, function ()
+      local made, client = old_log.begin(lacking)
+      local kept, lost = client:open_session(), {}
+      made:crash(1)
+      made:wipe(2)
+      for name in made:files(1):gmatch "[^%z]+" do
+        made:bring(2, 1, name) -- a backup, which lacks the next sessions
+      end
+      made:start(1)
+      made:run(2e6)
       for i = 1, 8 do
         lost[i] = client:open_session()
       end
-      made:crash(client.id)
-      made:crash(6 - client.id - lagging)
-      assert.equal("ok", probe.recover(made, lagging, {}).status)
-      made:set_version(lagging, 1, 1, NEWER)
-      made:start(lagging)
+      made:crash(1)
+      assert.equal("ok", probe.recover(made, 2, {}).status)
+      made:start(2)
       made:run(3e6)
-      client = harness.client(made, lagging)
+      client = harness.client(made, 2)
       for _ = 1, 8 do
         client:open_session()
       end

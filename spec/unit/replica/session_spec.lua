@@ -133,7 +133,7 @@ describe("replica: sessions", function ()
         limits = { session_bytes = 5000 } }
       local client = harness.client(made, harness.leader(made, 3))
       local session = client:open_session()
-      for i = 1, 3 do
+      for i = 1, 80 do -- each record has 64 bytes, even without its result
         assert.equal(3000, #client:apply("big", session, i, 1).result)
       end
       for _ = 1, 260 do

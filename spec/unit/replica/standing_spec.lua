@@ -6,7 +6,6 @@
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
-local PROBE, STANDING = 64, 2048
 local NEVER = 1000 -- a hash_interval that these specs do not reach
 
 describe("replica: the standing of a member", function ()
@@ -30,14 +29,12 @@ describe("replica: the standing of a member", function ()
     return table.concat(names, " ")
   end
 
-  local function start(hash_interval, limits, features)
+  local function start(hash_interval, limits, source)
     made = probe.cluster { members = count, hash_interval = hash_interval,
       limits = limits, traces = true }
     assert(made:init())
     for id = 1, count do
-      made:set_version(id, 1, 1,
-        (features or harness.FORMAT_2) + PROBE + STANDING)
-      made:set_source(id, "one")
+      made:set_source(id, source or "one")
       made:start(id)
     end
     made:run(3e6)
@@ -124,7 +121,7 @@ describe("replica: the standing of a member", function ()
   end)
 
   it("raises no alarm without stored code", function ()
-    start(4, nil, 15)
+    start(4, nil, "")
     restart(1, 1, 2, 3)
     assert.equal("", critical(1))
   end)

@@ -5,8 +5,21 @@
 
 local harness = require "spec.support.harness"
 local metrics = require "raft.node.metrics"
+local probe = require "raft.probe"
 
 local SECOND = 1e6
+
+-- Like harness.new, but the machine has sources, as that of a user does.
+local function new(options)
+  local made = probe.cluster(options)
+  assert(made:init())
+  for id = 1, options.members do
+    made:set_source(id, "one")
+    made:start(id)
+  end
+  made:run(2 * SECOND)
+  return made
+end
 
 local function status_of(made, id)
   return harness.client(made, id, 9):ask("status", {}).result
@@ -27,7 +40,7 @@ end
 
 -- Returns a cluster of three, its leader and its followers.
 local function three(limits)
-  local made = harness.new { members = 3, limits = limits }
+  local made = new { members = 3, limits = limits }
   local leader = harness.leader(made, 3)
   return made, leader, leader % 3 + 1, (leader + 1) % 3 + 1
 end
@@ -118,7 +131,7 @@ describe("replica: troubles", function ()
   end)
 
   it("include a machine that hangs in a query", function ()
-    local made = harness.new { members = 1 }
+    local made = new { members = 1 }
     made:run(20 * SECOND)
     made:hold_machine(1, true)
     harness.client(made, 1):query "anything"
@@ -133,7 +146,7 @@ describe("replica: troubles", function ()
   end)
 
   it("show the share of recent commands that failed", function ()
-    local made = harness.new { members = 1 }
+    local made = new { members = 1 }
     harness.fill(made, 1, 2, "fail")
     assert.same({}, (troubles(made, 1)))
     harness.fill(made, 1, 1, "fail")
@@ -151,7 +164,7 @@ describe("replica: troubles", function ()
   end)
 
   it("include queries that fail", function ()
-    local made = harness.new { members = 1 }
+    local made = new { members = 1 }
     local client = harness.client(made, 1)
     for _ = 1, 3 do
       assert.same({}, (troubles(made, 1)))
@@ -193,32 +206,30 @@ describe("replica: troubles", function ()
       trouble(made, leader, "clock_wrong").text)
   end)
 
+  -- An older copy of a directory stops when it hears of its position, so the
+  -- spec has to reject entries in the name of a member.
   it("include a peer that has lost acknowledged entries", function ()
-    local made = harness.new { members = 4, voters = 3 }
-    local leader, SHELF = harness.leader(made, 3), 4
-    local old = leader % 3 + 1
-    made:set_version(old, 1, 1, 7) -- too old to notice that by its position
-    local function copy_disk(from, to)
-      made:kill(from)
-      made:wipe(to)
-      for name in made:files(from):gmatch "[^%z]+" do
-        made:bring(to, from, name)
+    local made, leader, old = three()
+    local status = made:status(leader)
+    local rejection = probe.message_encode({ kind = "message", now = 0,
+      wall = 0, random = 0, message = { kind = "append_result", from = old,
+        to = leader, term = status.term, rejected = true,
+        rejected_index = status.last, hint_index = 1, hint_term = 1 } }, 0, {})
+    local function reject_for(seconds)
+      for _ = 1, seconds * 10 do
+        made:post(old, leader, rejection)
+        made:run(SECOND / 10)
       end
-      made:start(old)
     end
-    copy_disk(old, SHELF)
-    made:run(SECOND)
-    harness.fill(made, leader, 3)
-    made:run(SECOND)
-    copy_disk(SHELF, old)
-    made:run(4 * SECOND)
+    made:cut(leader, old, true, true)
+    reject_for(4)
     assert.same({}, (troubles(made, leader)))
-    made:run(4 * SECOND)
+    reject_for(4)
     assert.equal(old, trouble(made, leader, "peer_rejects").peer)
   end)
 
   it("keep a failed snapshot until one succeeds", function ()
-    local made = harness.new { members = 1 }
+    local made = new { members = 1 }
     harness.fill(made, 1, 3)
     made:fail_pull(1, 1)
     local refusal = harness.client(made, 1):order("snapshot", {})
@@ -232,7 +243,7 @@ describe("replica: troubles", function ()
   end)
 
   it("include a stalled snapshot, which may still complete", function ()
-    local made = harness.new { members = 1 }
+    local made = new { members = 1 }
     harness.fill(made, 1, 3)
     made:hold_machine(1, true)
     assert(made:snapshot(1))
@@ -249,7 +260,7 @@ describe("replica: troubles", function ()
   end)
 
   it("exclude a snapshot that waits for its rate limit", function ()
-    local made = harness.new { members = 1,
+    local made = new { members = 1,
       limits = { snapshot_rate = 1024, apply_stall_us = 100000 } }
     harness.fill(made, 1, 3, ("x"):rep(100000))
     assert(made:snapshot(1))
@@ -259,7 +270,7 @@ describe("replica: troubles", function ()
   end)
 
   it("include a cluster that cannot be upgraded yet", function ()
-    local made = harness.new({ members = 1 }, 2)
+    local made = harness.new { members = 1 }
     assert.equal(0, status_of(made, 1).machine_version)
     assert.same({}, (troubles(made, 1)))
     made:run(5 * SECOND)

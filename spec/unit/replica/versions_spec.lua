@@ -3,52 +3,65 @@
 -- Tests members of different builds: which protocol they use, and when the
 -- cluster enables a feature that only some builds support.
 
+local core = require "raft.core"
 local harness = require "spec.support.harness"
+local old_log = require "spec.support.old_log"
 local probe = require "raft.probe"
 
--- Feature bits. This build supports AGREE and READ; NEW stands for a future
--- feature.
-local AGREE, READ, NEW = 1, 2, 32
+local NEW = harness.LATER
 
--- Starts three members. builds[id] lists the newest and the oldest protocol
--- version that member 'id' supports, and its feature bits.
+-- A build is the newest and the oldest protocol version that it supports, and
+-- its feature bits.
+local OWN = { 1, 1, harness.FEATURES }
+local NEWER = { 2, 1, harness.FEATURES + NEW }
+
+local function start(made, id, build)
+  made:kill(id)
+  made:set_version(id, build[1], build[2], build[3])
+  made:start(id)
+end
+
+-- Starts a member for each of the 'builds', in a cluster of three.
 local function cluster(builds)
   local made = probe.cluster { members = 3, traces = true }
   assert(made:init())
-  for id, build in pairs(builds) do
-    made:set_version(id, build[1], build[2], build[3])
-  end
-  for id = 1, 3 do
-    made:start(id)
+  for id, build in ipairs(builds) do
+    made:set_source(id, "one")
+    start(made, id, build)
   end
   made:run(3e6)
   return made
 end
 
-local function page(made, id)
-  return harness.client(made, id):ask("status", {}).result
-end
+local page = harness.status
 
+-- Lists for each member the agreed features that are newer than 1.10.
 local function agreed(made)
   local list = {}
   for id = 1, 3 do
-    list[id] = made:state(id) == "up" and page(made, id).features_agreed
+    list[id] = made:state(id) == "up"
+      and page(made, id).features_agreed - harness.AGREED
   end
   return list
 end
 
-local NEWER, OLDER = { 2, 1, AGREE + NEW }, { 1, 1, 0 }
-local OWN = { 1, 1, AGREE }
+-- Returns the semantics that the leader allows for an upgrade.
+local function semantics(made)
+  local leader = harness.client(made, harness.leader(made, 3))
+  return leader:order("version", {}).result.semantics
+end
 
 describe("replica: versions", function ()
-  it("members of one build propose no feature agreement", function ()
-    local made = cluster {}
+  it("members of one build agree on its features once", function ()
+    local made = cluster { OWN, OWN, OWN }
+    made:run(5e6)
     assert.same({ 0, 0, 0 }, agreed(made))
-    assert.equal(2, page(made, 1).last, "configuration and no-op")
+    assert.equal(4, page(made, 1).last,
+      "configuration, no-op, agreement and version")
   end)
 
   it("members of three builds use their common protocol", function ()
-    local made = cluster { NEWER, OWN, { 4, 1, AGREE } }
+    local made = cluster { NEWER, OWN, { 4, 1, harness.FEATURES } }
     harness.leader(made, 3)
     local client = harness.client(made, harness.leader(made, 3), 77)
     client:propose "one"
@@ -68,7 +81,7 @@ describe("replica: versions", function ()
 
   it("a protocol that nobody else speaks is refused with both ranges",
     function ()
-      local made = cluster { [3] = { 3, 2, AGREE } }
+      local made = cluster { OWN, OWN, { 3, 2, harness.FEATURES } }
       assert.matches('replica.refused peer=3 code=unsupported why="expected a '
         .. "protocol from 1 to 1, got 2 to 3", made:traces(), 1, true)
       assert.is_true(harness.leader(made, 3) ~= 3)
@@ -81,34 +94,32 @@ describe("replica: versions", function ()
       local before = page(made, 1).last
       made:run(5e6)
       assert.equal(before, page(made, 1).last, "nothing is proposed")
-      made:kill(3)
-      made:set_version(3, NEWER[1], NEWER[2], NEWER[3])
-      made:start(3)
+      start(made, 3, NEWER)
       made:run(5e6)
       assert.same({ NEW, NEW, NEW }, agreed(made))
     end)
 
-  it("an unreachable member counts as announcing no features", function ()
-    local made = probe.cluster { members = 3, traces = true }
-    assert(made:init())
-    for id = 1, 2 do
-      made:set_version(id, NEWER[1], NEWER[2], NEWER[3])
-      made:start(id)
-    end
+  it("an absent member counts as one of 1.10", function ()
+    local made = cluster { OWN, OWN }
+    start(made, 1, NEWER)
+    start(made, 2, NEWER)
     made:run(5e6)
-    assert.equal(0, page(made, 1).features_agreed)
-    made:set_version(3, NEWER[1], NEWER[2], NEWER[3])
-    made:start(3)
+    assert.same({ 0, 0, false }, agreed(made))
+    assert.equal(8, semantics(made))
+    start(made, 3, NEWER)
     made:run(5e6)
     assert.same({ NEW, NEW, NEW }, agreed(made))
   end)
 
-  it("a build without feature agreement also blocks new features", function ()
-    local made = cluster { NEWER, OLDER, NEWER }
-    assert.same({ 0, 0, 0 }, agreed(made))
-    made:run(5e6)
-    assert.equal("up", (made:state(2)))
-    assert.same({ 0, 0, 0 }, agreed(made))
+  it("an absent member does not delay the features of 1.10", function ()
+    local made = old_log.begin(old_log.ALL)
+    harness.fill(made, 1, 1)
+    harness.client(made, 1):order("set_members",
+      { { voters = { 1 }, learners = { { 2, "host:2" } } } })
+    assert.equal(2, #page(made, 1).members)
+    start(made, 1, NEWER)
+    made:run(3e6)
+    assert.same({ 0, false, false }, agreed(made))
   end)
 
   it("an enabled feature survives restarts and excludes builds without it",
@@ -119,85 +130,27 @@ describe("replica: versions", function ()
       made:start(2)
       made:run(3e6)
       assert.same({ NEW, NEW, NEW }, agreed(made))
-      made:crash(3)
-      made:set_version(3, OWN[1], OWN[2], OWN[3])
       made:traces()
-      made:start(3)
+      start(made, 3, OWN)
       made:run(3e6)
       local state, code = made:state(3)
       assert.same({ "stopped", "unsupported" }, { state, code })
-      assert.matches("expected features 20, that the members have agreed on, "
-        .. "got 1,", made:traces(), 1, true)
+      assert.matches("expected features 108510, that the members have agreed "
+        .. "on, got 1ffdf (luaraft " .. core.version .. "),", made:traces(), 1,
+        true)
       assert.same({ NEW, NEW, false }, agreed(made))
     end)
 
-  local function refused(made)
-    local sum = 0
-    for id = 1, 3 do
-      sum = sum + page(made, id).messages_refused
-    end
-    return sum
-  end
-
-  it("§6.4 follower reads need support on both follower and leader",
-    function ()
-      local now = { 1, 1, AGREE + READ }
-      for older = 1, 3 do
-        local builds = { now, now, now }
-        builds[older] = OLDER
-        local made = cluster(builds)
-        local leader = harness.leader(made, 3)
-        for id = 1, 3 do
-          local client = harness.client(made, id, 20 + id)
-          local follower = client:query("question", "follower")
-          local bounded = client:ask("query", { "question", "stale", 1e6, 0 })
-          local mixed = id ~= leader and (id == older or leader == older)
-          assert.same(mixed and { "not_leader", "too_stale" } or {},
-            { follower.code, bounded.code })
-        end
-        assert.equal(0, refused(made))
-      end
-    end)
-
-  it("a follower that was downgraded meanwhile gets no read answer", function ()
-    local made = harness.new { members = 5 }
-    local leader = harness.leader(made, 5)
-    local one = leader % 5 + 1
-    local function cut_off(is_cut)
-      for id = 1, 5 do
-        if id ~= leader and id ~= one then
-          made:cut(leader, id, is_cut)
-        end
-      end
-    end
-    cut_off(true)
-    harness.client(made, one, 30):send("query", { "question", "follower" })
-    -- The read stays pending, because the leader reaches only one of its four
-    -- followers and so cannot confirm that it still leads.
-    made:settle()
-    made:kill(one)
-    made:set_version(one, OLDER[1], OLDER[2], OLDER[3])
-    made:start(one)
-    made:settle()
-    cut_off(false)
-    made:run(2e5)
-    assert.equal(leader, harness.leader(made, 5))
-    assert.equal(0, page(made, one).messages_refused)
-  end)
-
-  local LACKS = "the members have agreed on features 20, this version lacks 20"
-    .. ": run a newer one"
+  local LACKS = "the members have agreed on features 108510, this version "
+    .. "lacks 100000: run a newer one"
 
   it("a build stops with a reason at an unknown feature in its log", function ()
     local made = probe.cluster { members = 1 }
     assert(made:init())
-    made:set_version(1, NEWER[1], NEWER[2], NEWER[3])
-    made:start(1)
+    start(made, 1, NEWER)
     made:run(3e6)
-    assert.equal(NEW, page(made, 1).features_agreed)
-    made:crash(1)
-    made:set_version(1, OWN[1], OWN[2], OWN[3])
-    made:start(1)
+    assert.equal(harness.AGREED + NEW, page(made, 1).features_agreed)
+    start(made, 1, OWN)
     made:run(3e6)
     assert.same({ "stopped", "unsupported", LACKS }, { made:state(1) })
   end)
@@ -207,40 +160,31 @@ describe("replica: versions", function ()
       limits = { snapshot_bytes = 1000, retained_entries = 2,
         segment_bytes = 4096, batch_bytes = 1024 } }
     assert(made:init())
-    made:set_version(1, NEWER[1], NEWER[2], NEWER[3])
-    made:start(1)
+    start(made, 1, NEWER)
     made:run(2e6)
     harness.fill(made, 1, 80)
     assert.is_true(page(made, 1).log_base > 5)
     made:crash(1)
     made:start(1)
     made:run(2e6)
-    assert.equal(NEW, page(made, 1).features_agreed)
-    made:crash(1)
-    made:set_version(1, OWN[1], OWN[2], OWN[3])
-    made:start(1)
+    assert.equal(harness.AGREED + NEW, page(made, 1).features_agreed)
+    start(made, 1, OWN)
     made:run(2e6)
     assert.same({ "stopped", "unsupported", LACKS }, { made:state(1) })
   end)
 end)
 
 describe("replica: --hold-features", function ()
-  local USED = 2 ^ 30 -- a feature that both builds have
-  local PREVIOUS = { 1, 1, AGREE + USED }
-  local NEXT = { 1, 1, AGREE + USED + NEW }
-
   local function restart(made, id, build, holds)
-    made:kill(id)
-    made:set_version(id, build[1], build[2], build[3])
     made:hold_features(id, holds)
-    made:start(id)
+    start(made, id, build)
     made:run(5e6)
   end
 
   local function updated(holder)
-    local made = cluster { PREVIOUS, PREVIOUS, PREVIOUS }
+    local made = cluster { OWN, OWN, OWN }
     for id = 1, 3 do
-      restart(made, id, NEXT, id == holder)
+      restart(made, id, NEWER, id == holder)
     end
     return made
   end
@@ -248,25 +192,62 @@ describe("replica: --hold-features", function ()
   it("on any one member keeps the way back open", function ()
     for holder = 1, 3 do
       local made = updated(holder)
-      assert.same({ USED, USED, USED }, agreed(made))
+      assert.same({ 0, 0, 0 }, agreed(made))
       for id = 1, 3 do
         assert.equal(holder, page(made, id).features_held_by)
       end
       for id = 1, 3 do
-        restart(made, id, PREVIOUS, false)
+        restart(made, id, OWN, false)
       end
-      assert.same({ USED, USED, USED }, agreed(made))
+      assert.same({ 0, 0, 0 }, agreed(made))
     end
   end)
 
   it("holds while that member is down, and ends without it", function ()
     local made = updated(3)
     made:kill(3)
-    restart(made, 1, NEXT, false)
-    assert.same({ USED, USED, false }, agreed(made))
+    restart(made, 1, NEWER, false)
+    assert.same({ 0, 0, false }, agreed(made))
     made:start(3)
-    restart(made, 3, NEXT, false)
-    assert.same({ USED + NEW, USED + NEW, USED + NEW }, agreed(made))
+    restart(made, 3, NEWER, false)
+    assert.same({ NEW, NEW, NEW }, agreed(made))
     assert.is_nil(page(made, 1).features_held_by)
+  end)
+
+  it("holds nothing that 1.10 has", function ()
+    local made = old_log.begin(old_log.ALL)
+    harness.fill(made, 1, 1)
+    made:set_source(1, "one")
+    restart(made, 1, NEWER, true)
+    assert.same({ 0, false, false }, agreed(made))
+    assert.same({ 1, 8 }, { page(made, 1).machine_version, semantics(made) })
+  end)
+
+  it("is refused by a member of a new cluster", function ()
+    local made = cluster {}
+    restart(made, 1, OWN, true)
+    assert.same({ "refused", "invalid", "a new cluster has no earlier release "
+      .. "to go back to: start without --hold-features" }, { made:state(1) })
+    restart(made, 1, OWN, false)
+    assert.equal("up", (made:state(1)))
+  end)
+
+  it("is allowed for a member that joins", function ()
+    local made = old_log.begin(0)
+    made:hold_features(2, true)
+    old_log.update(made)
+    assert.equal(2, page(made, 1).features_held_by)
+  end)
+
+  it("is allowed for a cluster that was restored", function ()
+    local made = cluster { OWN, OWN, OWN }
+    harness.fill(made, harness.leader(made, 3), 1)
+    made:run(1e6)
+    for id = 1, 3 do
+      made:crash(id)
+    end
+    assert.equal("ok", probe.recover(made, 1, {}).status)
+    restart(made, 1, NEWER, true)
+    assert.same({ 0, false, false }, agreed(made))
   end)
 end)

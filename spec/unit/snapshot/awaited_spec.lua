@@ -225,28 +225,6 @@ describe("replica: a member whose snapshots are damaged", function ()
       assert.same(harness.applied(made, leader), harness.applied(made, broken))
     end)
 
-  it("waits for a leader that supports snapshot requests", function ()
-    local made, leader, broken = new()
-    for id = 1, 3 do
-      if id ~= broken then
-        made:crash(id)
-        made:set_version(id, 1, 1, 3)
-        made:start(id)
-      end
-    end
-    damage(made, broken)
-    made:run(3e6)
-    assert.is_true(made:status(broken).awaits_snapshot)
-    made:crash(leader)
-    made:set_version(leader, 1, 1, 7)
-    made:start(leader)
-    made:run(3e6)
-    made:crash(6 - leader - broken)
-    made:run(3e6)
-    assert.equal("leader", made:status(leader).role)
-    assert.is_false(made:status(broken).awaits_snapshot)
-  end)
-
   local function change(made, leader, broken, learners)
     made:hold_machine(leader, true) -- so that no snapshot is taken
     damage(made, broken)
@@ -421,12 +399,5 @@ describe("replica: --replace-state", function ()
     made:run(1e6)
     assert.equal("this member's log is empty and lacks the term of its last"
       .. " entry: remove this member, add a new one", obstacle(made, id))
-  end)
-
-  it("is refused without the feature that requests snapshots", function ()
-    local made, _, broken = new()
-    made:set_version(broken, 1, 1, 3)
-    assert.equal("this member's protocol has no request for a snapshot",
-      obstacle(made, broken))
   end)
 end)

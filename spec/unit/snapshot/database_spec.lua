@@ -7,13 +7,11 @@ local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
 local SECOND = 1e6
-local PROBE, STANDING = 64, 2048
 
 local function with_databases(count, limits, source)
   local made = probe.cluster { members = count, limits = limits }
   assert(made:init())
   for id = 1, count do
-    made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE + STANDING)
     made:set_source(id, source or "one")
     made:keep_machine(id, true)
     made:start(id)

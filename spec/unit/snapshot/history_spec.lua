@@ -40,7 +40,7 @@ describe("replica: the history", function ()
   -- As a backup or an upgrade asks for it.
   local function by_product(commands)
     harness.fill(made, 1, commands)
-    made:snapshot(1)
+    made:snapshot(1, true)
     return made:status(1).snapshot
   end
 
@@ -48,7 +48,6 @@ describe("replica: the history", function ()
     made = probe.cluster { members = 1, limits = { snapshot_bytes = 30000,
       retained_entries = 5, segment_bytes = 4096, batch_bytes = 1024 } }
     assert(made:init())
-    made:keep_history(1)
     made:start(1)
     made:run(2 * SECOND)
     first = by_operator(30)
@@ -87,7 +86,6 @@ describe("replica: the history", function ()
   end)
 
   it("never has a snapshot from before version 1", function ()
-    made:set_version(1, 1, 1, harness.FORMAT_2)
     made:set_source(1, "one")
     local last = made:status(1).last
     restart()

@@ -14,8 +14,8 @@ describe("replica: the interval between snapshots #long", function ()
 
   -- Returns the indexes of each member's snapshots during 400 commands.
   local function indexes(members, percent)
-    local made = harness.new({ members = members, limits = {
-      snapshot_bytes = 2000, snapshot_percent = percent } }, 2)
+    local made = harness.new { members = members, limits = {
+      snapshot_bytes = 2000, snapshot_percent = percent } }
     local leader, lists = harness.leader(made, members), {}
     for _ = 1, 400 do
       harness.fill(made, leader, 1, WORD)

@@ -10,8 +10,8 @@ local MS = 1000
 describe("replica: a snapshot that pauses the machines", function ()
   -- Lets three members take a snapshot. Returns the warnings.
   local function warnings(pause_us, limit_us)
-    local made = harness.new({ members = 3, traces = true, limits = {
-      snapshot_bytes = 7800, snapshot_pause_us = limit_us } }, 2)
+    local made = harness.new { members = 3, traces = true, limits = {
+      snapshot_bytes = 7800, snapshot_pause_us = limit_us } }
     local leader, found = harness.leader(made, 3), {}
     for id = 1, 3 do
       made:set_copy_us(id, pause_us)

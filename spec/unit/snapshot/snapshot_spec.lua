@@ -42,12 +42,13 @@ describe("replica: a snapshot", function ()
     local status = made:status(1)
     assert.equal(status.applied, status.snapshot)
     assert.equal(1, status.snapshots_taken)
-    assert.is_true(made:snapshot(1))
+    assert.equal("exists", select(3, made:snapshot(1)))
+    assert.is_true(made:snapshot(1, true))
     assert.equal(1, made:status(1).snapshots_taken)
   end)
 
   it("is compared again if the others lack the newest hash", function ()
-    local made = harness.new({ members = 3, limits = SMALL }, 2)
+    local made = harness.new { members = 3, limits = SMALL }
     local leader = harness.leader(made, 3)
     local odd = leader % 3 + 1
     local function set_hashes(own, others)
@@ -78,7 +79,7 @@ describe("replica: a snapshot", function ()
     -- equivalent states. Returns how many more snapshots the leader takes until
     -- that follower stops.
     local function snapshots_until_stop(earlier, count)
-      local made = harness.new({ members = 3, limits = SMALL }, 2)
+      local made = harness.new { members = 3, limits = SMALL }
       local leader = harness.leader(made, 3)
       local odd = leader % 3 + 1
       for id = 1, 3 do

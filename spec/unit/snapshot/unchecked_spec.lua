@@ -5,15 +5,12 @@
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
-local PROBE, STANDING = 64, 2048
-
 describe("replica: a replay after an install", function ()
   it("puts a requested snapshot off until the check", function ()
     local made = probe.cluster { members = 3, limits = { apply_entries = 1,
       retained_entries = 1, segment_bytes = 4096 } }
     assert(made:init())
     for id = 1, 3 do
-      made:set_version(id, 1, 1, harness.FORMAT_2 + PROBE + STANDING)
       made:set_source(id, "one")
       made:start(id)
     end

@@ -84,7 +84,7 @@ end)
 
 describe("a command of a session, in a batch of 44", function ()
   it("takes at most 60 more bytes on disk, whatever its size", function ()
-    local made = members.new({}, 2)
+    local made = members.new {}
     local client = members.client(made, 1, 1, ("a long name "):rep(5))
     local session, sequence = client:open_session(), 100000
     for size = 32, 44 do -- each size leaves different padding in the batch

@@ -70,6 +70,19 @@ describe("wire_greeting", function ()
     assert.equal(2, decode(map).protocol)
   end)
 
+  it("may name its release, and is not refused for an odd one", function ()
+    for _, release in ipairs { "2.0.0", ("9"):rep(31) } do
+      local greeting = with(MEMBER, "release", release)
+      local rpc = probe.rpc_decode(probe.greeting_encode(greeting))
+      assert.same(greeting, probe.greeting_decode(rpc.params))
+      assert.is_true(probe.value_check(rpc.params))
+    end
+    for _, odd in ipairs { 2, { 2, 0 }, "2.0\27[31m", ("9"):rep(32), "" } do
+      assert.same(decode(LEAST_MEMBER),
+        decode(with(LEAST_MEMBER, "release", odd)))
+    end
+  end)
+
   it("may ask for errors as text", function ()
     assert.is_true(decode(with(LEAST_CLIENT, "errors", "text")).text_errors)
     assert.is_nil(decode(LEAST_CLIENT).text_errors)

@@ -1,0 +1,195 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests how a member treats the peers whose release is older than 1.10.
+
+local core = require "raft.core"
+local harness = require "spec.support.harness"
+local members = require "spec.support.members_harness"
+local probe = require "raft.probe"
+
+local SECOND = 1e6
+-- The feature bits that these builds announce.
+local OF_1_9, OF_FORMAT_1 = 0x7fdf, 0x17acf
+
+local function state(made, id)
+  return (made:state(id))
+end
+
+describe("replica: a greeting", function ()
+  local made, cluster
+
+  -- Only member 1 runs.
+  local function start(count, features)
+    made = probe.cluster { members = count, traces = true }
+    assert(made:init())
+    harness.start_as(made, 1, features)
+    cluster = harness.status(made, 1).cluster
+    made:traces()
+  end
+
+  -- Returns the code of the refusal, if any. With 'is_answer', member 1 has
+  -- opened the connection.
+  local function greet(id, features, is_answer, release)
+    local _, _, code = made:hear(1, probe.greeting_encode { role = "member",
+      protocol = 1, features = features, cluster = cluster, group = 0,
+      member = id, incarnation = 255, machine_hash = 0, vm = "C",
+      release = release }, is_answer and id or nil)
+    made:settle()
+    return code
+  end
+
+  it("names the release", function ()
+    start(3)
+    local rpc = probe.rpc_decode(made:greeting(1))
+    assert.equal(core.version, probe.greeting_decode(rpc.params).release)
+  end)
+
+  it("of 1.10, which names none, is accepted", function ()
+    start(3)
+    assert.is_nil(greet(2, 0x1ffdf))
+  end)
+
+  it("of 1.9 is refused, with what to do", function ()
+    start(3)
+    assert.equal("unsupported", greet(2, OF_1_9))
+    assert.matches('why="expected luaraft 1.10 or newer, got an older release: '
+      .. "update it, of member 2", made:traces(), 1, true)
+  end)
+
+  it("of 1.10 with --format 1 is refused, with what to do", function ()
+    start(3)
+    assert.equal("unsupported", greet(2, OF_FORMAT_1))
+    assert.matches('why="expected luaraft 1.10 or newer, got 1.10 with '
+      .. "--format 1: restart it without, of member 2", made:traces(), 1, true)
+  end)
+
+  it("is refused for each feature of 1.10 that it lacks", function ()
+    start(3)
+    for bit = 0, 16 do
+      if bit ~= 5 then -- which no release has
+        assert.equal("unsupported", greet(2, 0x1ffdf - 2 ^ bit))
+      end
+    end
+  end)
+
+  it("that lacks a later feature is refused with its release", function ()
+    for release, shown in pairs { ["2.0.7"] = "2.0.7", [""] = "1.10" } do
+      start(3, harness.FEATURES + harness.LATER)
+      harness.start_as(made, 3, harness.FEATURES + harness.LATER)
+      made:run(3 * SECOND)
+      assert.equal("unsupported", greet(2, 0x1ffdf, false, release))
+      assert.matches("got 1ffdf (luaraft " .. shown .. ")", made:traces(), 1,
+        true)
+    end
+  end)
+
+  it("stops the member if the older voters leave no majority", function ()
+    for count, fatal in pairs { [2] = 1, [3] = 2, [4] = 2, [5] = 3 } do
+      start(count)
+      for older = 1, fatal do
+        assert.equal("up", state(made, 1))
+        greet(1 + older, older == 1 and OF_1_9 or OF_FORMAT_1, true)
+      end
+      assert.same({ "stopped", "unsupported", "too many voters are older than "
+        .. "luaraft 1.10, or run with --format 1: start this member with 1.10, "
+        .. "and update all members to that release first" }, { made:state(1) })
+    end
+  end)
+
+  it("stops no member on a connection that another has opened", function ()
+    start(3)
+    greet(2, OF_1_9)
+    greet(3, OF_1_9)
+    assert.equal("up", state(made, 1))
+  end)
+
+  it("stops no member that those voters have accepted before", function ()
+    start(3)
+    made:start(2)
+    made:run(SECOND)
+    made:kill(2)
+    assert.equal("unsupported", greet(2, OF_1_9, true))
+    assert.equal("unsupported", greet(3, OF_1_9, true))
+    assert.equal("up", state(made, 1))
+  end)
+end)
+
+describe("replica: an older member", function ()
+  it("takes no part, and the others serve until it is updated", function ()
+    local made = harness.new { members = 3 }
+    harness.start_as(made, 3, OF_1_9)
+    made:run(3 * SECOND)
+    assert.equal(1, harness.client(made, harness.leader(made, 2)):apply "one"
+      .result)
+    assert.same({}, harness.applied(made, 3))
+    harness.start_as(made, 3)
+    made:run(3 * SECOND)
+    assert.same({ "one" }, harness.applied(made, 3))
+  end)
+
+  local SPARE = 4
+  local made, leader, voter
+
+  -- Starts three voters and a spare.
+  local function start(option)
+    made = harness.new { members = 4, voters = 3, [option] = 2 * SECOND }
+    leader = harness.leader(made, 3)
+    voter = leader % 3 + 1
+    harness.client(made, leader):send("set_self",
+      { SPARE, "learner", members.address(SPARE) })
+    made:run(SECOND)
+    made:round_trip(SPARE, leader, 100) -- its probes show that it is ready
+    made:run(3 * SECOND)
+    assert.same({ SPARE }, members.configuration(made, leader).learners)
+  end
+
+  local function roles_later()
+    made:run(30 * SECOND)
+    local sets = members.configuration(made, leader)
+    return { voters = sets.voters, learners = sets.learners }
+  end
+
+  local function without_voter()
+    local ids = { 1, 2, 3, SPARE }
+    table.remove(ids, voter)
+    return ids
+  end
+
+  local UNCHANGED = { voters = { 1, 2, 3 }, learners = { SPARE } }
+
+  for _, option in ipairs { "replace_after_us", "swap_after_us" } do
+    it("keeps its seat in spite of " .. option, function ()
+      start(option)
+      harness.start_as(made, voter, OF_1_9)
+      assert.same(UNCHANGED, roles_later())
+    end)
+
+    it("once updated, is subject to " .. option .. " again", function ()
+      start(option)
+      harness.start_as(made, voter, OF_1_9)
+      made:run(SECOND)
+      harness.start_as(made, voter)
+      made:run(SECOND)
+      made:kill(voter)
+      assert.same(without_voter(), roles_later().voters)
+    end)
+
+    it("differs from one with a wiped disk under " .. option, function ()
+      start(option)
+      made:wipe(voter)
+      assert(made:init(voter))
+      made:start(voter)
+      assert.equal("wiped", select(2, made:state(voter)))
+      assert.same(without_voter(), roles_later().voters)
+    end)
+  end
+
+  it("is not removed as a dead spare, unlike a silent one", function ()
+    start "replace_after_us"
+    made:kill(SPARE)
+    assert.same({}, roles_later().learners)
+    start "replace_after_us"
+    harness.start_as(made, SPARE, OF_1_9)
+    assert.same(UNCHANGED, roles_later())
+  end)
+end)
