@@ -376,13 +376,9 @@ function Cluster:leader()
 end
 
 --- Returns whether a member knows a leader, has a machine version, and has
--- applied its whole log, which must end at index 'last'. No version is required
--- if the machine's code is too large for a log entry.
+-- applied its whole log, which must end at index 'last'.
 function Cluster.has_caught_up(status, last)
-  local has_version = status.machine_version >= 1
-    or status.machine_version_deferred
-    or (status.machine_version_pending or ""):find "limit entry_bytes"
-  return status.leader ~= 0 and has_version
+  return status.leader ~= 0 and status.machine_version >= 1
     and status.last == last and status.applied == last
 end
 

@@ -25,6 +25,9 @@ Earlier.__index = Earlier
 
 local earlier = {}
 
+--- The previous release, which is the oldest that members talk to.
+earlier.PREVIOUS = "976508c54"
+
 -- The lock keeps concurrent specs from building in the same directory.
 local BUILD = [[
 set -e; mkdir -p build/earlier/$commit; exec 9> build/earlier/$commit.lock
@@ -77,6 +80,18 @@ function Earlier:start(cluster, id, more)
   cluster.environment = self.environment
   cluster:start(id, nil, more)
   cluster.environment = usual
+end
+
+--- Lets this build create a single member, whose log then has its library.
+--- The member is stopped again.
+---@param cluster table from spec/real/cluster.lua
+---@param options table options of raft.node
+function Earlier:store_version(cluster, options)
+  self:init(cluster)
+  self:start(cluster, 1, options)
+  cluster:ready()
+  cluster:kill(1)
+  cluster:wait_end(1)
 end
 
 return earlier

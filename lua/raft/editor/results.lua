@@ -110,7 +110,6 @@
 --- would have replaced
 ---@field emptied string[]? the machine's fields that have lost their contents
 ---@field losses table[]? as in a raft.upgrade.Report
----@field library_semantics integer? as in a raft.upgrade.Report
 ---@field module_doubles string[]? as in a raft.upgrade.Report
 ---@field dropped_options string[]? as in a raft.upgrade.Report
 ---@field dropped_events table[]? as in a raft.upgrade.Report

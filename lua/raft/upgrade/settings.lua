@@ -15,7 +15,6 @@ local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
 local repeated = require "raft.upgrade.repeated"
 local rocks = require "raft.machine.rocks"
-local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
 
 local settings = {}
@@ -270,9 +269,6 @@ end
 ---@param state raft.upgrade.Fields? nil: the state is not at hand
 function settings.note(result, given, codes, state)
   local old, new = version.decode(codes.old), version.decode(codes.new)
-  if new.installed and new.semantics < semantics.SINCE.rocks then
-    result.library_semantics = new.semantics
-  end
   local file = new.installed and given.machine
     and files.find(given.machine, package.path)
   local doubles = file and rocks.doubles(new, file)
@@ -313,11 +309,6 @@ function settings.warnings(result)
     texts[1] = ("the new version lacks the options %s, since --machine-options"
       .. " replaces all; --set-options keeps the others"):format(
       table.concat(result.dropped_options, ", "))
-  end
-  if result.library_semantics then
-    texts[#texts + 1] = ("the libraries of lua_modules get semantics %.0f,"
-      .. " under which some give wrong answers. Update luaraft on all members,"
-      .. " and upgrade again"):format(result.library_semantics)
   end
   if result.repeated_migration then
     texts[#texts + 1] = ("migrate changes data that version %.14g has already"

@@ -109,7 +109,7 @@ end
 ---@param self raft.upgrade.Watch
 ---@param status table
 local function check_unversioned(self, status)
-  if status.leader ~= status.id or status.machine_version_deferred then
+  if status.leader ~= status.id then
     return
   end
   self.warn_at = self.warn_at or core.now() + UNVERSIONED_US

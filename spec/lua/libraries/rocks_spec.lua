@@ -148,24 +148,11 @@ describe("lua_modules", function()
     assert.matches("^remark: the module lib comes .*src/lib.lua", printed)
   end)
 
-  it("is stored in the version, also for members of 1.1.0", function()
+  it("is stored in the version, also under semantics 5", function()
     local code = version.collect({ machine = main() }, { semantics = 5 })
     local stored = version.decode(code)
     assert.same({ 5, "return 'installed'", { lib = true } },
       { stored.semantics, stored.sources.lib, stored.installed })
-  end)
-
-  it("gets a warning from an upgrade under older semantics", function()
-    local function warning(path, semantics)
-      local result = {}
-      local code = version.collect({ machine = path },
-        { semantics = semantics })
-      settings.note(result, {}, { old = code, new = code })
-      return settings.warnings(result)[1]
-    end
-    assert.matches("get semantics 5", warning(main(), 5))
-    assert.is_nil(warning(main(), 6))
-    assert.is_nil(warning(main "", 5))
   end)
 
   it("is searched by a repair, unless 1.1.0 may have made the version",

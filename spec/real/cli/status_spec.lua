@@ -25,7 +25,7 @@ end
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   leader_age_us = true, snapshot_error = true, slow = true, slow_us = true,
   ticks_blocked = true, features_held_by = true, snapshot_stalled_us = true,
-  machine_version_deferred = true, machine_file_is_new = true,
+  machine_file_is_new = true,
   machine_version_pending = true, upgrade = true, upgrade_trouble = true,
   certificate_expires = true, authority_expires = true, tls_connections = true,
   plain_connections = true, handshakes_failed = true, state_differs_from = true,

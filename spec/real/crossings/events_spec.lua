@@ -4,6 +4,7 @@
 -- use (spec/crossings.md). Members 1 and 2 vote, and member 3 is a learner.
 
 local Cluster = require "spec.real.cluster"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local users = require "spec.real.crossings.users"
 
@@ -285,16 +286,17 @@ end)
 describe("a restored cluster #once", function ()
   local cluster, used
 
-  -- With --format 1, the sessions of the first cluster are named by indexes, as
-  -- in older builds.
+  -- The backup is of a cluster that went on to number its sessions by indexes.
+  local INDEXES = { 3, 4, 5, 6, 7, 8, 9, 10 }
+
   before_each(function ()
-    cluster = Cluster.new { steady = true }
+    cluster = Cluster.new { steady = true, member = { machine = "raft.kv" } }
     used = users.new(cluster, cluster.addresses)
-    cluster.member.machine = "raft.kv"
-    cluster:start(1, nil, { format = 1 })
-    cluster:start(2, nil, { format = 1 })
-    cluster:leader()
-    backup(cluster)
+    local old = cluster.dir .. "/old"
+    assert(raft.core.file_directory(old))
+    old_logs.unpack("blank_kv", old)
+    assert(os.rename(old .. "/1/snapshot-0000000000000002",
+      cluster.dir .. "/backup"))
   end)
 
   after_each(function ()
@@ -310,15 +312,15 @@ describe("a restored cluster #once", function ()
     return list
   end
 
-  local function restore_without_member_3(options_of_2)
+  local function restore_without_member_3()
     restore(cluster)
     cluster.steady_count = 3
     cluster:start(1)
-    cluster:start(2, nil, options_of_2)
+    cluster:start(2)
   end
 
   it("reuses no session, twice, although a member is absent", function ()
-    local earlier = open_sessions()
+    local earlier = INDEXES
     for _ = 1, 2 do
       restore_without_member_3()
       local later = open_sessions()
@@ -333,7 +335,6 @@ describe("a restored cluster #once", function ()
   end)
 
   it("reuses no session if it restarts before its first one", function ()
-    local earlier = open_sessions()
     restore_without_member_3()
     cluster:leader()
     for id = 1, 2 do
@@ -344,13 +345,6 @@ describe("a restored cluster #once", function ()
     cluster:start(2)
     assert.is_true(used:ask("open_session", {}) >= 1e13)
     assert.equal("session_expired",
-      used:ask("propose", { { "set", "x", 1 }, earlier[#earlier], 1, 1 }))
-  end)
-
-  it("names sessions by indexes while a member needs that", function ()
-    restore_without_member_3 { format = 1 }
-    local session = used:ask("open_session", {})
-    assert.equal(cluster:status(1).applied, session)
-    assert.equal(0, cluster:status(1).features_agreed)
+      used:ask("propose", { { "set", "x", 1 }, INDEXES[#INDEXES], 1, 1 }))
   end)
 end)

@@ -3,7 +3,6 @@
 -- Followed queries at real members: under faults, and over each interface.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
 local helper = require "spec.support.helper"
 local json = require "raft.support.json"
 local raft = require "raft"
@@ -230,16 +229,5 @@ describe("a followed query", function ()
     assert(client:propose { "plain", "banned", true })
     await_stream 'event: failure\ndata: .*"refused":"denied"'
     assert.truthy(curl:ended(Cluster.WAIT * 1e6))
-  end)
-
-  it("is refused by a member of 1.1.0 #full", function ()
-    local old = earlier.build "6fdb346d"
-    cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
-    client = cluster:client()
-    old:init(cluster)
-    old:start(cluster, 1)
-    local _, message, code = select(2, follow { "get", "a" }):wait()
-    assert.equal("unsupported", code)
-    assert.matches("cannot follow queries", message)
   end)
 end)

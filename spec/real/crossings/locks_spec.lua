@@ -59,14 +59,13 @@ describe("the clients of a real lock with a count", function()
   it("are told what the library of c24d013f lacks #full", function()
     local old = earlier.build "c24d013f"
     cluster = Cluster.new { count = 1 }
-    old:init(cluster)
-    old:start(cluster, 1, LOCK)
+    old:store_version(cluster, LOCK)
+    cluster:start(1)
     cluster:ready()
     client = cluster:client { timeout = "60s" }
     local plain = assert(client:lock("a", { ttl = "1h" }))
     assert.equal("unsupported", (select(3, client:lock("b", TWO))))
     assert.same({ 1, 1 }, { cron "c", (luaraft "locks") })
-    -- The old member runs the new library.
     assert(raft.admin(cluster:dir_of(1)):upgrade { machine = LOCK.machine,
       backup = false })
     assert.same({ true, true }, { plain:release() })

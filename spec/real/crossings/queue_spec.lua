@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Producers and callers of permit that keep running while the member restarts,
--- is restored from a backup, or is of another version.
+-- is restored from a backup, or changes its library.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
@@ -19,11 +19,9 @@ describe("the clients of real queues and rates", function()
   local function start(old)
     cluster = Cluster.new { count = 1 }
     if old then
-      old:init(cluster)
-      old:start(cluster, 1, SERVICES)
-    else
-      cluster:start(1, nil, SERVICES)
+      old:store_version(cluster, SERVICES)
     end
+    cluster:start(1, nil, SERVICES)
     cluster:ready()
     client = cluster:client { timeout = "60s" }
   end
@@ -93,7 +91,7 @@ describe("the clients of real queues and rates", function()
     check_refusal(client)
   end)
 
-  it("use the new library on a member of c24d013f #full", function()
+  it("use the new library after that of c24d013f #full", function()
     start(earlier.build "c24d013f")
     assert(client:propose { "put", "q", "old" })
     assert(raft.admin(cluster:dir_of(1)):upgrade { machine = SERVICES.machine,

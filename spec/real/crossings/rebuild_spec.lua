@@ -4,26 +4,12 @@
 -- queries, older semantics and --repair.
 
 local Cluster = require "spec.real.cluster"
+local input = require "raft.support.input"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
-local TANK = [[
-  local M = {}
-  M.__index = M
-  function M.new(options) return setmetatable({ level = options.level }, M) end
-  function M:apply()
-    local text = "was " .. self.level
-    self.level = self.level / 2
-    return text
-  end
-  function M:query(question)
-    local rows = {}
-    while question == "flood" do rows[#rows + 1] = ("x"):rep(999) .. #rows end
-    return self.level
-  end
-  function M:snapshot() return { level = self.level } end
-  function M:restore(image) self.level = assert(image.level) end
-  return M]]
+local TANK = input.read(old_logs.TANK)
 
 local RULER = [[
   local raft = require "raft"
@@ -74,40 +60,40 @@ describe("a rebuild after a runaway query", function ()
     assert.same({ true, level }, { client:query "level" })
   end
 
-  for _, writer in ipairs { "other options", "another machine" } do
+  -- The member cannot write a snapshot, so the stored one stays.
+  local function start_old(name)
+    create(TANK)
+    old_logs.install(cluster, name)
+    Cluster.sh("mkdir " .. cluster:dir_of(1) .. "/snapshot-new")
+    start(10)
+  end
+
+  for writer, name in pairs { ["other options"] = "blank_tank",
+      ["another machine"] = "blank_kv" } do
     it("takes no state from a blank snapshot of " .. writer, function ()
-      create(TANK)
-      start(1000, { format = 1,
-        machine = writer == "other options" and path or "raft.kv" })
-      snapshot()
-      local blank = cluster:status(1).snapshot_index
-      Cluster.sh("mkdir " .. cluster:dir_of(1) .. "/snapshot-new") -- it stays
-      start(10)
+      start_old(name)
       assert(client:propose "halve")
-      assert.equal(blank, cluster:status(1).snapshot_index)
+      assert.equal(2, cluster:status(1).snapshot_index)
       assert(os.remove(path))
       assert_level_after_flood(5)
     end)
   end
 
   it("keeps the commands that precede version 1", function ()
-    create(TANK)
-    start(1000, { format = 1 })
-    snapshot()
-    assert(client:propose "halve")
-    Cluster.sh("mkdir " .. cluster:dir_of(1) .. "/snapshot-new")
-    start(10)
+    start_old "halved_tank"
     cluster:ready()
     assert_level_after_flood(500)
   end)
 
-  it("goes on if older semantics restore 20.0 as 20", function ()
+  it("goes on if older semantics restore 250.0 as 250", function ()
     create(TANK)
-    start(40, { hold_features = true })
+    old_logs.install(cluster, "halved_tank")
+    start(10)
     assert(client:propose "halve")
+    assert.equal(1, select(2, cluster:ready()).machine_semantics)
     snapshot()
     assert(client:propose "halve")
-    assert_level_after_flood(10)
+    assert_level_after_flood(125)
   end)
 
   it("runs the file of --repair", function ()
@@ -120,7 +106,7 @@ describe("a rebuild after a runaway query", function ()
     assert_level_after_flood(20)
   end)
 
-  it("keeps the newest semantics while version 1 is deferred", function ()
+  it("keeps the newest semantics before the first command", function ()
     create(RULER, 3)
     for id = 1, 2 do
       cluster:start(id, nil, { machine = path })
@@ -131,7 +117,6 @@ describe("a rebuild after a runaway query", function ()
     assert.equal("apply_failed", (select(3, runaway:wait())))
     assert.same({ true, true }, { behind:wait() })
     assert.same({ true, true }, { client:query { "is_unused" } })
-    assert.is_true(select(2, cluster:ready()).machine_version_deferred)
     assert(client:propose { "set", "a", 5 })
     assert.same({ true, 2 }, { client:query { "marks", "a" } })
   end)

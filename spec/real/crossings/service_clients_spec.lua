@@ -36,17 +36,15 @@ describe("services across versions #full", function()
     use(old.environment)
   end)
 
-  it("serve new clients with an old member", function()
-    old:init(cluster)
-    old:start(cluster, 1, SERVICES)
+  it("serve new clients with the old library in the previous release",
+  function()
+    old:store_version(cluster, SERVICES)
+    earlier.build(earlier.PREVIOUS):start(cluster, 1)
     use ""
   end)
 
   it("serve new clients with the old library in a new member", function()
-    old:init(cluster)
-    old:start(cluster, 1, SERVICES)
-    cluster:ready()
-    cluster:kill(1)
+    old:store_version(cluster, SERVICES)
     cluster:start(1)
     use ""
   end)

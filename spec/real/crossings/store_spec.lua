@@ -117,14 +117,13 @@ describe("the clients of a real store", function()
   it("are told what the library of c24d013f lacks #full", function()
     local old = earlier.build "c24d013f"
     cluster = Cluster.new { count = 1 }
-    old:init(cluster)
-    old:start(cluster, 1, STORE)
+    old:store_version(cluster, STORE)
+    cluster:start(1)
     cluster:ready()
     client = cluster:client { timeout = "60s" }
     assert(client:propose { "set", "old", 1 })
     assert.equal("unsupported", (select(3, client:lease())))
     assert.equal("unsupported", (select(3, client:mirror("", error):wait())))
-    -- The old member runs the new library.
     assert(raft.admin(cluster:dir_of(1)):upgrade { machine = STORE.machine,
       backup = false })
     follow()

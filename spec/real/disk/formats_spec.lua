@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Directories of every stored format must stay readable, and a
--- cluster changes its format only when all members allow it.
+-- Directories of every stored format must stay readable, and the first leader
+-- of this release changes a cluster to format 2.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
@@ -86,43 +87,25 @@ describe("a stored directory", function ()
   end)
 end)
 
-describe("a member with --format 1", function ()
-  it("keeps its cluster at that format, but cannot downgrade it", function ()
-    local cluster = Cluster.new { count = 2, member = { machine = MACHINE } }
+describe("a cluster in format 1", function ()
+  it("changes to format 2, although a member is absent", function ()
+    local cluster = Cluster.new { steady = true,
+      member = { machine = "spec/fixture/formats/old_logs/ledger.lua" } }
     finally(function () cluster:close() end)
-    local function keyed()
-      local _, params = core.encode { "k", { key = "1" } }
-      return core.ask(cluster.addresses[cluster:leader()], "propose", params,
-        10e6)
-    end
-    local function formats()
-      assert(raft.backup.save { to = cluster.addresses[1],
-        file = cluster.dir .. "/backup" }) -- forces a snapshot
+    local function snapshot_format()
       local _, found = assert(raft.inspect(cluster:dir_of(1)))
-      return { found.segments[1].format,
-        found.snapshots[#found.snapshots].format }
+      return found.snapshots[#found.snapshots].format
     end
+    old_logs.install(cluster, "held_cluster")
+    assert.equal(1, snapshot_format())
     cluster:start(1)
-    cluster:start(2, nil, { format = 1 })
-    cluster:leader()
-    assert(cluster:client {}:propose "a")
-    cluster:wait("a refused key", function ()
-      return select(3, keyed()) == "unsupported"
-    end)
-    assert.same({ 1, 1 }, formats())
-    cluster:kill(2)
-    cluster:wait_end(2)
     cluster:start(2)
-    assert.equal(#"a: k: ", (cluster:wait("an accepted key", keyed)))
-    assert.same({ 2, 2 }, formats())
-    assert(raft.backup.save { to = cluster.addresses[2],
-      file = cluster.dir .. "/backup" })
-    cluster:kill(2)
-    cluster:wait_end(2)
-    local code, _, err = cluster:luaraft("serve %s --dir %s --format 1",
-      MACHINE, cluster:dir_of(2))
-    assert.equal(1, code)
-    assert.matches("start without --format 1", err, 1, true)
+    local client = cluster:client()
+    local _, answer = assert(client:propose(61, { key = "k" }))
+    assert.same({ true, answer }, { client:propose(61, { key = "k" }) })
+    client:close()
+    assert(raft.admin(cluster:dir_of(1)):snapshot())
+    assert.same({ 2, 2 }, { cluster:status(1).format, snapshot_format() })
   end)
 end)
 

@@ -11,6 +11,7 @@
 --   logged   1.10 with format 1, sessions = 2. The log has it twice.
 
 local Cluster = require "spec.real.cluster"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 
 local ARCHIVES = "spec/fixture/formats/"
@@ -49,67 +50,21 @@ describe("a directory that has reached a limit of sessions", function ()
 end)
 
 describe("luaraft state, for entries from before version 1,", function ()
-  local dir, address, node, clients
-
-  local function start(format, limits)
-    node = assert(raft.node { dir = dir .. "/1", machine = "raft.kv",
-      listen = address, format = format, limits = limits })
-  end
-
-  -- Opens three sessions, each of which adds 1.
-  local function open_sessions()
-    for n = 1, 3 do
-      clients[n] = assert(raft.client { address, timeout = "60s" })
-      assert(clients[n]:propose { "add", "n", 1 })
-    end
-  end
-
-  -- The log gets this command twice: refused, and in a new session.
-  local function add_again()
-    assert.same({ true, 103 }, { clients[1]:propose { "add", "n", 100 } })
-    assert(clients[1]:propose { "add", "n", 0 })
-    node:close()
-  end
-
-  local function expect_once(flags)
+  -- The log has the command that adds 100 twice.
+  local function expect_once(name, flags)
+    local dir = Cluster.folder()
+    finally(function () Cluster.sh("rm -rf " .. dir) end)
+    old_logs.unpack(name, dir)
     local code, out = Cluster.sh(("scripts/luaraft state --dir %s/1 %s n")
       :format(dir, flags))
     assert.same({ 0, "103" }, { code, out:match "^%d+" or out })
   end
 
-  before_each(function ()
-    dir, address, clients = Cluster.folder(), Cluster.host() .. ":7101", {}
-    assert(raft.init { dir = dir .. "/1", id = 1, members = { address } })
-  end)
-
-  after_each(function ()
-    for _, client in ipairs(clients) do
-      client:close()
-    end
-    node:close()
-    Cluster.sh("rm -rf " .. dir)
-  end)
-
   it("takes the limits from the snapshot", function ()
-    start(1, { session_bytes = 193 })
-    open_sessions()
-    assert.equal(0, (Cluster.sh(("scripts/luaraft snapshot --dir %s/1")
-      :format(dir))))
-    for _ = 1, 260 do
-      assert(clients[3]:propose { "set", "other", 1 })
-    end
-    add_again()
-    expect_once "--machine raft.kv"
+    expect_once("limits_in_snapshot", "--machine raft.kv")
   end)
 
   it("closes the sessions for which that version has no room", function ()
-    start(1, { sessions = 3 })
-    open_sessions()
-    node:close()
-    start(nil, { sessions = 2 })
-    assert(clients[3]:propose { "set", "other", 1 })
-    add_again()
-    Cluster.sh(("rm -f %s/1/snapshot-*"):format(dir)) -- so that it replays all
-    expect_once ""
+    expect_once("limits_in_version", "")
   end)
 end)

@@ -4,7 +4,6 @@
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.membership.site"
-local earlier = require "spec.support.earlier"
 local raft = require "raft"
 
 local LUA = Cluster.COMMAND:match "%S+"
@@ -84,23 +83,5 @@ describe("a joiner's process", function ()
       Cluster.COMMAND):gsub(".+", "(%0)"))
     assert.equal(5, code, out)
     assert.matches("voters=2", out)
-  end)
-
-  it("needs only the leader to be newer than 1.3.0 #full", function ()
-    local old = earlier.build "3ca9a472"
-    local cluster = Cluster.new { count = 2, steady = true,
-      member = { machine = "raft.kv" } }
-    finally(function () cluster:close() end)
-    old:start(cluster, 1)
-    cluster:start(2, nil, { admit = true })
-    cluster:ready()
-    assert(site:run(3, { join = cluster.addresses }))
-    assert.equal("unsupported", (site:fate(3)))
-    site:stop(3)
-    cluster:transfer(2)
-    assert(site:run(1, { join = cluster.addresses[1] }))
-    site:settle()
-    assert.is_true(cluster:status(2).members[3].voter)
-    assert(site.nodes[1]:leave())
   end)
 end)

@@ -55,32 +55,6 @@ describe("a cluster with ticks", function ()
     probe.socket_close(socket)
   end)
 
-  -- A relay hides the option from the member, which then refuses the request
-  -- with the words of a build that has no waiting queries.
-  it("tells a client if a member is too old to wait", function ()
-    local listener = probe.socket_listen(cluster.host, 7199)
-    local own = assert(raft.client { cluster.host .. ":7199", timeout = "60s" })
-    local call = own:send_query({ "owner", "a" }, { wait = "1s" })
-    local front = cluster:wait("the client", function ()
-      return probe.socket_accept(listener, 0)
-    end, own)
-    local back = assert(probe.socket_connect(cluster.host,
-      tonumber(cluster.addresses[1]:match "%d+$")))
-    cluster:wait("the answer", function ()
-      probe.socket_send(back,
-        ((probe.socket_receive(front, 0) or ""):gsub("wait_us", "unknown")))
-      probe.socket_send(front, probe.socket_receive(back, 0) or "")
-      return call:is_done()
-    end, own)
-    local _, message, code = call:wait()
-    own:close()
-    for _, socket in ipairs { front, back, listener } do
-      probe.socket_close(socket)
-    end
-    assert.equal("unsupported", code)
-    assert.matches("older luaraft", message)
-  end)
-
   it("answers luaraft query and HTTP at the end of the wait", function ()
     local began = Cluster.now()
     assert.same({ 0, "false\n", "" }, { cluster:luaraft(
@@ -134,15 +108,6 @@ describe("a cluster with ticks", function ()
 end)
 
 describe("a machine with semantics 3", function ()
-  it("does not start with --format 1", function ()
-    local cluster = Cluster.new { count = 1 }
-    finally(function () cluster:close() end)
-    local code, _, err = cluster:luaraft("serve %s --dir %s --format 1", LEASE,
-      cluster:dir_of(1))
-    assert.are_not.equal(0, code)
-    assert.matches("needs format 2", err)
-  end)
-
   it("with its own files gets each tick once, across a restart", function ()
     local cluster = Cluster.new { count = 1 }
     finally(function () cluster:close() end)

@@ -10,7 +10,6 @@ local helper = require "spec.support.helper"
 local shell = require "raft.support.shell"
 
 local V1_3, V1_4 = "3ca9a472", "a11bd9f7"
-local PREVIOUS = "90845af8"
 -- Lines of a release that were wrong, and what later releases print instead.
 local CORRECTED = { [V1_4] = {
   ['import\t{"problem":"more than 10000000 steps: a loop without end?"}'] =
@@ -50,7 +49,7 @@ end
 
 describe("an upgrade with an unchanged file #full", function()
   it("has the same results as under the previous release", function()
-    local given = os.getenv "SPEC_RELEASES" or PREVIOUS
+    local given = os.getenv "SPEC_RELEASES" or earlier.PREVIOUS
     local old, new = given:match "^(%x+)%.%.(%x+)$"
     old = old or assert(given:match "^%x+$", "expected OLD or OLD..NEW")
     for seed in helper.seeds(2) do

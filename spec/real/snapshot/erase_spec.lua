@@ -4,10 +4,8 @@
 -- of real members. Otherwise the command fails, and says where one may be.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
 local raft = require "raft"
 
-local RELEASE_1_2_0 = "3da71b98"
 local SECRET = "SECRET-4111"
 
 describe("real: luaraft erase-history", function ()
@@ -230,27 +228,4 @@ describe("real: luaraft erase-history", function ()
       assert.matches("member " .. count .. " differs.*%(diverged%)", err)
     end)
   end
-
-  it("names the members of 1.2.0, which go on #full", function ()
-    local old = earlier.build(RELEASE_1_2_0)
-    new { steady = true, member = { machine = "raft.kv" } }
-    old:init(cluster)
-    cluster:start(1)
-    cluster:start(2)
-    old:start(cluster, 3)
-    cluster:ready()
-    store_secret()
-    propose { "delete", "card" }
-    local code, _, err = erase(1)
-    assert.equal(1, code)
-    assert.matches(": member 3 runs a release before 1.3[^;]*$", err)
-    assert.same({ false, true }, { has_secret(2), has_secret(3) })
-    cluster:kill(2)
-    old:start(cluster, 2) -- on an erased directory
-    propose { "set", "more", 1 }
-    cluster:ready()
-    cluster:transfer(3)
-    assert.matches("member 3 leads.*%(unsupported%)", select(3, erase(1)))
-    assert_kept()
-  end)
 end)

@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
 local json = require "raft.support.json"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
@@ -61,7 +62,7 @@ describe("luaraft state", function ()
     local address = Cluster.host() .. ":7101"
     assert(raft.init { id = 1, dir = dir, members = { address },
       limits = given.limits })
-    given.dir, given.format = dir, given.format or 2
+    given.dir = dir
     node = assert(raft.node(given))
     client = assert(raft.client { address, timeout = "60s" })
   end
@@ -294,11 +295,11 @@ describe("luaraft state", function ()
   end)
 
   it("needs the machine's file if the log has no version", function ()
-    local file = write("sums.lua", SUMS, 1)
-    serve { machine = file, format = 1 }
-    propose { "a", 2 }
+    old_logs.unpack("halved_tank", folder)
+    dir = folder .. "/1"
     assert.matches("give %-%-machine FILE", (select(3, run("--dir", dir))))
-    assert.same({ a = 2 }, read { machine = file }.value)
+    assert.same({ level = 500 }, read { machine = old_logs.TANK,
+      machine_options = { level = 10 } }.value)
   end)
 
   it("runs code without the sandbox only if it is named", function ()

@@ -3,7 +3,6 @@
 -- Members rewrite new code for raft.atomic while commands go on.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
 local input = require "raft.support.input"
 local workshop = require "spec.support.workshop"
 
@@ -85,17 +84,5 @@ describe("the new code of an atomic machine #slow", function()
     begin_upgrade()
     cluster:kill(3, "TERM")
     assert.equal(0, cluster:exit_code(3))
-  end)
-
-  it("is not sent ahead to a member of 1.3.0 #full", function()
-    cluster:start(1)
-    cluster:start(2)
-    earlier.build "3ca9a472":start(cluster, 3)
-    cluster:ready()
-    assert(client:propose "before")
-    assert.equal(0, (cluster:luaraft("upgrade %s --dir %s", machine "second",
-      cluster:dir_of(1))))
-    assert.equal(2, cluster:settle()[3].machine_version)
-    assert.equal(0, cluster:status(3).messages_refused)
   end)
 end)

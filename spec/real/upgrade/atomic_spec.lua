@@ -3,7 +3,6 @@
 -- raft.atomic on real members, in a new cluster and after an upgrade.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
@@ -39,17 +38,11 @@ describe("raft.atomic on real members #slow", function()
     return workshop.write(top .. BANK, cluster.dir .. "/bank.lua")
   end
 
-  local function start(count, top, old)
+  local function start(count, top)
     local member = {}
     cluster = Cluster.new { count = count, steady = true, member = member }
     member.machine = file(top)
-    for id = 1, count do
-      if old and id == count then
-        old:start(cluster, id)
-      else
-        cluster:start(id)
-      end
-    end
+    cluster:start_all()
     cluster:ready()
     client = cluster:client()
   end
@@ -212,18 +205,5 @@ describe("raft.atomic on real members #slow", function()
     assert.not_matches("command loop", out)
     assert.matches("bank.lua:7: on the converted state: .- work: more than",
       out)
-  end)
-
-  it("is refused while a member runs 1.0.0 #full", function()
-    start(3, "", earlier.build "93dc9ac4")
-    for _, flag in ipairs { "--dry-run", "" } do
-      local code, _, err = cluster:luaraft("upgrade %s --dir %s %s",
-        file(ATOMIC), cluster:dir_of(1), flag)
-      assert.equal(1, code)
-      assert.matches("needs semantics 5.*update luaraft on all", err)
-    end
-    restart(3)
-    assert(raft.admin(cluster:dir_of(1)):upgrade { machine = file(ATOMIC) })
-    survives_loops()
   end)
 end)

@@ -6,19 +6,20 @@
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
 local ledger = require "spec.real.upgrade.ledger"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
-describe("a new cluster with an absent member #long", function ()
+describe("a used cluster with an absent member #long", function ()
   it("warns that its log has no version #once", function ()
-    local cluster = Cluster.new { count = 3, member = { machine = "raft.kv" } }
+    local cluster = Cluster.new { steady = true }
     finally(function () cluster:close() end)
+    old_logs.install(cluster, "held_cluster")
+    cluster.member.machine = ledger.write(cluster, 1)
     cluster:start(1)
     cluster:start(2)
-    cluster:wait("the leader's warning", function ()
-      return (cluster:log_of(1) .. cluster:log_of(2)):find("no version of"
-        .. " raft.kv yet (member 3 has not been heard): keep the file", 1, true)
-    end)
+    cluster:await_log(1, "no version of %S+ledger.lua yet %(member 3 has not"
+      .. " been heard%): keep the file")
   end)
 end)
 
@@ -325,9 +326,7 @@ describe("a real member #long", function ()
   end)
 
   it("says why an unchanged raft.kv differs", function ()
-    start { machine = "raft.kv", format = 1 }
-    propose { "set", "x" }
-    cluster:kill(1)
+    old_logs.install(cluster, "nulls")
     cluster:start(1, nil, { machine = "raft.kv" })
     await_line "which has an earlier raft.kv: luaraft upgrade raft.kv"
   end)
@@ -420,15 +419,7 @@ describe("a real member #long", function ()
 
   it("has a log without a version checked against a file", function ()
     local path = ledger.write(cluster, 1)
-    start { machine = path, format = 1 }
-    propose "a"
-    assert(raft.admin(dir):snapshot())
-    local session = assert(send("open_session", {}))
-    for _, id in ipairs { session, session, session + 99 } do
-      send("propose", { "b", id, 1, 1 })
-    end
-    propose "c"
-    assert(raft.admin(dir):snapshot())
+    old_logs.install(cluster, "ledger")
     for expected = 0, 1 do
       local code, out, err = cluster:luaraft("lint %s --replay %s --json",
         path, dir)
@@ -436,7 +427,6 @@ describe("a real member #long", function ()
       assert.equal(2, select(2, json.decode(out)).commands)
       Cluster.sh("sed -i 's/{ id,/{ 0,/' " .. path)
     end
-    assert_refused("unsupported", "format", { machine = path })
   end)
 
   it("changes the schema of its database", function ()

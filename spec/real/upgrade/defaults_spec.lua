@@ -1,13 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members of 1.8.0 run a service with the defaults of 1.9 from the log.
+-- Members of the previous release run this one's service library from the log.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
-local V1_8 = "f3504978"
 local SERVICE = [[local S = require("raft.service").new %s
 local FREE = {}
 function S:init() self.n, self.kind = 0, FREE end
@@ -17,7 +16,7 @@ function S.command:grow() return #("x"):rep(2 ^ 26 + 1) end
 function S.%s:n() return self.kind == FREE and self.n end
 return S]]
 
-describe("the defaults of 1.9 beside members of 1.8.0 #full", function()
+describe("the defaults of 1.9 beside the previous release #full", function()
   it("hold after an upgrade and a restart, and end with the next", function()
     local cluster = Cluster.new { steady = true }
     local client = cluster:client()
@@ -27,7 +26,7 @@ describe("the defaults of 1.9 beside members of 1.8.0 #full", function()
     end
     local old = file("old.lua", "()", "question")
     local new = file("new.lua", '{ defaults = "1.9" }', "query")
-    local release = earlier.build(V1_8)
+    local release = earlier.build(earlier.PREVIOUS)
     cluster:start(1, nil, { machine = old })
     release:start(cluster, 2, { machine = old })
     release:start(cluster, 3, { machine = old })

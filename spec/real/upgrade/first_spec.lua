@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests how members that were started with different code arrive at version 1.
--- A machine with ticks must never serve without that version.
+-- Neither a new cluster nor a machine with ticks may serve without it.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
+local old_logs = require "spec.real.old_logs"
 local request = require "raft.admin.request"
 local version = require "raft.upgrade.version"
 
@@ -66,7 +66,7 @@ local function refusal(cluster)
     local code, out, err = cluster:luaraft("propose --to %s --timeout 2s"
       .. [[ '["acquire", "a", "me", "1s"]']], cluster.addresses[1])
     assert.not_equal(0, code, out)
-    return err:match "timers cannot run.*"
+    return err:match "commands cannot run without a version.*"
   end)
 end
 
@@ -95,8 +95,8 @@ describe("a new cluster with one odd member #once", function ()
     assert.is_nil(options_in_force(cluster, 1))
   end)
 
-  it("does so without ticks if TLS is required", function ()
-    local cluster = new_cluster { steady = true, tls = true }
+  it("does so for a machine without ticks", function ()
+    local cluster = new_cluster { steady = true }
     cluster:start(1, nil, { machine = "docs/examples/tally.lua" })
     cluster:start(2, nil, { machine = "raft.kv" })
     cluster:start(3, nil, { machine = "raft.kv" })
@@ -123,76 +123,37 @@ describe("a machine with ticks but no majority for its code #once", function ()
   end)
 end)
 
-describe("version 1 and members of commit c24d013f #full #once", function ()
-  local old
-
-  lazy_setup(function ()
-    old = earlier.build "c24d013f"
-  end)
-
-  -- Member 1 leads first. The members of this build have other options, so they
-  -- differ even if both builds have the same service library.
-  for _, builds in ipairs { "old old new", "old new new", "new old old",
-    "new new old" } do
-    it("lets the majority win among " .. builds, function ()
-      local cluster, id = new_cluster { steady = true }, 0
-      for build in builds:gmatch "%a+" do
-        id = id + 1
-        if build == "old" then
-          old:start(cluster, id, USUAL)
-        else
-          cluster:start(id, nil, ODD)
-        end
-      end
-      acquire(cluster)
-      await_expiry(cluster)
-      assert.same(builds:find "new new" and ODD.machine_options or nil,
-        options_in_force(cluster, 1))
-    end)
-  end
-
-  -- Returns a cluster that has granted a lock, and has no version.
+describe("a stored cluster with a lock, but no version #once", function ()
   local function stuck()
     local cluster = new_cluster { steady = true }
-    for id, options in ipairs { USUAL, ODD, USUAL } do
-      old:start(cluster, id, options)
-      if id == 2 then
-        acquire(cluster)
-      end
-    end
-    assert.equal(0, cluster:settle()[1].machine_version)
+    old_logs.install(cluster, "without_ticks")
     return cluster
   end
 
-  it("reports a cluster without ticks, and mends it in the update", function ()
+  it("reports that it has no ticks, until a majority agrees", function ()
     local cluster = stuck()
-    restart(cluster, 3, USUAL)
-    assert.matches("member %d has .* than member 1",
-      await_no_ticks(cluster, 3).text)
+    cluster:start(1, nil, USUAL)
+    cluster:start(2, nil, ODD)
+    assert.matches("member 2 has other options than member 1",
+      await_no_ticks(cluster, 1).text)
     cluster:kill(2)
-    restart(cluster, 1, USUAL)
+    cluster:start(3, nil, USUAL)
     await_expiry(cluster)
     cluster:start(2, nil, ODD)
     assert.is_nil(options_in_force(cluster, 2))
   end)
 
-  it("gives ticks to a restored copy of such a cluster", function ()
+  it("gets ticks in a restored copy", function ()
     local cluster = stuck()
     local backup = cluster.dir .. "/backup"
-    assert.equal(0, (cluster:luaraft("backup --to %s %s", cluster.addresses[1],
-      backup)))
     local at = cluster.addresses
     for id = 1, 3 do
-      cluster:kill(id)
-      cluster:wait_end(id)
       Cluster.sh("rm -r " .. cluster:dir_of(id))
       local code, _, err = cluster:luaraft("restore %s --id %d --dir %s"
         .. " --members 1=%s,2=%s,3=%s", backup, id, cluster:dir_of(id),
         at[1], at[2], at[3])
       assert.equal(0, code, err)
     end
-    cluster.watcher:close()
-    cluster.watcher = cluster:client { deadline = "1s", session = false }
     cluster:start(1, nil, USUAL)
     cluster:start(2, nil, USUAL)
     await_expiry(cluster)

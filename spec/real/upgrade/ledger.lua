@@ -44,16 +44,10 @@ function ledger.write(cluster, number, more)
     cluster.dir .. "/ledger.lua")
 end
 
---- Starts or restarts the only member of a cluster, by default with stored
--- format 2 (docs/reference/formats.md). That format makes a new leader delay
--- commands, for up to 10 s, until the first version of the machine's code is in
--- the log. Without the delay, a slow sync could let a command enter the log
--- before that version, which would cause an automatic snapshot that the specs
--- do not expect.
+--- Starts or restarts the only member of a cluster.
 function ledger.restart_single(cluster, options)
   cluster:kill(1)
   cluster:wait_end(1)
-  options.format = options.format or 2
   cluster:start(1, nil, options)
 end
 
@@ -89,9 +83,12 @@ Load.__index = Load
 
 --- Starts four coroutines that propose commands through one client. They run
 -- only during cluster:wait.
-function ledger.load(cluster)
-  local self = setmetatable({ cluster = cluster, answers = {}, sent = 0,
-    slow_from = BURST, client = cluster:client { timeout = "60s" } }, Load)
+-- @param answers those that earlier clients have received
+function ledger.load(cluster, answers)
+  answers = answers or {}
+  local self = setmetatable({ cluster = cluster, answers = answers,
+    sent = #answers, slow_from = #answers + BURST,
+    client = cluster:client { timeout = "60s" } }, Load)
   function cluster.wait(_, what, fn)
     return getmetatable(cluster).wait(cluster, what, fn, self.client)
   end

@@ -1,15 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests upgrades of real members under load: with SIGKILL at random moments,
--- and from the first released build to this one.
+-- and from a log in format 1 that has no version.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local helper = require "spec.support.helper"
 local ledger = require "spec.real.upgrade.ledger"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
-
-local FIRST_RELEASE = "5fdc1c5"
 
 local function restart(cluster, id, more)
   cluster:kill(id)
@@ -141,7 +140,7 @@ describe("a follower #long", function ()
   end)
 end)
 
-describe("a new cluster without older builds #long", function ()
+describe("a new cluster #long", function ()
   it("has version 1 before its last member starts", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)
@@ -164,9 +163,7 @@ describe("a new cluster without older builds #long", function ()
     for id = 1, 2 do
       cluster:start(id, nil, { machine = path })
     end
-    cluster:wait("the code for version 1", function ()
-      return select(2, cluster:leader()).machine_version_deferred
-    end)
+    ledger.await(cluster, 1)
     assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, "string.rep('x', 2^22)") }))
     -- Member 3 reports its failure to the leader just before it exits. That
@@ -195,28 +192,27 @@ end)
 describe("the change to format 2 under load #full", function ()
   for round = 0, 11 do
     it("survives SIGKILL after " .. round * 2 .. " answers", function ()
-      local cluster = Cluster.new {}
+      local old = earlier.build(earlier.PREVIOUS)
+      local cluster = Cluster.new { steady = true }
       finally(function () cluster:close() end)
-      local member = { machine = ledger.write(cluster, 1) }
-      cluster:start(1, nil, member)
-      cluster:start(2, nil, member)
+      cluster.member.machine = ledger.write(cluster, 1)
+      -- These keep their cluster in format 1 for as long as they lead.
+      old:start(cluster, 1, { hold_features = true })
+      old:start(cluster, 2, { hold_features = true })
+      old:start(cluster, 3, { hold_features = true })
       local load = ledger.load(cluster)
-      load:advance(50)
-      local leader, status = cluster:leader()
-      assert.equal(1, status.format)
-      local victims = round % 2 == 0 and { 1, 2, 3 } or { leader }
-      -- The cluster changes to stored format 2 once all members have announced
-      -- that they support it. Member 3 is the last to do so.
-      cluster:start(3, nil, member)
-      cluster:wait("member 3", function ()
-        return cluster:status(3)
-      end)
+      load:advance(25)
+      restart(cluster, 3)
+      load:advance(25)
+      assert.equal(1, cluster:status(3).format)
+      cluster:transfer(3)
       load:advance(round * 2)
+      local victims = round % 2 == 0 and { 1, 2, 3 } or { 3 }
       for _, id in ipairs(victims) do
         cluster:kill(id)
       end
-      for _, id in ipairs(victims) do
-        restart(cluster, id, member)
+      for id = 3, 1, -1 do
+        restart(cluster, id)
       end
       ledger.await(cluster, 1)
       load:check { 0 }
@@ -224,38 +220,18 @@ describe("the change to format 2 under load #full", function ()
   end
 end)
 
-describe("a cluster of the first release #full #once", function ()
-  local old
-
-  lazy_setup(function ()
-    old = earlier.build(FIRST_RELEASE)
-  end)
-
-  local function start_old(cluster, machine)
-    old:init(cluster)
-    for id = 1, 3 do
-      old:start(cluster, id, { machine = machine })
-    end
-    assert.is_nil(select(2, cluster:leader()).machine_version)
-  end
-
-  it("moves to this build under load, then to new code", function ()
+describe("a stored cluster without a version #long #once", function ()
+  it("gets version 1 under load, and then new code", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)
+    local known = old_logs.install(cluster, "held_cluster")
     local path, other = ledger.write(cluster, 1), cluster.dir .. "/other.lua"
     Cluster.sh(("cp %s %s"):format(path, other))
-    start_old(cluster, path)
-    local load = ledger.load(cluster)
-    for _ = 1, 2 do
-      load:advance(300)
-      assert(raft.admin(cluster:dir_of(1)):snapshot())
-    end
-    assert.equal(0, (cluster:luaraft("lint %s --replay %s", path,
-      cluster:dir_of(1))))
     for id = 1, 3 do
-      restart(cluster, id, { machine = id == 3 and other or path })
-      load:advance(300)
+      cluster:start(id, nil, { machine = id == 3 and other or path })
     end
+    local load = ledger.load(cluster, known.answers)
+    load:advance(100)
     cluster:wait("the leader to name the other file", function ()
       local status = select(2, cluster:leader())
       return (status.machine_version_pending or ""):find "member %d.* name"
@@ -267,23 +243,20 @@ describe("a cluster of the first release #full #once", function ()
     ledger.write(cluster, 2)
     for id = 1, 3 do -- old entries must not be replayed with the changed file
       restart(cluster, id, { machine = path })
-      load:advance(300)
+      load:advance(100)
     end
     local _, result = assert(ledger.upgrade(cluster, { machine = path }))
-    load:advance(300)
+    load:advance(100)
     load:check { 0, result.index }
   end)
 
   it("keeps its raft.kv until that is upgraded", function ()
-    local cluster = Cluster.new {}
+    local cluster = Cluster.new { count = 1 }
     finally(function () cluster:close() end)
-    start_old(cluster, "raft.kv")
-    local client = cluster:client { timeout = "60s" }
-    for id = 1, 3 do
-      assert(client:propose { "set", id, raft.null })
-      restart(cluster, id, { machine = "raft.kv" })
-    end
+    old_logs.install(cluster, "nulls")
+    cluster:start(1, nil, { machine = "raft.kv" })
     ledger.await(cluster, 1)
+    local client = cluster:client { timeout = "60s" }
     assert.same({ true, false }, { client:propose { "cas", 4, raft.null, 1 } })
     assert.same({ true, 3 }, { client:query { "size" } })
     assert(ledger.upgrade(cluster, { machine = "raft.kv" }))

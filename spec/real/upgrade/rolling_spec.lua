@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Replaces the members of version 1.0.0 one by one, while a client writes.
+-- Replaces the members of the previous release one by one, under writes.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
@@ -9,7 +9,7 @@ local raft = require "raft"
 local SHOP = select(2, Cluster.sh "pwd"):match "[^\n]+"
   .. "/spec/fixture/services/93dc9ac4/shop.lua"
 
-describe("a cluster of commit 93dc9ac4 #full #once", function()
+describe("a cluster of the previous release #full #once", function()
   local old, cluster, client, calls
 
   -- Waits until each member has applied a new command. Further commands are
@@ -62,7 +62,7 @@ describe("a cluster of commit 93dc9ac4 #full #once", function()
   end
 
   before_each(function()
-    old = earlier.build "93dc9ac4"
+    old = earlier.build(earlier.PREVIOUS)
     cluster = Cluster.new { member = { machine = SHOP } }
     client, calls = cluster:client(), {}
     old:init(cluster)

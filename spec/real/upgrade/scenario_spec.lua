@@ -24,14 +24,6 @@ describe("a scenario that upgrades #long", function ()
   it("runs on real processes", function ()
     luaraft("chaos " .. STORY)
   end)
-
-  it("is not applicable if it asks for format 1", function ()
-    local scenario = raft.scenario { sim_options = { format = 1 },
-      run = function (cluster)
-        cluster:upgrade "raft.kv"
-      end }
-    assert.matches("format 1", scenario:run().not_applicable)
-  end)
 end)
 
 describe("a scenario for the first raft.kv #long", function ()

@@ -1,16 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Upgrades under load of a cluster in which some members share the trees of
--- compact maps between versions, while those of 1.2.0 encode and rebuild them.
--- An upgrade succeeds only if the members report equal hashes.
+-- Upgrades under load of members of two releases, which share the trees of
+-- compact maps between versions. An upgrade succeeds only if the members report
+-- equal hashes.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
-
-local RELEASE_1_2_0 = "3da71b98"
 
 -- A service that does what ledger.load expects. Its account is too high until
 -- an upgrade counts it, which all members must do alike.
@@ -44,10 +42,10 @@ return S]]
 local MIGRATE = "function S:migrate(image) self:restore(image) %s end"
 local TOUCH = "self.answers:update(1, { sent = -1 })"
 
-describe("members of 1.2.0 and of this build #full #once", function ()
-  for old_id, leader in ipairs { "1.2.0", "this build" } do
+describe("members of two releases #full #once", function ()
+  for old_id, leader in ipairs { "the previous one", "this one" } do
     it("upgrade under load while " .. leader .. " leads", function ()
-      local old = earlier.build(RELEASE_1_2_0)
+      local old = earlier.build(earlier.PREVIOUS)
       local cluster = Cluster.new { steady = true }
       finally(function () cluster:close() end)
       local function write(number, more)

@@ -6,6 +6,7 @@
 
 local Cluster = require "spec.real.cluster"
 local ledger = require "spec.real.upgrade.ledger"
+local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
@@ -201,10 +202,8 @@ describe("the directory of a member", function ()
 
   it("never starts from a snapshot older than version 1", function ()
     local path = ledger.write(cluster, 1)
-    start { machine = path, format = 1 }
-    propose "a"
-    assert(raft.admin(dir):snapshot())
-    local old = snapshot_path(cluster:status(1).snapshot_index)
+    old_logs.install(cluster, "ledger")
+    local old = snapshot_path(9)
     assert.equal(0, Cluster.sh(("cp %s %s.copy"):format(old, dir)))
     start { machine = path }
     local new = await_snapshot(1)

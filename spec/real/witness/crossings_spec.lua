@@ -42,8 +42,9 @@ describe("real: a witness #long #all", function ()
     assert.equal(3, #trio:call("query", "SELECT n FROM t"))
   end)
 
-  it("does so for servers and clients of 1.3.0 #full", function ()
-    local old = earlier.build "3ca9a472"
+  it("does so for the previous release's servers and clients #full",
+  function ()
+    local old = earlier.build(earlier.PREVIOUS)
     trio = Trio.new()
     function trio:server(id)
       old:start(self, id, { machine = "raft.kv" })
