@@ -276,7 +276,7 @@ function Cluster:greeting(id, as)
     return self:status(id)
   end)
   return require "raft.probe".greeting_encode {
-    role = "member", protocol = 1, features = 0, group = 0,
+    role = "member", protocol = 1, features = status.features, group = 0,
     cluster = status.cluster, member = as, incarnation = 77,
     machine_hash = 0, vm = status.vm, bulk = false }
 end

@@ -52,7 +52,9 @@ describe("a rebuild after a runaway query", function ()
   end
 
   local function snapshot()
-    assert(raft.admin(cluster:dir_of(1)):snapshot())
+    cluster:wait("a snapshot", function ()
+      return raft.admin(cluster:dir_of(1)):snapshot()
+    end)
   end
 
   local function assert_level_after_flood(level)

@@ -51,7 +51,8 @@ describe("a cluster with ticks", function ()
       protocol = status.protocol, features = status.features, group = 0,
       cluster = status.cluster, member = 3, incarnation = 77, machine_hash = 0,
       vm = status.vm, bulk = false }))
-    assert.matches("expected semantics 4", probe.socket_receive(socket, 60000))
+    assert.matches(("expected semantics %d"):format(status.machine_semantics),
+      probe.socket_receive(socket, 60000))
     probe.socket_close(socket)
   end)
 
