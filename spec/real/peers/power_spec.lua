@@ -112,6 +112,7 @@ describe("a power cut of a host with peers", function ()
   local function cut_founding(number, from, count)
     close()
     fleet = Fleet.new(3)
+    fleet:bootstrap()
     for _, host in ipairs(fleet.hosts) do
       if host.number == number then
         start_armed(fleet, host, from, count)
@@ -137,6 +138,7 @@ describe("a power cut of a host with peers", function ()
   local function stop_third()
     if not fleet then
       fleet = Fleet.new(3)
+      fleet:bootstrap()
       for _, host in ipairs(fleet.hosts) do
         start(fleet, host)
       end
@@ -211,7 +213,8 @@ describe("a power cut of a host with peers", function ()
   local STORIES = {
     { "the founding, at the first peer", founding(1), from = "", least = 50,
       samples = { { "^rename /data/log%-new", 1 },
-        { "^rename /data/log%-new", 2 }, { "^write /data/log%-0", 1 } } },
+        { "^rename /data/log%-new", 2 }, { "^write /data/log%-0", 1 },
+        { "^rename /data/peers.d/permit", 2 } } },
     { "the founding, at another peer", founding(2), from = "", least = 60,
       samples = { { "^rename .*/offers", 2 }, { "^remove .*/room/log", 1 },
         { "^rename /data/log%-new", 2 }, { "^rename /data/log%-new", 5 } } },
