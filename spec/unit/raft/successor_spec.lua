@@ -57,6 +57,22 @@ describe("raft: the election timeout", function ()
     assert.near(375, timeout_after(1, 400), 125)
     assert.near(1000, timeout_after(1, 400, 400), 200)
   end)
+
+  it("forgets members that have greeted, but answer no probe", function ()
+    local t = led_by_1()
+    local function timeout()
+      t:step(2, { kind = "measured", member = 2, report = {} })
+      t:propose(1, 1)
+      t:settle()
+      return (t.members[2].engine:deadline() - t.now) / MS
+    end
+    for _, other in ipairs { 1, 3 } do
+      t:step(2, { kind = "measured", member = other, round_trip_us = 300 * MS })
+    end
+    assert.is_true(timeout() > 600)
+    t:run(3000 * MS)
+    assert.near(375, timeout(), 125)
+  end)
 end)
 
 describe("raft: a member that replays its log", function ()
