@@ -6,9 +6,9 @@
 ** sessions at the same entries.
 **
 ** Rule: the limits come from the log. The machine's version has them. Until it
-**       has one, the leader puts its own into each SESSION_OPEN entry, which
-**       older releases ignore. A member's options count only if the latest such
-**       entry is from an older release.
+**       has one, the leader puts its own into each SESSION_OPEN entry. A
+**       member's options count only if the latest such entry is from before
+**       1.10, and so has none.
 ** Rule: the limit on the number of sessions is checked when one is opened, and
 **       their idle time at each entry, by the times in the log.
 ** Rule: the size of a result closes no session, since members can differ in it.

@@ -49,7 +49,7 @@ struct wire_record {
   uint64_t connection; /* the client's connection at the follower */
   uint32_t id;         /* replaces the id of a request; not 0 */
   /* Of a request: the client's keep_alive_ms. Of a response: the call's time in
-  ** the leader's queue, which a leader before 1.10 gives as 0. */
+  ** the leader's queue. */
   uint32_t time_ms;
   bool may_pass;       /* the client has named the request in "pass" */
   struct wire_view name; /* the client's verified name */

@@ -21,7 +21,7 @@ enum wire_upgrade_subject {
   ** 'parts' of struct wire_upgrade_report. */
   WIRE_UPGRADE_RUNS,
   /* The leader's answer to WIRE_UPGRADE_RUNS if the cluster has no version of
-  ** the machine's code yet. 'hash' is 1 if the leader only defers it. */
+  ** the machine's code yet. 'text' is the reason. */
   WIRE_UPGRADE_NO_VERSION,
   /* The sender has converted its state. 'hash' is the hash of the new state. */
   WIRE_UPGRADE_READY,
@@ -31,8 +31,8 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_STOPPED,
   /* Forwards an operator's upgrade request to the leader. 'text' holds the
   ** request's RPC parameters, and 'hash' is a request id that the answer
-  ** repeats. Parameters of the form [method, params] are another admin request,
-  ** which a leader of an older release refuses as an invalid upgrade. */
+  ** repeats. Parameters of the form [method, params] are another admin
+  ** request. */
   WIRE_UPGRADE_REQUEST,
   /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result if 'error' is 0,
   ** and otherwise the error message. The active version begins at 'index'. */

@@ -247,7 +247,8 @@ void replica_upgrade_request (struct replica *replica,
 
 /* ---- status.c --------------------------------------------------------- */
 /* Returns the highest revision of the sandbox ('semantics') that all
-** members support; the one in use while a member holds the features. */
+** members support; while a member holds the features, that of 1.10 or the one
+** in use. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers a successful upgrade request with the number, index and hash of the
 ** version now in force. 'is_changed' is false if that version was already in
