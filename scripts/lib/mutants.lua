@@ -102,6 +102,7 @@ local HINTS = {
   switch_at_later_index = "upgrades", version_not_in_snapshot = "upgrades",
   lease_forgotten = "leases", lease_before_noop = "leases",
   lease_ignores_drift = "leases", lease_through_transfer = "transfers",
+  install_takes_term = "small",
   transfer_for_ever = "transfers", install_stale = "members",
   awaited_cuts_log = "rots",
   compact_too_far = "extremes", block_out_of_order = "extremes",
@@ -136,7 +137,7 @@ local FIRST_SEEDS = {
   lease_ignores_drift = 82, position_without_start = 207, read_old_round = 438,
   refused_in_doubt = 634, stable_by_index = 54, transfer_refused = 497,
   snapshot_drops_joint = 185, stale_ack = 12, stale_vote = 35,
-  lease_before_noop = 33,
+  lease_before_noop = 34, install_takes_term = 3,
   position_of_earlier_start = 17, awaited_cuts_log = 127,
 }
 

@@ -22,6 +22,11 @@ local function damaged(row, place, bug)
     rows[i] = { at = ("%dms"):format(400 + 20 * i), "invoke", 1, "write",
                 { "set", "x", ("v"):rep(300) } }
   end
+  if bug then
+    -- The record of applied entries would stop the member despite the bug. The
+    -- simulator withholds that record once any disk has lied.
+    rows[#rows + 1] = { at = "3s", "lie", MEMBER + 1, "on" }
+  end
   rows[#rows + 1] = { at = "3s", "crash", MEMBER }
   rows[#rows + 1] = { at = "3s", "rot", MEMBER, row.how, file = row.segment,
                       place = place }

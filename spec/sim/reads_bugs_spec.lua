@@ -37,7 +37,7 @@ describe("sim: stale reads", function()
   end
 
   -- Leadership moves while the answers to the latest round are on a slow link.
-  local LATE_ANSWERS = { settings = 7, members = 3, clients = 20, reads = 700,
+  local LATE_ANSWERS = { members = 3, clients = 20, reads = 700,
     keys = 1, operation_us = 60000, deadline_us = 100000, heartbeat_us = 500000,
     election_us = 1500000, check_quorum_us = 3000000, sync_max_us = 1000,
     fault_us = 40000, fault_length_us = 200000, transfer = 10, slow_link = 20,

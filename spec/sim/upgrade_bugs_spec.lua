@@ -9,8 +9,8 @@ local core = require "raft.core"
 local sim = require "raft.sim"
 
 local function violation(bug)
-  local cluster = sim.new { members = 3, spares = 1, format = 2, editions = 1,
-    renamed = 2, bug = bug,
+  local cluster = sim.new { members = 3, spares = 1, editions = 1,
+    sourceless = 1, bug = bug,
     limits = { append_entries = 1, inflight_messages = 1, cached_bytes = 256 } }
   cluster:start_all()
   local client = cluster:client()
@@ -20,7 +20,7 @@ local function violation(bug)
   end
   -- At its third start, member 4 gets a different machine file
   -- (core/sim/faults/upgrade.c).
-  for _, id in ipairs { 2, 4, 4, 4 } do
+  for _, id in ipairs { 1, 2, 3, 4, 4, 4 } do
     cluster:kill(id)
     cluster:start(id)
     cluster:run_for(2 * 1000 * 1000)
