@@ -109,8 +109,8 @@ describe("sim: a snapshot of 4 MiB #all", function()
   end)
 
   it("is sent once to a distant follower", function()
-    local _, repeated = send { delay = "450ms" }
-    local _, once = send { delay = "450ms" }
-    assert.is_true(once.messages < repeated.messages - 48, once.messages)
+    local _, result = send { delay = "450ms" }
+    -- It takes about 670 messages, and 750 if blocks in flight are repeated.
+    assert.is_true(result.messages < 710, result.messages)
   end)
 end)

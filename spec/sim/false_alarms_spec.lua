@@ -127,6 +127,18 @@ describe("sim: the checks", function()
     assert.is_nil(result.violation)
   end)
 
+  it("let an operator correct the files of a new cluster", function()
+    local function kills(members)
+      local result = sim.run { members = members, editions = 1, renamed = 1,
+        duration = "1s" }
+      assert.is_nil(result.violation)
+      assert.equal(1, result.versions)
+      return result.kills
+    end
+    assert.equal(1, kills(2))
+    assert.equal(0, kills(3)) -- a majority has the same file
+  end)
+
   it("give a client time whose greeting found no memory", function()
     local result = replay(1,
       { clients = 1, duration = "600ms", deadline_us = 400000 }, {

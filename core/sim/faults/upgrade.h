@@ -22,6 +22,10 @@ bool sim_has_editions (const struct simulation *sim);
 /* Returns which variant of the test machine's code the member finds in its
 ** local file at this start. */
 enum sim_edition sim_upgrade_file (struct sim_member *member);
+/* A new cluster refuses commands until a majority runs the same code. If the
+** options 'renamed' or 'sourceless' prevent that after the faults have ended,
+** this function restarts the odd voters, as an operator would. */
+void sim_upgrade_correct_files (struct simulation *sim);
 
 /* Sends a request for a random upgrade to the leader. If the option 'forwards'
 ** is set, sends it to a random member, which forwards it to the leader. Does
