@@ -240,7 +240,7 @@ static void put_status (struct sim_steps *steps,
                         const struct sim_member *member,
                         const struct raft_status *status) {
   const struct raft *raft = replica_raft (member->replica);
-  raft_time deadline = raft_deadline (raft);
+  raft_time deadline = raft_election_deadline (raft);
   put_number (steps, "role", status->role);
   put_number (steps, "term", status->term);
   put_number (steps, "vote", status->vote);
@@ -250,7 +250,7 @@ static void put_status (struct sim_steps *steps,
   put_number (steps, "durable", status->stable);
   put_number (steps, "commit", status->commit);
   put_number (steps, "applied", status->applied);
-  if (status->role != RAFT_LEADER && deadline < RAFT_TIME_MAX) {
+  if (deadline < RAFT_TIME_MAX) {
     put_number (steps, "deadline", sim_drift_until (&member->drift, deadline));
   }
   put_runs (steps, raft, status);

@@ -68,7 +68,7 @@ describe("the challenge #once", function()
       player:act("crash", id)
     end
     assert.matches("has refused " .. others[1],
-      player:await "both logs end in term 2, but its own at index 3".solved)
+      player:await "both logs end in term 2, but its own at index 5".solved)
   end)
 
   it("stale_read counts only a value that was replaced before", function()
@@ -140,7 +140,7 @@ describe("the challenge #once", function()
     player:act "heal"
     player:act("start", s1)
     player:act("start", s2)
-    player:await "discards entry 3"
+    player:await "discards entry 5"
     player:wait(500)
     assert.is_nil(verdict(player))
   end)
@@ -155,14 +155,14 @@ describe("the challenge #once", function()
     player:act "heal"
     player:act("start", s1)
     player:act("start", s2)
-    player:await("^" .. s3 .. " appends entry 3")
+    player:await("^" .. s3 .. " appends entry 5")
     player:act("crash", s1)
     player:act("crash", s2)
     player:act("start", s4)
     player:act("start", s5)
-    player:await("^" .. s3 .. " discards entry 3: its entry 3 is of term 2")
+    player:await("^" .. s3 .. " discards entry 5: its entry 5 is of term 2")
     assert.is_nil(verdict(player))
-    assert.matches("Entry 3 of term 2 was on the disks of %d, %d and %d",
+    assert.matches("Entry 5 of term 2 was on the disks of %d, %d and %d",
       player:await "commits".solved)
     assert.is_true(player:replay().ok)
   end)

@@ -68,11 +68,13 @@ function Player:await(pattern)
   error("no sentence matches " .. pattern, 2)
 end
 
---- Waits for an election and its first commit. Returns the leader and the
---- other members.
+--- Waits for an election, and for the commit of the 4 entries with which a new
+--- cluster begins. Returns the leader and the other members.
 function Player:elect()
   local leader, others = self:await "becomes the leader".member, {}
-  self:await "commits"
+  repeat
+    self:await "commits"
+  until self:member(leader).commit >= 4
   for id = 1, 5 do
     others[#others + 1] = id ~= leader and id or nil
   end

@@ -27,16 +27,16 @@ describe("a play", function()
   it("shows roles, timers, logs and the leader's indexes", function()
     assert.equal("ok", player:call("set x 1", leader).outcome)
     local own, other = player:member(leader), player:member(others[1])
-    assert.same({ "leader", 2, 3, 3, 3, 3 },
+    assert.same({ "leader", 2, 5, 5, 5, 5 },
       { own.role, own.term, own.last, own.durable, own.commit, own.applied })
     assert.same({ { 1, 1 }, { 2, 2 } }, own.log)
-    assert.same({ id = others[1], next = 4, match = 3 }, own.peers[1])
+    assert.same({ id = others[1], next = 6, match = 5 }, own.peers[1])
     assert.is_false(own.timer)
     assert.is_true(other.timer[2] - other.timer[1] >= 250000)
-    local frame, at = player:find "appends “set x 1” as entry 3 of term 2"
-    assert.same({ index = 3, term = 2, kind = "command", text = "set x 1" },
+    local frame, at = player:find "appends “set x 1” as entry 5 of term 2"
+    assert.same({ index = 5, term = 2, kind = "command", text = "set x 1" },
       frame.entries[1])
-    assert.equal(2, player:member(leader, at).durable)
+    assert.equal(4, player:member(leader, at).durable)
   end)
 
   it("is quiet while only heartbeats travel #once", function()
@@ -62,7 +62,7 @@ describe("a play", function()
   it("does not promise that a majority commits an old entry #once", function()
     player:call("set x 1", leader)
     player:act("isolate", leader)
-    assert.matches("entry 3, but it counts copies only for entries of its own"
+    assert.matches("entry 5, but it counts copies only for entries of its own"
       .. " term 3$", player:await "hears that %d has stored entry".text)
   end)
 
@@ -81,7 +81,7 @@ describe("a play", function()
       return (frame.sent or player:await "sends entries".sent)[1]
     end
     local dropped = sent()
-    assert.same({ { index = 3, term = 2 } }, dropped.entries)
+    assert.same({ { index = 5, term = 2 } }, dropped.entries)
     assert.equal("lost", player:act("drop", { message = dropped.id })
       .frames[1].ended[1].lost)
     player:wait(200)
@@ -89,7 +89,7 @@ describe("a play", function()
     assert.same({ { id = late.id, due = late.due + 7000 } },
       player:act("delay", { message = late.id, by = 7000 }).frames[1].held)
     assert.equal(late.due + 7000,
-      player:await("^" .. late.to .. " appends entry 4").t)
+      player:await("^" .. late.to .. " appends entry 6").t)
     for _, verb in ipairs { "pause", "resume", "isolate", "rejoin", "crash",
       "start", "restart", "snapshot" } do
       player:act(verb, others[1])

@@ -81,11 +81,11 @@ describe("a story #once", function()
       "^The network separates %d and %d from %d, %d and %d$",
       "refuses %d its pre%-vote: its log ends in term 3, the candidate's in"
         .. " term 2",
-      "rejects the append of %d: it must follow entry 5, but the log of %d ends"
-        .. " at 4",
-      "does not commit entry 5, although a majority .* it is of term 2, not of"
+      "rejects the append of %d: it must follow entry 7, but the log of %d ends"
+        .. " at 6",
+      "does not commit entry 7, although a majority .* it is of term 2, not of"
         .. " the leader's term 4",
-      "discards entry 5: its entry 5 is of term 2, but that of leader %d is of"
+      "discards entry 7: its entry 7 is of term 2, but that of leader %d is of"
         .. " term 3",
     } do
       assert.is_nil(assert(player:find(text), text).quiet)
