@@ -6,6 +6,12 @@
 local json = require "raft.support.json"
 local sim_command = require "spec.support.sim_command"
 
+local PLAIN = [[
+local M = {}
+function M.new() end
+function M:apply() end
+return M]]
+
 describe("luaraft test #once", function()
   local project
 
@@ -127,30 +133,27 @@ describe("luaraft test #once", function()
     assert.not_matches("not tested", err)
   end)
 
-  it("gives a scenario older rules with --defaults, but no newer", function()
-    local fails = 'return require("raft").scenario { %s run = error }'
-    project:write("scenarios/new.lua", fails:format "")
-    project:write("scenarios/own.lua", fails:format 'defaults = "1.9",')
-    for given, used in pairs { ["1.7"] = "1.7", ["1.9"] = "1.8" } do
-      local _, _, err = test("scenarios", ". --defaults " .. given)
-      assert.matches("new.lua %-%-seed 1 %-%-defaults " .. used, err)
-      assert.matches("own.lua %-%-seed 1 %-%-defaults 1.9", err)
+  it("does not pass a machine whose module needs the host", function()
+    for _, name in ipairs { "service", "plain", "rock" } do
+      project:write(name .. ".lua", ('return (require "app.%s")'):format(name))
     end
+    project:shell "mkdir app"
+    project:write("app/service.lua", 'local service = require "raft.service"'
+      .. '\nos.getenv "A"\nreturn service.new()')
+    project:write("app/plain.lua", 'os.getenv "A"\n' .. PLAIN)
+    project:write("app/rock.lua", 'require "raft.client"\n' .. PLAIN)
+    local code, verdicts, err = test "lint"
+    assert.same({ 2, { ["service.lua"] = "error", ["plain.lua"] = "error",
+      ["rock.lua"] = "error" } }, { code, verdicts }, err)
   end)
 
-  it("gives --defaults to a machine, but not to its kept failure", function()
-    project:write("s.lua", [[
-local S = require("raft.service").new()
-function S.command:set() self.is_set = true end
-require("raft.service").invariant(S, "unset", function(self)
-  return not self.is_set
-end)
-return S]])
-    local _, _, err = test("seeds", "--verbose --defaults 1.8")
-    assert.matches("luaraft sim s.lua [^\n]*%-%-defaults 1.8", err)
-    local code, _, again = test("seeds", "--verbose --defaults 1.6")
-    assert.equal(1, code)
-    assert.matches("small.lua [^\n]*%-%-defaults 1.8", again)
+  it("is inconclusive if its only machine is left out, unloaded", function()
+    project:shell "mkdir src"
+    project:write("src/a.lua", 'os.getenv "A"\n' .. PLAIN)
+    local code, _, err = test "lint"
+    assert.equal(3, code, err)
+    assert.matches("no machine was tested, and src/a.lua does not load", err)
+    assert.equal(0, (test("lint", "scenarios")))
   end)
 
   it("says that a kept failure has only guessed calls", function()

@@ -27,6 +27,8 @@ local outline = {}
 ---@field is_maelstrom boolean? luaraft maelstrom saves each test so
 ---@field is_real any the scenario needs real processes
 ---@field is_service boolean? it returns one, or makes one and returns nothing
+---@field may_be_plain boolean? it returns a table with new and apply, or the
+--- value of a module that does not load
 ---@field is_library boolean? what it returns is unlike a plain machine
 ---@field needs_host boolean? it uses what no machine in the sandbox has
 ---@field needs_root boolean? a member would not find a module of the project
@@ -69,13 +71,27 @@ function outline.find_module(self, name)
   return in_project
 end
 
+local UNLOADED = stub {}
+
 -- Runs a module. If it does not load, a stub stands for its value.
 local function run_or_stub(run, text, name, service)
   local ok, value = pcall(run, text, name)
   if ok then
     return value or true
   end
-  return words.hints(text).service and service or stub {}
+  return words.hints(text).service and service or UNLOADED
+end
+
+-- Notes whether the value of a file is like a plain machine.
+local function describe(self, value)
+  if type(value) == "table" then
+    local has_new = type(rawget(value, "new")) == "function"
+    local has_apply = type(rawget(value, "apply")) == "function"
+    self.may_be_plain = has_new and has_apply or rawequal(value, UNLOADED)
+    self.is_library = not (has_new or has_apply or self.may_be_plain)
+  else
+    self.is_library = type(value) == "function"
+  end
 end
 
 ---@param path string
@@ -143,9 +159,9 @@ function outline.of(path, own_text, goes_on)
   end
   self.has_ended, self.is_scenario = ok, rawequal(value, scenario)
   self.is_service = rawequal(value, service) or has_made and not (ok and value)
-  self.is_library = ok and (type(value) == "function" or type(value) == "table"
-    and type(rawget(value, "new")) ~= "function"
-    and type(rawget(value, "apply")) ~= "function")
+  if ok then
+    describe(self, value)
+  end
   return self
 end
 
