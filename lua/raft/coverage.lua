@@ -199,6 +199,21 @@ function coverage.summary(all)
     percent = math.floor(1000 * ran / math.max(lines, 1)) / 10 }
 end
 
+--- not public: says what a count of the lines that ran does not show.
+---@param summary { partial: integer?, unmeasured: string[]? }
+---@return string text follows that count
+function coverage.caveats(summary)
+  local text = ""
+  if summary.partial then
+    text = (", %d with an unmeasured branch"):format(summary.partial)
+  end
+  if summary.unmeasured then
+    text = text .. "; not measured, because of unknown syntax: "
+      .. table.concat(summary.unmeasured, ", ")
+  end
+  return text
+end
+
 --- Returns the line that `luaraft sim` and `luaraft lint` print.
 ---@param summary raft.coverage.Summary? from raft.coverage.summary
 ---@return string line "" without a summary
@@ -214,21 +229,14 @@ function coverage.text(summary)
       ranges[#ranges + 1], label = label .. range[1] .. last, ""
     end
   end
-  local text = ("lines: %d of %d ran (%g%%)"):format(summary.ran, summary.lines,
-    summary.percent)
-  if summary.partial then
-    text = ("%s, %d with an unmeasured branch"):format(text, summary.partial)
-  end
+  local text = ("lines: %d of %d ran (%g%%)%s"):format(summary.ran,
+    summary.lines, summary.percent, coverage.caveats(summary))
   if ranges[1] then
     text = text .. "; never: "
       .. table.concat(ranges, ", ", 1, math.min(#ranges, SHOWN_RANGES))
   end
   if #ranges > SHOWN_RANGES then
     text = ("%s and %d more"):format(text, #ranges - SHOWN_RANGES)
-  end
-  if summary.unmeasured then
-    text = text .. "; not measured, because of unknown syntax: "
-      .. table.concat(summary.unmeasured, ", ")
   end
   return printable.line(text) .. "\n"
 end

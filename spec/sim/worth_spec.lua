@@ -60,6 +60,14 @@ describe("the worth of a pass", function()
         { path = "b.lua", missed = { { 1, 1 }, { 3, 3 } } } }).text)
   end)
 
+  it("says what the count of lines does not show", function()
+    local found = worth.case({ search = { calls = 1, handlers = {} },
+      coverage = { lines = 8, ran = 8, partial = 1, unmeasured = { "a.lua:3" },
+        files = {} } }, { own_invariants = 1, command = {} })
+    assert.matches("8 of 8 lines ran, 1 with an unmeasured branch; not"
+      .. " measured, because of unknown syntax: a.lua:3$", found.text)
+  end)
+
   it("counts nothing of a built-in part #once #all", function()
     local found = test([[
 local S = require("raft.service").new((require "raft.services.lock"))
@@ -74,7 +82,7 @@ return S]])
   it("is in the text and the JSON of luaraft test #once #all", function()
     local found, err = test(SEATS)
     assert.matches("\nsearch +passed +seats.lua: %d+ calls; 0 invariants;"
-      .. " 8 of 8 lines ran\n"
+      .. " 8 of 8 lines ran, 2 with an unmeasured branch\n"
       .. "    no invariant of your own .*; the calls were guessed: [^\n]*\n"
       .. "    refusals that the search never got: too_long %(seats.lua:4%);",
       err)

@@ -19,24 +19,27 @@ report_source.style = [==[
 ]==]
 
 local function file_html(file)
-  local counts, missed, parts = {}, 0, {}
+  local rows, missed, partial, parts = {}, 0, nil, {}
   for _, row in ipairs(file.rows) do
-    counts[row.line] = row.count
+    rows[row.line] = row
   end
   for text in file.source:gsub("[^\n]$", "%0\n"):gmatch "([^\n]*)\n" do
     local line = #parts + 1
-    local tag, shown = "span", ""
-    if counts[line] == 0 then
+    local row, tag, shown = rows[line], "span", ""
+    if row and row.count == 0 then
       tag, shown, missed = "mark", "never", missed + 1
-    elseif counts[line] then
-      shown = ("%.0fx"):format(counts[line])
+    elseif row and row.is_partial then
+      shown, partial = ("%.0fx?"):format(row.count), (partial or 0) + 1
+    elseif row then
+      shown = ("%.0fx"):format(row.count)
     end
     parts[line] = ("<%s><small>%5d %9s  </small>%s</%s>"):format(tag, line,
       shown, markup(text), tag)
   end
-  return ("<details><summary>%s: %d of %d lines never ran</summary>"
+  return ("<details><summary>%s: %d of %d lines never ran%s</summary>"
     .. '<pre tabindex="0">%s</pre></details>\n'):format(markup(file.path),
-    missed, #file.rows, table.concat(parts))
+    missed, #file.rows, coverage.caveats { partial = partial },
+    table.concat(parts))
 end
 
 ---@param run Run

@@ -54,6 +54,13 @@ describe("coverage in a command #slow", function()
       .. "&lt;script&gt;$data \\xFF</mark>")
   end)
 
+  it("marks an unmeasured branch on the page", function()
+    command:write("m.lua", (MACHINE:gsub("self.n = 1", "if n > 5 then %0 end")))
+    command:sim "one.lua --view p.html"
+    has(command:read "p.html", "never ran, 1 with an unmeasured branch<")
+    has(command:read "p.html", "1x?  </small>    if n &gt; 5")
+  end)
+
   it("sums seeds, jobs and files, and counts each entry once", function()
     scenario("two.lua", "client:propose(2)")
     command:sim "one.lua two.lua --seeds 1..3 --jobs 2 --lcov a"
