@@ -52,6 +52,29 @@ describe("a child #once", function()
     shell.run("rm -r %s", dir)
   end)
 
+  it("may repeat an answer that has no in_reply_to", function()
+    local result = scenario(python [[
+import json, sys
+def say(dest, **body):
+    print(json.dumps({"dest": dest, "body": body}), flush=True)
+answers = []
+for line in sys.stdin:
+    message = json.loads(line)
+    if message["body"]["type"] == "init":
+        say("c0", type="init_ok", turns=True, commands=True)
+    else:
+        answers.append((message["src"], message["body"]["command"]))
+    for client, value in answers:
+        say(client, type="request_ok", value=value)
+    say("sim", type="done")
+]], { run = function(cluster)
+      local client = cluster:client()
+      assert(client:propose "first" == "first")
+      assert(client:propose "second" == "second")
+    end }):run()
+    assert.is_true(result.ok, tostring(result))
+  end)
+
   it("runs the manual's program, which keeps its count, and repeats", function()
     local file = assert(io.open "docs/reference/other-languages.md")
     local source = file:read "*a":match "```python\n(.-)```"

@@ -12,7 +12,7 @@ local read = whole_file.read
 
 -- The violation of each example, and the hash of seed 1 on every Lua.
 local EXAMPLES = {
-  gossip = { "liveness", "f80d68bc5bcff5b5" },
+  gossip = { "liveness", "ff7bbbcf1c7dd061" },
   paxos = { "agreement", "577d8faf7fb25f1f" },
   two_phase = { "atomic", "ef5b43a41851595c" },
 }

@@ -73,7 +73,7 @@ function Learner:first_failure(stage, seeds)
     local scenario = self:scenario(stage, row[1])
     for seed in helper.seeds(seeds or row[2]) do
       local result = scenario:run { seed = seed }
-      if result.violation or result.not_applicable then
+      if not result.ok then
         return result, row[1]
       end
     end
@@ -86,7 +86,7 @@ function Learner:passes(stage, seeds)
   if result then
     local finding = result.violation and check.finding(result)
     error(("stage %d, %s, seed %d: %s %s"):format(stage, name, result.seed,
-      result.not_applicable or result.violation.text,
+      result.not_applicable or result.unknown or result.violation.text,
       finding and finding.rule.name .. ": " .. finding.text or ""), 2)
   end
 end

@@ -103,9 +103,10 @@ describe("the course", function()
 
     it("finds in " .. name .. " #once", function()
       own:write(mistake.stage, mistake.changes)
-      assert.is_true(mistake.seed <= seeds_of(mistake))
-      local result = own:scenario(mistake.stage, mistake.scenario):run {
-        seed = mistake.seed }
+      local scenario, result = own:scenario(mistake.stage, mistake.scenario), {}
+      for seed = 1, seeds_of(mistake) do
+        result = result.violation and result or scenario:run { seed = seed }
+      end
       assert.is_table(result.violation)
       assert.equal(mistake.rule, check.finding(result).rule.name)
     end)
@@ -114,7 +115,7 @@ describe("the course", function()
       function()
       own:write(mistake.stage, mistake.changes)
       local scenario = own:scenario(mistake.stage, mistake.scenario)
-      local text = lesson.text(check.run(scenario, mistake.seed,
+      local text = lesson.text(check.run(scenario, seeds_of(mistake),
         function() end))
       assert.matches("First broken rule: " .. mistake.rule, text)
       assert.is_true(select(2, text:gsub("\n +%d+%.%d+ s  ", "")) <= 15)

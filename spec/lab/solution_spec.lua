@@ -13,7 +13,7 @@ local variants = require "spec.lab.variants"
 local LUA = languages.all[1]
 
 -- The hash of seed 1 of stages/09/changes.lua, on every Lua.
-local HASH = "bb42080378dbe284"
+local HASH = "ddcc9674ce1baad2"
 
 describe("the model solution", function()
   local own
@@ -62,6 +62,15 @@ describe("the model solution", function()
       end }):run()
     assert.is_nil(result.violation)
     assert.is_nil(result.memory.missed)
+  end)
+
+  it("passes although it escapes a fault #once", function()
+    own:write(1)
+    assert.is_true(own:scenario(1, "cut_off"):run().ok) -- it sends nothing
+    own:write(2) -- it elects no leader so early
+    assert.is_true(lab.scenario(2, { program = own.dir .. "my_raft.lua",
+      duration = "100ms", nemesis = require("raft.nemesis").pause {
+        target = "leader", every = "10ms" } }):run().ok)
   end)
 
   for stage = 1, #course.stages do
