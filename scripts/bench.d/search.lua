@@ -53,7 +53,7 @@ end
 local function measure(source, bug, seed)
   local from, to = assert(source:find(bug[2], 1, true))
   local report, cpu = simulate(source:sub(1, from - 1) .. bug[3]
-    .. source:sub(to + 1), { "--defaults=1.9", "--search-seed=" .. seed })
+    .. source:sub(to + 1), { "--search-seed=" .. seed })
   local failure = report.failure or { text = "" }
   runs = runs + 1
   if failure.name ~= "invariant" and not failure.text:find "Lua error" then

@@ -57,7 +57,7 @@ end
 ---@return string
 local function measure(system, number)
   local figure
-  local scenario = { members = 3, defaults = "1.6", settle = false }
+  local scenario = { members = 3, settle = false }
   if system == "etcd" then
     scenario.driver = "etcd"
   else

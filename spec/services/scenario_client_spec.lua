@@ -8,9 +8,8 @@ local schedule = require "raft.schedule"
 local shrink = require "raft.shrink"
 local user_line = require "raft.support.user_code.user_line"
 
-local function scenario_of(run, sim_options)
-  return raft.scenario { machine = "raft.services", run = run,
-    sim_options = sim_options }
+local function scenario_of(run)
+  return raft.scenario { machine = "raft.services", run = run }
 end
 
 local function verdict_of(result)
@@ -20,7 +19,7 @@ end
 
 local function passes(run)
   assert.equal("ok", verdict_of(compiled.run(function()
-    return scenario_of(run, { format = 2 }):run()
+    return scenario_of(run):run()
   end)))
 end
 
@@ -33,13 +32,8 @@ local function put_twice(cluster)
 end
 
 describe("a key in a scenario", function()
-  it("makes the simulator repeat the run in format 2", function()
-    assert.equal("ok", verdict_of(scenario_of(put_twice):run()))
-  end)
-
-  it("is not applicable if the scenario has chosen format 1", function()
-    assert.matches("a log in format 1 has no idempotency keys",
-      scenario_of(put_twice, { format = 1 }):run().not_applicable)
+  it("has a command applied once, and refuses another command", function()
+    passes(put_twice)
   end)
 
   it("is not applicable to a program", function()
@@ -72,15 +66,15 @@ describe("a key in a scenario", function()
 end)
 
 describe("a lock in a scenario", function()
-  it("is renewed until it is released, also in format 1", function()
-    assert.equal("ok", verdict_of(scenario_of(function(cluster)
+  it("is renewed until it is released", function()
+    passes(function(cluster)
       local lock = assert(cluster:client():lock("a", { ttl = "1s" }))
       local other = cluster:client()
       assert(select(3, other:lock("a", { wait = "3s" })) == "not_ready")
       assert(lock:held() and lock:left() > 0.5 and lock:left() < 1)
       assert(select(2, lock:release()) == true and not lock:held())
       assert(other:lock("a", { wait = "0s" }).token > lock.token)
-    end, { format = 1 }):run()))
+    end)
   end)
 
   it("waits while the disks are full, until its wait ends", function()

@@ -165,7 +165,7 @@ return raft.scenario {
       at_leader(nemesis.disk, "full"), nemesis.crash_all { lasts = LASTS },
       nemesis.reset { kind = "clients" }, every = { "200ms", "3s" } },
     nemesis.clock { kind = "jump", by = "300ms", every = { "100ms", "2s" } } },
-  sim_options = { format = 2, heartbeat = "20ms", election_us = 80000,
+  sim_options = { heartbeat = "20ms", election_us = 80000,
     election_spread_us = 40000, calm_us = 200000,
     limits = { snapshot_bytes = 16384, retained_entries = 2,
       segment_bytes = 8192, batch_bytes = 1024 } },

@@ -57,13 +57,14 @@ end
 return raft.scenario {
   machine = "raft.services", machine_options = options_of(1),
   workload = workload, concurrency = 4, duration = "4s",
+  accept = { "refused_step" }, -- a fault may well end the upgrade
   nemesis = nemesis.during("0s", "800ms", nemesis.all {
     nemesis.mix { at_leader(nemesis.partition, "isolate"),
       at_leader(nemesis.crash), at_leader(nemesis.pause),
       nemesis.transfer { target = "follower" }, every = { "200ms", "600ms" } },
     nemesis.clock { kind = "jump", by = "9s",
       every = { "100ms", "400ms" } } }),
-  sim_options = { format = 2, heartbeat = "20ms", election_us = 80000,
+  sim_options = { heartbeat = "20ms", election_us = 80000,
     election_spread_us = 40000, calm_us = 200000,
     limits = { snapshot_bytes = 2048, retained_entries = 2,
       apply_stall = "200ms", transfer_interval = "200ms",

@@ -128,9 +128,9 @@ describe("generated calls", function()
 end)
 
 describe("a scenario's client with a name", function()
-  local function run(body, options)
-    return raft.scenario { machine = files.machine(bank.SOURCE), run = body,
-      sim_options = options }:run { seed = 1, record = true }
+  local function run(body)
+    return raft.scenario { machine = files.machine(bank.SOURCE), run = body }
+      :run { seed = 1, record = true }
   end
 
   local function open_two(cluster)
@@ -177,10 +177,7 @@ describe("a scenario's client with a name", function()
     assert_shrinks(command, "two.lua", "live = true")
   end)
 
-  it("needs format 2, and a short name", function()
-    assert.is_true(run(open_two, { settings = 1 }).ok)
-    assert.matches("no names of callers",
-      run(open_two, { format = 1 }).not_applicable)
+  it("needs a short name", function()
     assert.matches("option caller: expected a name", run(function(cluster)
       cluster:client { caller = ("x"):rep(64) }
     end).violation.text)

@@ -166,7 +166,8 @@ describe("luaraft sim on a machine #once", function()
     command:write("shut.lua", service [[
       function S.command:open() self:refuse("closed", "on sundays") end]])
     command:write("few.lua", [[return require("raft.drive").scenario {
-      machine = "shut.lua", steps = { { "call", 1 } } }]])
+      machine = "shut.lua",
+      steps = { { "propose", { "open" }, may_fail = true } } }]])
     local code, out = command:sim "few.lua --strict"
     assert.equal(0, code, out)
   end)
@@ -247,19 +248,15 @@ describe("a driven run", function()
         for key in pairs(items) do self.items[key] = true end
       end
       return M]]
-    local function run_seed(version)
-      return drive.scenario { machine = machine, defaults = version,
-        leaps = true }:run()
-    end
-    assert.is_true(run_seed "1.8".ok)
-    assert.equal("restored_state", run_seed "1.9".violation.name)
+    assert.equal("restored_state",
+      drive.scenario { machine = machine }:run().violation.name)
     local shell = sim_command.open()
     finally(function()
       shell:close()
       os.remove(machine)
     end)
     shell:write("set.lua", read(machine))
-    local _, out = shell:shell "luaraft sim set.lua --defaults 1.9 --seed 1"
+    local _, out = shell:shell "luaraft sim set.lua --seed 1"
     assert.matches("shrunk to %d of .*\n    install\n", out)
     local code, again = shell:shell "luaraft sim set-1-small.lua"
     assert.equal(1, code)

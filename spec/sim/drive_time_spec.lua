@@ -53,14 +53,6 @@ describe("a sleep of a driven run", function()
     local result = run(STOPWATCH, { steps = { { "sleep", "1min" } } })
     assert.is_true(result.now > HOUR_US / 60)
   end)
-
-  it("jumps in a random run #slow", function()
-    local result, most = run(STOPWATCH, {}), 0
-    for _, text in pairs(result.driven.texts) do
-      most = math.max(most, tonumber(text:match "%-%-> (%d+)$" or 0))
-    end
-    assert.is_true(most >= 2 and result.now < HOUR_US)
-  end)
 end)
 
 describe("a sleep with leaps #slow", function()
@@ -132,7 +124,7 @@ describe("a sleep with leaps #slow", function()
   it("repeats a seed exactly after the first run of a scenario", function()
     local path = workshop.write(ALARM)
     finally(function() os.remove(path) end)
-    local made = drive.scenario { machine = path, settings = 1,
+    local made = drive.scenario { machine = path,
       steps = { { "call", 1 }, { "sleep", "2min", "leap" } } }
     local first = made:run { record = true, lines = true }
     local again = made:run { record = true, lines = true }

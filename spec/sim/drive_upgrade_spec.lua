@@ -76,9 +76,9 @@ describe("luaraft sim #once", function()
     assert.matches("no.lua", expect(2, "", "new.lua --upgrade-from no.lua"))
   end)
 
-  it("names a scenario's failed upgrade, and passes", function()
+  it("names a scenario's failed upgrade, and is inconclusive", function()
     assert.matches("not checked: upgrade to new.lua: 0 of 1 [^\n]*oops",
-      expect(0, 'error "oops"', "s.lua --strict"))
+      expect(3, 'error "oops"', "s.lua --strict"))
   end)
 
   it("names a field that an upgrade empties", function()

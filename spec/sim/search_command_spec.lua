@@ -64,13 +64,14 @@ describe("the search of luaraft sim #once", function()
     assert.matches("4854347", command:read "a.html")
   end)
 
-  it("leaves a failure to the default seed that has it", function()
-    local body = BREAKS .. [[ end
+  it("runs after the first seed, which keeps its own failure", function()
+    local _, line = report(BREAKS, "--no-shrink")
+    assert.same({ 1, "failure" }, { line.seeds, line.search.ended })
+    _, line = report(BREAKS .. [[ end
       args.command(S, "guess")
-      function S.command:guess() self.door.is_open = math.random(101) == 1]]
-    local _, without = report(body, "--no-shrink --no-search")
-    assert.is_true(without.failure.seed > 1)
-    assert.same(without.failure, select(2, report(body, "--no-shrink")).failure)
+      function S.command:guess() self.door.is_open = true]], "--no-shrink")
+    assert.same({ 1, "invariant" }, { line.failure.seed, line.failure.name })
+    assert.is_nil(line.search)
   end)
 
   it("also runs with --no-shrink", function()
@@ -94,22 +95,16 @@ describe("the search of luaraft sim #once", function()
   for flags, tag in pairs { ["--view"] = "", ["--no-shrink --view"] = "",
     ["--record"] = " #full", ["--trace text >"] = " #full" } do
     it("fails, and shows that failure, with " .. flags .. tag, function()
-      assert.equal(1, (sim(BREAKS, "--defaults 1.6 " .. flags .. " a.html")))
+      assert.equal(1, (sim(BREAKS, flags .. " a.html")))
       assert.matches("4854347", command:read "a.html")
     end)
   end
 
-  it("only remarks on a Lua error, with a command that fails", function()
-    local code, line, err = report(RAISES, "--seed 1 --search-seed 4")
-    assert.equal(0, code)
-    assert.matches("door.lua:9: Lua error", line.search.remarks[1])
-    assert.equal(1, (command:shell(err:match "first error: ([^\n]*)")))
-  end)
-
-  it("fails for a Lua error with --defaults, and saves them", function()
-    local code, line = report(RAISES, "--defaults 1.6")
+  it("fails for a Lua error, and saves it", function()
+    local code, line = report(RAISES, "")
     assert.same({ 1, "error" }, { code, line.failure.name })
-    assert.matches('defaults = "1.6"', command:read(line.files.small))
+    assert.matches("door.lua:9: Lua error", line.failure.text)
+    assert.equal(1, (command:sim(line.files.small .. " --no-shrink")))
   end)
 
   it("ends all processes at a failure, which one repeats", function()
@@ -181,19 +176,6 @@ describe("the search of luaraft sim #once", function()
     assert.matches("\nseeds +passed.*\nsearch +failed.*kept as scenarios/", out)
   end)
 
-  it("gives --defaults to its workers", function()
-    local race = stub(jobs, "race")
-    finally(function() race:revert() end)
-    local line
-    race.invokes(function(lines) line = shell.line("%s", lines[1]).text end)
-    local cores = stub(jobs, "cores").returns(2)
-    require("raft.cli.test.sim.search").run({ words = {}, label = "",
-      seeds = { first = 1, last = 1 } }, {}, { search = 1, search_seed = 1,
-      defaults = "1.6" }, function() end)
-    cores:revert()
-    assert.matches("%-%-defaults 1.6", line)
-  end)
-
   it("keeps one worker's failure if another one dies", function()
     local open, run = stub(shell, "open"), stub(shell, "run")
     finally(function() open:revert(); run:revert() end)
@@ -229,8 +211,7 @@ describe("the search of luaraft sim #once", function()
     assert.equal(0, (command:sim(flags .. 2)))
     command:write("a.lua", STOCK:format "self.shipped == 0")
     local _, searched = require("raft.fuzz.search").run { seed = 2,
-      machine = command.folder .. "/a.lua", sandbox = true, checks = "cheap",
-      stops_at = "invariant" }
+      machine = command.folder .. "/a.lua", sandbox = true, checks = "cheap" }
     local _, steps = finding.shrunk(searched.runner,
       (finding.describe(searched.runner)))
     assert.same({ 2, { "deliver" }, { "ship" } },

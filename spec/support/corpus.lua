@@ -135,8 +135,12 @@ local function judge(command, tool, row)
   if row[3] then
     path = command:write("m.lua", source_of(row))
   end
+  local words = TOOLS[tool]
+  if row.by then -- a search ends at its failure, but a deep one takes longer
+    words = words:gsub("8000", "40000")
+  end
   -- A handler that never succeeds fails a strict run.
-  local code, out, err = command:shell(("luaraft %s %s %s"):format(TOOLS[tool],
+  local code, out, err = command:shell(("luaraft %s %s %s"):format(words,
     path, row.is_partly_run and "" or "--strict"))
   local text = out .. err
   assert(code == (row.by and 1 or 0) and text:find(row.says or ""), text)

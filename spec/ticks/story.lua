@@ -9,14 +9,15 @@ local story = { LEASE = "docs/examples/lease.lua", S = 1000 * 1000 }
 
 --- Runs body(cluster, leader) in an idle cluster. Returns the name of the
 --- violation if there is one, else what 'body' has returned; and the result.
---- 'given' has options of the scenario, and 'limits'.
+--- 'given' has options of the scenario, 'limits' and 'lease'.
 function story.run(body, given)
   given = given or {}
   local value
   local result = raft.scenario {
     machine = given.machine or story.LEASE, members = given.members,
-    bug = given.bug, timeout = "3h",
-    sim_options = { idle_after = "5s", limits = given.limits },
+    bug = given.bug, timeout = "3h", accept = given.accept,
+    sim_options = { idle_after = "5s", limits = given.limits,
+      lease = given.lease },
     run = function(cluster)
       cluster:await_leader()
       cluster:sleep "2s"
@@ -24,7 +25,7 @@ function story.run(body, given)
     end,
   }:run { seed = given.seed or 1, record = given.record }
   if not result.ok then
-    return result.violation.name, result
+    return result.violation and result.violation.name or result.unknown, result
   end
   return value, result
 end

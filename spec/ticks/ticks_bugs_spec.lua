@@ -190,16 +190,15 @@ describe("ticks", function()
 
   it("begin with a majority of a new cluster", function()
     local result = require "raft".scenario { machine = story.LEASE,
-      starts = false, run = function(cluster)
-        cluster:restart(1)
-        cluster:restart(2)
+      run = function(cluster)
+        cluster:crash(3)
         cluster:await_leader()
         local client = cluster:client()
         client:propose { "acquire", "a", 1000 }
         cluster:sleep "1s"
         assert(owner(client) == false, "the lease has not ended")
       end }:run()
-    assert(result.ok, result.violation and result.violation.text)
+    assert(result.ok, tostring(result))
   end)
 
   it("begin and end with upgrades from and to semantics 2", function()

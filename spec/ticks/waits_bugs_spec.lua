@@ -42,7 +42,7 @@ describe("a waiting query", function()
         cluster:sleep "10s"
         client:propose(ACQUIRE)
         return { ended, timed(cluster, call) }
-      end)
+      end, { lease = read == "lease" and "200ms" or nil })
     end)
   end
 

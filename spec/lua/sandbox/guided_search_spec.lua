@@ -10,7 +10,7 @@ local tables = require "raft.support.tables"
 
 local function run(text, steps)
   return tables.copy(search.run { seed = 1, sandbox = true, checks = "cheap",
-    stops_at = "invariant", search_steps = steps, machine = files.service(
+    search_steps = steps, machine = files.service(
       'local args = require "raft.arguments"\n' .. text) })
 end
 
@@ -19,7 +19,7 @@ local HOLDS = [[
 
 local function assert_passes(text, steps)
   local report = run(text .. HOLDS, steps)
-  assert.same({ "steps", {} }, { report.ended, report.remarks })
+  assert.same({ "steps" }, { report.ended, report.remark })
   return report
 end
 
@@ -45,7 +45,7 @@ describe("the guided search #slow", function()
 
   it("returns to the rare states of a plain machine", function()
     local report, searched = search.run { seed = 1, sandbox = true,
-      checks = "cheap", stops_at = "error", search_steps = 6000,
+      checks = "cheap", search_steps = 6000,
       machine = files.machine [[
         local M = {}
         M.__index = M
@@ -189,10 +189,14 @@ describe("the guided search #slow", function()
     assert.is_true(count > 100 and count <= 200, count)
   end)
 
-  it("goes on after a Lua error, until nothing new turns up", function()
+  it("ends at a Lua error", function()
     local report = run "function S.command:go() return self.x.y end"
-    assert.same({ "stale", 1, "error" },
-      { report.ended, #report.remarks, report.remarks[1].kind })
+    assert.same({ "failure", "error" },
+      { report.ended, report.runner.failure.kind })
+  end)
+
+  it("ends once nothing new turns up", function()
+    assert.equal("stale", run "function S.command:go() end".ended)
   end)
 
   for name, text in pairs {
@@ -201,7 +205,7 @@ describe("the guided search #slow", function()
     generator = 'function S.commands() spin(); return { "idle" } end',
   } do
     it("counts the work of a slow " .. name, function()
-      finally(constants.lower("raft.fuzz.search", "WORK", 8500000, 200000))
+      finally(constants.lower("raft.fuzz.search", "WORK", 9500000, 200000))
       local report = run([[
         local function spin() for _ = 1, 5e5 do end end
         function S.command:idle() end ]] .. text)
@@ -222,7 +226,7 @@ describe("the guided search #slow", function()
     ["many handlers"] = "for i = 1, 800 do S.question['q' .. i] = print end",
   } do
     it("counts the work of " .. name, function()
-      finally(constants.lower("raft.fuzz.search", "WORK", 8500000, 200000))
+      finally(constants.lower("raft.fuzz.search", "WORK", 9500000, 200000))
       local report = run(text .. " function S.command:go() end")
       assert.equal("work", report.ended)
       assert.is_true(report.calls < 100, report.calls)

@@ -21,7 +21,7 @@ end
 
 local function searched(path, calls, options)
   local runner = select(2, search.run { machine = path, sandbox = true,
-    seed = 1, checks = "all", stops_at = "error", search_calls = calls,
+    seed = 1, checks = "all", search_steps = calls,
     machine_options = options }).runner
   return finding.shrunk(runner, finding.describe(runner),
     { is_searched = true }), runner.failure
@@ -136,7 +136,7 @@ describe("the search of lint #slow", function()
       function S.commands(random)
         return { random(3) == 1 and "add" or "take" }
       end]]
-    local found, unshrunk = searched(path, 600)
+    local found, unshrunk = searched(path, 6000)
     assert.equal("lost_wake", found.kind)
     assert.matches("line.turn", unshrunk.text, 1, true)
   end)
@@ -229,7 +229,8 @@ describe("the search of lint #slow", function()
   it("says so if a spec cannot show the failure", function()
     local found = searched(files.service [[
       local calls = 0
-      function S.command:go() calls = calls + 1; assert(calls < 500) end]], 999)
+      function S.command:go() calls = calls + 1; assert(calls < 500) end]],
+      9999)
     assert.is_false(found.is_confirmed)
   end)
 
@@ -252,7 +253,7 @@ describe("the search of lint #slow", function()
 
   local function kinds_of_warnings(text, calls)
     local kinds = {}
-    for i, warning in ipairs(lint.run { commands = 5, search_calls = calls,
+    for i, warning in ipairs(lint.run { commands = 5, search_steps = calls,
       time = "1h", machine = files.service(text) }.warnings) do
       kinds[i] = warning.kind
     end
@@ -278,24 +279,6 @@ describe("the search of lint #slow", function()
     end)
   end
 
-  it("makes the calls of 1.5.0 with search_calls", function()
-    local path = files.service [[
-      function S:init() self.stock = 0 end
-      function S.command:add(count) self:after("3s", "arrive", count) end
-      function S.timer:arrive() self.stock = self.stock + 1; self:wake "x" end
-      function S.ready:take() return self.stock > 0, "x" end
-      function S.command:take() self.stock = self.stock - 1 end
-      function S.question:stock() return self.stock end]]
-    local _, last = search.run { machine = path, sandbox = true, seed = 1,
-      checks = "cheap", stops_at = "error", search_calls = 1000 }
-    local calls = {} -- of the last round, which depend on all earlier draws
-    for at, step in ipairs(last.runner.steps) do
-      calls[at] = { step.verb, step.seed, step.value }
-    end
-    assert.equal("f64ee1681096b5d1",
-      core.machine_hash(select(2, core.encode(calls))))
-  end)
-
   it("reports what it has at Ctrl-C", function()
     local run = search.run
     finally(function() search.run = run end)
@@ -304,7 +287,7 @@ describe("the search of lint #slow", function()
       return run(given, earlier)
     end
     local code, out = command_line.run { "lint", "--commands", "5",
-      "--search-calls", "99", files.service "function S.command:go() end" }
+      "--search-steps", "99", files.service "function S.command:go() end" }
     assert.equal(130, code)
     assert.matches("search: 16 calls.*lines: ", out)
     assert.is_false(core.sim_interrupted())
@@ -333,6 +316,29 @@ end)
 
 describe("lint", function()
   after_each(files.remove)
+
+  it("takes the defaults of 1.9, and no others", function()
+    local path = files.service "function S.command:go() end"
+    assert.is_true(lint.run { machine = path, commands = 1,
+      defaults = "1.9" }.ok)
+    assert.error_matches(function()
+      lint.run { machine = path, defaults = "1.8" }
+    end, "option defaults: expected")
+    for _, name in ipairs { "lint", "test" } do
+      local code, _, err = command_line.run { name, path, "--defaults", "1.8" }
+      assert.equal(2, code)
+      assert.matches("expected 1.9, got 1.8", err)
+    end
+  end)
+
+  it("names what replaces the search of 1.5.0", function()
+    assert.error_matches(function()
+      lint.run { machine = "raft.kv", search_calls = 5 }
+    end, "search_calls was removed in 2.0: write search_steps")
+    local code, _, err = command_line.run { "lint", "a", "--search-calls", "5" }
+    assert.equal(2, code)
+    assert.matches("removed in 2.0: give --search-steps", err, 1, true)
+  end)
 
   it("does not take a failing digest() for a missing one", function()
     local report = lint.run { commands = 1, machine = files.service [[

@@ -161,13 +161,14 @@ describe("print", function()
     assert.is_false(run(1e6).ok)
   end)
 
-  it("does not change the hash of a simulated run", function()
-    local function hash_of(body)
-      return select(2, output_of(function(client)
+  it("does not change the course of a simulated run", function()
+    local function course_of(body) -- the hash would cover the code in the log
+      local _, result = output_of(function(client)
         client:propose "x"
-      end, workshop.around(body))).trace_hash
+      end, workshop.around(body))
+      return { result.events, result.now }
     end
-    assert.equal(hash_of "", hash_of "print(command)")
+    assert.same(course_of "", course_of "print(command)")
   end)
 end)
 

@@ -4,7 +4,6 @@
 -- last moment of a timer, and high counts.
 
 local Edges = require "raft.fuzz.search.edges"
-local Guided = require "raft.fuzz.search.guided"
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
 local literals = require "raft.fuzz.static.literals"
@@ -41,27 +40,26 @@ describe("the edges of a search", function()
 end)
 
 describe("a search that tries edges #slow", function()
-  local span, restores = Guided.EDGES_SPAN, nil
+  local guided, restores = "raft.fuzz.search.guided", nil
 
-  local function run(text, tries_edges)
+  local function run(text)
     return tables.copy(search.run { seed = 1, sandbox = true, checks = "cheap",
-      stops_at = "invariant", tries_edges = tries_edges, machine =
-        files.service('local args = require "raft.arguments"\n' .. text .. [[
+      machine = files.service('local args = require "raft.arguments"\n' .. text
+        .. [[
 
         service.invariant(S, "ok", function(s) return not s.is_wrong end)]]) })
   end
 
   before_each(function()
-    local guided = "raft.fuzz.search.guided"
-    Guided.EDGES_SPAN = 200000
     restores = { constants.lower(guided, "STALE_STEPS", 1200, 150),
       constants.lower(guided, "STALE_STEPS_PER_FEATURE", 45, 0),
-      constants.lower("raft.fuzz.search", "WORK", 8500000, 400000) }
+      constants.lower(guided, "NAMES_STEPS", 600, 50),
+      constants.lower(guided, "EDGES_SPAN", 1000000, 200000),
+      constants.lower("raft.fuzz.search", "WORK", 9500000, 600000) }
   end)
 
   after_each(function()
     files.remove()
-    Guided.EDGES_SPAN = span
     for _, restore in ipairs(restores) do
       restore()
     end
@@ -85,7 +83,10 @@ describe("a search that tries edges #slow", function()
       function S.command:check() self.is_wrong, self.n = self.n > 90, 0 end]],
   } do
     it("finds a bug at " .. name .. ", after the usual steps", function()
-      local without, with = run(text), run(text, true)
+      local restore = constants.lower(guided, "EDGES_SPAN", 200000, 0)
+      local without = run(text)
+      restore()
+      local with = run(text)
       assert.same({ "stale", "failure" }, { without.ended, with.ended })
       assert.is_true(with.calls > without.calls)
     end)
@@ -100,23 +101,23 @@ describe("a search that tries edges #slow", function()
       function S:apply(command, entry)
         self.is_wrong = self.state == "free" or command[3] > 9
         return apply(self, command, entry)
-      end]], true).ended)
+      end]]).ended)
   end)
 
   it("guesses no number that may be too large for a loop", function()
     assert.equal("stale", run([[
-      function S.command:mint(count) self.is_wrong = count >= 100000 end]],
-      true).ended)
+      function S.command:mint(count) self.is_wrong = count >= 100000 end
+    ]]).ended)
   end)
 
   it("ends early although an edge has made the state large", function()
-    local restore = constants.lower("raft.fuzz.search", "WORK", 400000, 8500000)
+    local restore = constants.lower("raft.fuzz.search", "WORK", 600000, 9500000)
     finally(restore)
     local report = run([[
       function S.command:fill(n)
         self.all = {}
         for i = 1, n == 300 and 90000 or 0 do self.all[i] = false end
-      end]], true)
+      end]])
     assert.same({ "stale", true }, { report.ended, report.is_too_large })
   end)
 
@@ -126,14 +127,14 @@ describe("a search that tries edges #slow", function()
 
         service.invariant(S, "slow", function(s)
           while s.is_large do end
-        end)]], true)
+        end)]])
     end
 
     it("only remarks on a number of the source", function()
       local report = run_slow [[
         function S.command:buy(count) self.is_large = count == 5000 end]]
       assert.not_equal("failure", report.ended)
-      assert.equal("unchecked", report.remarks[1].kind)
+      assert.matches("left out a large state", report.remark)
     end)
 
     it("only remarks on a high count", function()
@@ -142,7 +143,7 @@ describe("a search that tries edges #slow", function()
         function S.command:go() self.n = self.n + 1 end
         function S.command:check() self.is_large, self.n = self.n > 90, 0 end]]
       assert.not_equal("failure", report.ended)
-      assert.equal("unchecked", report.remarks[1].kind)
+      assert.matches("left out a large state", report.remark)
     end)
 
     it("fails if the state needs no large number", function()
@@ -159,14 +160,14 @@ describe("a search that tries edges #slow", function()
       function S:init() self.n = 0 end
       function S.command:add(id)
         self.is_wrong, self.id, self.n = id == self.id, id, self.n + 1
-      end]], true).ended)
+      end]]).ended)
   end)
 
   it("goes on while only some commands have succeeded", function()
     local never = 'function S.command:never() self:refuse "no" end '
-    local report = run(never .. "function S.command:go() end", true)
+    local report = run(never .. "function S.command:go() end")
     assert.same({ "work", "no" }, { report.ended, (next(report.refusals)) })
-    assert.equal("stale", run(never, true).ended)
+    assert.equal("stale", run(never).ended)
   end)
 
   it("tries keys for a parameter that has had no success", function()
@@ -181,6 +182,6 @@ describe("a search that tries edges #slow", function()
         local all = self.all
         if not (all[a] and all[b] and all[c]) then self:refuse "unknown" end
         self.is_wrong = true
-      end]], true).ended)
+      end]]).ended)
   end)
 end)

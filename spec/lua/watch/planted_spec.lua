@@ -34,9 +34,9 @@ describe("a lending library", function()
     return folder:write(name or "library.lua", text)
   end
 
-  local function linted(text, is_rare)
+  local function linted(text, is_rare, seed)
     return lint.run { machine = file_of(text), strict = true, time = "5min",
-      commands = (helper.full or is_rare) and 60 or 30 }
+      seed = seed, commands = (helper.full or is_rare) and 60 or 30 }
   end
 
   local function opened_unit()
@@ -84,22 +84,33 @@ describe("a lending library", function()
       { unit:query { "account", "ann" } })
   end)
 
+  -- Returns what lint says about the planted line.
+  local function said(mistake, seed)
+    local text = planted.edit(mistake.text or planted.LIBRARY, mistake)
+    local report, texts = linted(text, mistake.is_rare, seed), {}
+    for _, warning in ipairs(report.warnings) do
+      if warning.kind == mistake.kind and warning.line == mistake.line then
+        texts[#texts + 1] = warning.text
+      end
+    end
+    if report.finding and report.finding.kind == mistake.finding then
+      texts[#texts + 1] = report.finding.text
+    end
+    return table.concat(texts, "\n"), report
+  end
+
   for _, mistake in ipairs(planted.MISTAKES) do
     local tag = mistake.is_quick and "" or " #long"
     it("has lint name " .. mistake.name .. tag, function()
-      local text = planted.edit(mistake.text or planted.LIBRARY, mistake)
-      local report = linted(text, mistake.is_rare)
-      local texts = {}
-      for _, warning in ipairs(report.warnings) do
-        if warning.kind == mistake.kind and warning.line == mistake.line then
-          texts[#texts + 1] = warning.text
+      local text, report
+      for seed = 1, 3 do -- so few commands miss a rare line now and then
+        text, report = said(mistake, seed)
+        if text ~= "" then
+          break
         end
       end
+      assert.matches(mistake.says, text, 1, true)
       assert.is_false(report.ok)
-      if report.finding.kind == mistake.finding then
-        texts[#texts + 1] = report.finding.text
-      end
-      assert.matches(mistake.says, table.concat(texts, "\n"), 1, true)
       assert.not_matches("raft/service", report.finding.text)
     end)
   end

@@ -174,7 +174,7 @@ describe("a write that a schema refuses", function()
       end]]))
     local lint = "luaraft lint s.lua --strict --commands 10"
     assert.matches("refused this write", (select(2, command:shell(lint))))
-    assert.equal(0, (command:shell(lint .. " --search-calls 3000")))
+    assert.equal(0, (command:shell(lint .. " --search-steps 3000")))
   end)
 
   it("is not covered in lint and sim #slow", function()

@@ -23,7 +23,7 @@ describe("the manual #once #all", function()
   local function lint(source)
     folder:write("machine.lua", source)
     local code, out, err =
-      folder:shell "luaraft lint machine.lua --strict --defaults 1.9"
+      folder:shell "luaraft lint machine.lua --strict"
     return code, out .. err
   end
 

@@ -93,7 +93,7 @@ end
 return raft.scenario {
   machine = MACHINE, machine_options = options_of(0), run = run,
   timeout = "10min",
-  sim_options = { format = 2, heartbeat = "20ms", election_us = 80000,
+  sim_options = { heartbeat = "20ms", election_us = 80000,
     election_spread_us = 40000, calm_us = 200000,
     limits = { snapshot_bytes = 2048, retained_entries = 2 } },
 }

@@ -124,7 +124,7 @@ describe("declared answers", function()
       assert.equal(1, code)
     end
     local finding = require("raft.lint").run { machine = path, commands = 5,
-      search_calls = 50 }.finding
+      search_steps = 50 }.finding
     assert.same({ "answer", true }, { finding.kind, finding.is_confirmed })
   end)
 

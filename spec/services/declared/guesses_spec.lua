@@ -11,13 +11,12 @@ local files = require "spec.lua.unit.files"
 local input = require "raft.support.input"
 local lint = require "raft.lint"
 local ordered = require "raft.ordered"
-local search = require "raft.fuzz.search"
 local sim_search = require "raft.cli.test.sim.search"
 
 -- Returns the types of the calls of a handler, such as "number string".
 local function types_of(text, name)
   local commands = Commands.new(files.service(text),
-    { seed = 1, sandbox = true, retypes = true })
+    { seed = 1, sandbox = true })
   local seen = {}
   for _ = 1, 100 do
     for _, call in ipairs { (commands:next()), (commands:question()) } do
@@ -34,7 +33,7 @@ local function types_of(text, name)
 end
 
 local function retyped(path, name)
-  return Commands.new(path, { seed = 1, sandbox = true, retypes = true })
+  return Commands.new(path, { seed = 1, sandbox = true })
     .handlers:find { name }.retyped
 end
 
@@ -70,8 +69,8 @@ describe("the names of the search #all", function()
       end)]]):format(declaration or "", count))
   end
 
-  local function ended(path, version)
-    return sim_search.here({ label = path }, { defaults = version }, 1).ended
+  local function ended(path)
+    return sim_search.here({ label = path }, {}, 1).ended
   end
 
   local function declared(options)
@@ -79,11 +78,8 @@ describe("the names of the search #all", function()
       :format(options)
   end
 
-  it("exceed a limit of three, except in the older searches", function()
-    local path = chairs(3)
-    assert.same({ "failure", "stale" }, { ended(path), ended(path, "1.6") })
-    assert.is_true(lint.run { machine = path, commands = 5,
-      search_calls = 2500 }.ok)
+  it("exceed a limit of three", function()
+    assert.equal("failure", ended(chairs(3)))
   end)
 
   it("exceed a limit of twenty, guessed or declared", function()
@@ -97,12 +93,12 @@ describe("the names of the search #all", function()
       function S:apply(command, entry)
         assert(command[1] ~= "sit" or #command[2] <= 1)
         return apply(self, command, entry)
-      end]]), "1.8"))
+      end]])))
   end)
 
   it("are new near the end of the budget, if it is never stale", function()
     local path = chairs(3)
-    local given = { machine = path, seed = 1, sandbox = true, retypes = true }
+    local given = { machine = path, seed = 1, sandbox = true }
     local runner = Runner.new(path, given, {})
     local guided = Guided.new(runner, Commands.new(path, given), function() end)
     runner.work = 8000000
@@ -121,42 +117,16 @@ describe("a guessed argument", function()
     assert.equal("string number string", types_of(WITHDRAW, "withdraw"))
   end)
 
-  it("fails the default search only if the seeds test nothing", function()
-    local function run(text)
-      return search.run { machine = files.service(text), sandbox = true,
-        seed = 1, search_steps = 30, retypes = true, checks = "cheap",
-        stops_at = "invariant" }
-    end
-    assert.equal("failure", run(WITHDRAW .. COVERED).ended)
-    local result, searched = run(WITHDRAW .. COVERED .. GO)
-    assert.equal("steps", result.ended)
-    assert.matches('"covered" is broken', searched.remarks[1].text)
-    assert.equal("failure", run(WITHDRAW .. [[
-      function S.command:go() self.has_gone = true end
-      service.invariant(S, "here", function (self) return not self.has_gone end)
-    ]]).ended)
+  it("changes in lint #all", function()
+    local report = lint.run { commands = 50,
+      machine = files.service(WITHDRAW .. COVERED .. GO) }
+    assert.matches('"covered" is broken', report.finding.text)
   end)
 
-  it("changes in lint only for the guided search #all", function()
-    local path = files.service(WITHDRAW .. COVERED .. GO)
-    local function passes(option, version)
-      return lint.run { machine = path, commands = 5, [option] = 50,
-        defaults = version }.ok
-    end
-    assert.is_true(passes("search_steps", "1.6"))
-    assert.same({ true, true, false },
-      { passes "seed", passes "search_calls", passes "search_steps" })
-  end)
-
-  it("changes in the search of sim, unless its defaults are 1.6", function()
-    local subject = { label = files.service(WITHDRAW) }
-    local function succeeds(version)
-      local report = sim_search.here(subject,
-        { defaults = version, search_steps = 5 }, 1)
-      return report.succeeded.command.withdraw ~= nil
-    end
-    assert.same({ true, false, true },
-      { succeeds(nil), succeeds "1.6", succeeds "1.7" })
+  it("changes in the search of sim", function()
+    assert.equal("failure", sim_search.here(
+      { label = files.service(WITHDRAW .. COVERED .. GO) },
+      { search_steps = 30 }, 1).ended)
   end)
 
   it("changes together with others, also after a Lua error", function()
@@ -243,8 +213,7 @@ describe("a guessed argument", function()
       args.command(S, "never", { seat = args.string {} })
       function S.command:never(seat) self:refuse "invalid" end
       return S]]
-    local commands = Commands.new(path,
-      { seed = 1, sandbox = true, retypes = true })
+    local commands = Commands.new(path, { seed = 1, sandbox = true })
     assert.is_true(#commands.handlers.command > 1, commands.problem)
     for _, handler in ipairs(commands.handlers.command) do
       assert.is_nil(handler.retyped, handler.name)
@@ -264,13 +233,8 @@ describe("a guessed argument", function()
     end
   end)
 
-  it("changes in a scenario only with the defaults of 1.7", function()
-    local path = files.service(WITHDRAW)
-    local function successes(version)
-      return drive.scenario { machine = path, members = 1, defaults = version,
-        steps = { { "call", 1 } } }:run().driven.counts.succeeded
-    end
-    assert.same({ 0, 0, 1 },
-      { successes(nil), successes "1.6", successes "1.7" })
+  it("changes in a scenario", function()
+    assert.equal(1, drive.scenario { machine = files.service(WITHDRAW),
+      members = 1, steps = { { "call", 1 } } }:run().driven.counts.succeeded)
   end)
 end)

@@ -107,6 +107,7 @@ describe("the queue", function()
     end
     local scenario = raft.scenario { machine = path, workload = workload,
       concurrency = 3, duration = "10s", nemesis = raft.nemesis.everything {},
+      accept = { "blind_judge" }, -- each client compares with its own model
       sim_options = { limits = { snapshot_bytes = 8192 } } }
     -- With these, a disk is about to fail when the faults end, and one is full.
     local seeds = { 2147720902, 2147720905 }

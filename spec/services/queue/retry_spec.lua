@@ -80,6 +80,7 @@ local function storm(nemesis, is_steady, seed)
   end
   local result = raft.scenario { machine = "raft.services.rate",
     workload = workload, concurrency = 3, duration = "10s", nemesis = nemesis,
+    accept = { "blind_judge" }, -- the clients check their own answers
   }:run { seed = seed, keep_traces = 0 }
   return result.ok and workload.retries > 3
     or result.violation and result.violation.text or result.unknown

@@ -170,10 +170,8 @@ describe("a batch of tasks", function()
         client:propose { "start", "a", 9 }
         cluster:sleep "1s"
       end }
-    for settings, change in pairs { [1] = "0 -> 9", [5] = "0 -> 4" } do
-      local result = scenario:run { story = true, settings = settings }
-      assert.matches(change, json.encode(result.story.rows), 1, true)
-    end
+    local result = scenario:run { story = true }
+    assert.matches("0 -> 4", json.encode(result.story.rows), 1, true)
   end)
 
   it("is the same after restarts, snapshots and clock jumps", function()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- What luaraft maelstrom test does beyond a scenario without a revision.
+-- The clients, keys and checks of luaraft maelstrom test.
 
 local sim_command = require "spec.support.sim_command"
 
@@ -29,7 +29,7 @@ for line in io.lines() do
     tonumber(arg[1]) or id, src, arg[2] or ""))
 end]]
 
-describe("revision 2 of Maelstrom's workloads", function()
+describe("luaraft maelstrom test", function()
   local command
 
   before_each(function() command = sim_command.open() end)
@@ -56,16 +56,10 @@ describe("revision 2 of Maelstrom's workloads", function()
       ("#!/usr/bin/env %s\n%s"):format(command:words():match "%S+", text)))
   end
 
-  local function passes_without_revision(name)
-    return run(0, "sim " .. command:write("old.lua",
-      (command:read(name):gsub("revision = 2,", ""))))
-  end
-
   it("doubts a type of request that is never answered", function()
     plant("kv.lua", '  if BUG == "refuses"',
       'if request.command.type == "cas" then return end %0')
     assert.matches("no cas succeeded", test(3, "--time-limit 3 --rate 50"))
-    passes_without_revision "test-lin-kv.lua"
   end)
 
   it("doubts refusals only from a member that serves other types", function()
@@ -80,7 +74,6 @@ describe("revision 2 of Maelstrom's workloads", function()
   it("begins values at 0", function()
     plant("broadcast.lua", "if has%[value%]", "%0 or value == 0")
     assert.matches("add 0 ", test(1, "-w broadcast --time-limit 2"))
-    passes_without_revision "test-broadcast.lua"
   end)
 
   it("begins keys at 0, and names the value that a cas has met", function()
@@ -88,14 +81,12 @@ describe("revision 2 of Maelstrom's workloads", function()
       "%0 print(request.command.key .. ' ' .. answer.text)")
     assert.matches("\n0 current value %d is not %d",
       test(0, "--time-limit 1 --rate 200"))
-    assert.not_matches("current", passes_without_revision "test-lin-kv.lua")
   end)
 
   it("remarks on a further field", function()
     plant("broadcast.lua", '%.%. "_ok"', "%0, more = 1")
     assert.matches('would refuse the field "more" in broadcast_ok',
       test(0, "-w broadcast --time-limit 2 --test-count 4"))
-    assert.not_matches("refuse", passes_without_revision "test-broadcast.lua")
   end)
 
   it("lets each client count its own messages #once #slow", function()
@@ -108,11 +99,30 @@ describe("revision 2 of Maelstrom's workloads", function()
       test(0, flags .. "src.id --nemesis partition --nemesis-interval 0.1"))
   end)
 
-  it("gives each request a new client under --revision 1 #once", function()
+  it("lets a client keep its name #once", function()
     write_child(NAMES)
-    local flags = "-w unique-ids --node-count 1 --time-limit 1 --rate 20 right"
-    assert.matches("same id", test(1, flags))
-    test(0, flags .. " --revision 1")
+    assert.matches("same id",
+      test(1, "-w unique-ids --node-count 1 --time-limit 1 --rate 20 right"))
+  end)
+
+  it("runs a saved test of any revision, and remarks on the first", function()
+    plant("echo.lua", "^", "")
+    local function saved(revision)
+      return run(0, "sim " .. command:write("old.lua", ([[
+        return require "raft.maelstrom" { workload = "echo", bin = "a.lua",
+          simulate = true, time_limit = 1, revision = %d }]]):format(revision)))
+    end
+    assert.matches("remark: this test was saved with revision 1", saved(1))
+    assert.not_matches("revision", saved(2))
+  end)
+
+  it("says what to do about another request for a revision", function()
+    assert.matches("revision was removed in 2.0", test(2, "--revision 1"))
+    local maelstrom = require("raft").workload.maelstrom
+    assert.is_table(maelstrom { name = "echo", revision = 2 })
+    assert.error_matches(function()
+      maelstrom { name = "echo", revision = 1 }
+    end, "revision: expected 2, got 1: leave the option out")
   end)
 
   it("remarks on a field beside the body #once", function()
