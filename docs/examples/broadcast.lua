@@ -29,6 +29,5 @@ local function run(cluster)
 end
 
 return raft.scenario {
-  defaults = "1.9",
   program = { "python3", "broadcast.py" }, members = 3, run = run,
 }

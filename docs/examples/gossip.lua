@@ -48,7 +48,7 @@ function workload.client(_, cluster)
 end
 
 return raft.scenario {
-  defaults = "1.9", members = 5, duration = "2s", program = gossip,
+  members = 5, duration = "2s", program = gossip,
   workload = workload, concurrency = 2,
   nemesis = raft.nemesis.partition { kind = "halves", every = "700ms" },
   sim_options = { settle_us = "2s" },

@@ -60,7 +60,7 @@ local function paxos(node)
 end
 
 return raft.scenario {
-  defaults = "1.9", members = 3, duration = "200ms", program = paxos,
+  members = 3, duration = "200ms", program = paxos,
   sim_options = { reorder = 600, reorder_us = "20ms" },
   nemesis = raft.nemesis.crash { every = "100ms", lasts = "5ms" },
   invariants = { agreement = function(state, _, memory)

@@ -57,7 +57,7 @@ local function participant(node)
 end
 
 return raft.scenario {
-  defaults = "1.9", members = 3, duration = "2s", sim_options = { loss = 100 },
+  members = 3, duration = "2s", sim_options = { loss = 100 },
   program = function(node)
     return (node.id == 1 and coordinator or participant)(node)
   end,
