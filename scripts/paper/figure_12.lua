@@ -35,7 +35,7 @@ return require "raft".scenario {
     cluster:note(("member %d has applied %d entries and begins to write a"
       .. " snapshot; its disk is slow"):format(server, last))
     cluster:disk(server, { slow = "60ms" })
-    cluster:snapshot(server)
+    cluster:snapshot(server, { wait = false })
     cluster:sleep "100ms"
     cluster:note("it loses power before the snapshot is complete")
     cluster:crash(server)

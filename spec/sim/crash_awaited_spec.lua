@@ -16,8 +16,8 @@ local LIMITS = { segment_bytes = 8192, batch_bytes = 1024,
   retained_entries = 2, snapshot_bytes = 2 ^ 30 }
 local FIRST, LAST = 64, 70
 -- The snapshot's position among the member's files, counted from 0. Two log
--- segments and a spare segment precede it.
-local SNAPSHOT = 3
+-- segments precede it.
+local SNAPSHOT = 2
 local KEEPS = { "nothing", "everything", "some" }
 
 local function fill(client, from, to)

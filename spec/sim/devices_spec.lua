@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Broken disks and clocks with defaults = "1.9", and without them.
+-- Broken disks and clocks in the simulator.
 -- spec/real/chaos/devices_spec.lua runs the same stories on real processes.
 
 local raft = require "raft"
@@ -26,7 +26,7 @@ local function write(cluster, count)
   return cluster:others(cluster:leader())[1]
 end
 
-describe("with defaults 1.9, in the simulator", function()
+describe("in the simulator", function()
   local command
 
   before_each(function() command = sim_command.open() end)
@@ -54,7 +54,7 @@ describe("with defaults 1.9, in the simulator", function()
   end
 
   it("a member that has never met another keeps it from a wipe", function()
-    local options = { defaults = "1.9", accept = { "refused_step" } }
+    local options = { accept = { "refused_step" } }
     passes(options, function(cluster)
       cluster:partition(1, 2)
       cluster:sleep "2s"
@@ -67,7 +67,7 @@ describe("with defaults 1.9, in the simulator", function()
 
   it("a rollback that nobody can notice is no bug of the engine", function()
     for seed = 1, 4 do -- only in some does a message overtake the greeting
-      local result = raft.scenario { defaults = "1.9",
+      local result = raft.scenario {
         sim_options = { set_back = 1 }, run = function(cluster)
           local one = write(cluster, 1)
           cluster:sleep "100ms"
@@ -81,7 +81,7 @@ describe("with defaults 1.9, in the simulator", function()
   end)
 
   it("a majority that has lost data is inconclusive at best", function()
-    local result = run({ defaults = "1.9", settle = false }, function(cluster)
+    local result = run({ settle = false }, function(cluster)
       local leader = cluster:await_leader()
       for _, id in ipairs(cluster:others(leader)) do
         cluster:disk(id, { lies = true })
@@ -98,7 +98,7 @@ describe("with defaults 1.9, in the simulator", function()
 
   it("a slow clock breaks a lease that does not allow for it", function()
     local function violation(drift_ppm)
-      return run({ defaults = "1.9", sim_options = { lease_us = 1000000,
+      return run({ sim_options = { lease_us = 1000000,
         lease_drift_ppm = drift_ppm, check_quorum_us = 5000000 } },
       function(cluster)
         write(cluster, 1)
@@ -120,7 +120,7 @@ describe("with defaults 1.9, in the simulator", function()
       function S.command:begin() self:after("1s", "ring") end
       function S.timer:ring() self.n = self.n + 1 self:after("1s", "ring") end
       return S]])
-    passes({ defaults = "1.9", machine = machine }, function(cluster)
+    passes({ machine = machine }, function(cluster)
       cluster:client():propose { "begin" }
       cluster:clock(cluster:leader(), { drift = "100%" })
       cluster:sleep "2500ms"
@@ -129,40 +129,10 @@ describe("with defaults 1.9, in the simulator", function()
   end)
 
   it("drift has limits", function()
-    for _, row in ipairs { { "1.9", "-51%" }, { "1.9", "101%" },
-                           { "1.8", "6%" } } do
-      assert.matches("expected a share from", run({ defaults = row[1] },
-        function(cluster)
-          cluster:clock(1, { drift = row[2] })
-        end).violation.text)
+    for _, drift in ipairs { "-51%", "101%" } do
+      assert.matches("expected a share from", run({}, function(cluster)
+        cluster:clock(1, { drift = drift })
+      end).violation.text)
     end
-  end)
-end)
-
-describe("with defaults 1.8", function()
-  it("a follower keeps its disk, and the message says why", function()
-    passes({ defaults = "1.8" }, function(cluster)
-      assert.matches("might not notice the loss",
-        select(2, cluster:wipe(write(cluster, 1))))
-    end)
-  end)
-
-  it("a full disk takes writes while the log's file has room", function()
-    passes({ defaults = "1.8" }, function(cluster)
-      write(cluster, 1)
-      for id = 1, 3 do
-        cluster:disk(id, { full = true })
-      end
-      write(cluster, 5)
-    end)
-  end)
-
-  it("a lying disk fails the run", function()
-    assert.is_false(run({ defaults = "1.8" }, function(cluster)
-      local liar = write(cluster, 1)
-      cluster:disk(liar, { lies = true })
-      write(cluster, 20)
-      cluster:crash(liar)
-    end).ok)
   end)
 end)

@@ -85,7 +85,8 @@ describe("sim: the tail of delays #long", function ()
     local counts, shortest = { 0, 0, 0 }, math.huge
     local cluster = sim.new { seed = 1, members = 3, tail = 1000, clients = 0,
                             tail_us = 1000 * MS, keep_traces = 400000,
-                            delay_min_us = 0, delay_max_us = 0 }
+                            delay_min_us = 0, delay_max_us = 0,
+                            idle_after_us = 60 * 1000 * MS }
     cluster:begin()
     cluster:run_for(60 * 1000 * MS)
     local sent, last, lasts = {}, {}, 0

@@ -20,8 +20,6 @@ describe("the incidents #once #all", function()
     it("pass without a remark: " .. name, function()
       local folder = sim_command.open()
       finally(function() folder:close() end)
-      assert.matches('defaults = "1.9"',
-        whole_file.read("docs/examples/incidents/" .. name), 1, true)
       local code, out, err = folder:sim("$(luaraft files examples)/incidents/"
         .. name .. " --strict --seeds 1..3 --jobs 1 --no-shrink")
       assert.equal(0, code, out .. err)

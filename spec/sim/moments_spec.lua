@@ -9,7 +9,7 @@ local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
 local function outcome(run, more)
-  return raft.scenario(tables.copy({ defaults = "1.9", run = run }, more)):run()
+  return raft.scenario(tables.copy({ run = run }, more)):run()
 end
 
 local function passes(run, more)
@@ -34,7 +34,7 @@ local function leave_behind(cluster, bytes)
 end
 
 -- With these defaults, cluster:set_members returns at once.
-local HASTY = { defaults = "1.8", sim_options = { spares = 2 } }
+local SPARES, HASTY = { sim_options = { spares = 2 } }, { wait = false }
 
 describe("cluster:snapshot", function()
   it("returns with a short log, so that a follower is sent it", function()
@@ -56,19 +56,6 @@ describe("cluster:snapshot", function()
       local status = cluster:status(leader)
       assert.equal(status.snapshot_index - 3, status.log_base)
     end, { sim_options = { limits = { retained_entries = 3 } } })
-  end)
-
-  it("neither waits nor shortens the log with earlier defaults", function()
-    passes(function(cluster)
-      local leader = leave_behind(cluster)
-      local before, base = cluster:now(), cluster:status(leader).log_base
-      assert.is_true(cluster:snapshot(leader))
-      assert.equal(before, cluster:now())
-      cluster:sleep "1s"
-      local status = cluster:status(leader)
-      assert.equal(status.applied, status.snapshot_index)
-      assert.equal(base, status.log_base)
-    end, { defaults = "1.8" })
   end)
 
   it("does not hold up a nemesis, or a script that says so", function()
@@ -135,7 +122,7 @@ describe("cluster:await_moment", function()
     passes(function(cluster)
       local leader = cluster:await_leader()
       cluster:client():propose { "set", "x", 1 }
-      cluster:set_members { leader, 4, 5 }
+      cluster:set_members({ leader, 4, 5 }, {}, HASTY)
       assert.same({ leader, true },
         { cluster:await_moment "joint_configuration" })
       local joint = cluster:status(leader).last
@@ -145,7 +132,7 @@ describe("cluster:await_moment", function()
       assert.equal(joint, cluster:status(leader).commit)
       cluster:await_moment "configuration_committed"
       assert.equal(joint + 1, cluster:status(leader).commit)
-    end, HASTY)
+    end, SPARES)
   end)
 
   it("sees what a request has caused at once, and only once", function()
@@ -160,14 +147,14 @@ describe("cluster:await_moment", function()
       cluster:sleep "100ms"
       local asked = cluster:now()
       cluster:spawn(wait) -- begins after the request
-      cluster:set_members { leader }
+      cluster:set_members({ leader }, {}, HASTY)
       wait()
       cluster:spawn(function()
         cluster:sleep "1ms"
         assert.same({ asked, asked, asked }, waiters)
       end)
       cluster:await_moment("joint_configuration", "1s")
-    end, HASTY)
+    end, SPARES)
     assert.matches('moments_spec.lua:%d+: cluster:await_moment: expected'
       .. ' "joint_configuration" within 1s, got none; at least two voters',
       result.violation.text)
@@ -238,15 +225,15 @@ describe("cluster:await_moment", function()
   end)
 
   it("says that a moment has passed", function()
-    local result = passes(function(cluster)
+    local result = outcome(function(cluster)
       local leader = cluster:await_leader()
       cluster:client():propose { "set", "x", 1 }
-      cluster:set_members { leader, 4, 5 }
+      cluster:set_members({ leader, 4, 5 }, {}, HASTY)
       cluster:spawn(function() cluster:settle() end) -- runs without a stop
       assert.same({ leader, false },
         { cluster:await_moment "joint_configuration" })
-    end, HASTY)
-    assert.equal("idle_step", doubts.list(result)[1].name)
+    end, SPARES)
+    assert.matches("came too late.*idle_step", result.unknown)
   end)
 
   it("lists the moments if it gets another name", function()

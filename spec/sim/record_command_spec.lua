@@ -31,7 +31,7 @@ local CASES = {
     run = function(cluster)
       cluster:client():propose { "set", "x", 1 }
       error(cluster:now() .. " " .. #cluster:others(1))
-    end]], "--members 5 --settings 2" },
+    end]], "--members 5" },
   ["an expectation"] = { "expectation", scenario [[duration = "200ms",
     workload = raft.workload.register {}, expect = { rate = 1000000 }]] },
   ["no verdict"] = { "inconclusive", scenario [[duration = "100ms",
@@ -76,15 +76,16 @@ describe("luaraft sim --record #slow", function()
 
   it("replaces the file that has only a machine's seed", function()
     record(CASES["a machine's generator"][2], "--members 1")
-    assert.matches("raft.drive.*leaps = true", command:read "again.lua")
+    assert.matches("raft.drive.*seed = 1", command:read "again.lua")
     assert.equal(0, (record(scenario "run = function() end")))
   end)
 
   it("gives no verdict for a failure that takes two runs", function()
-    local _, out = record("local runs = 0\n" .. scenario [[
+    local _, out = record(scenario [[
       run = function(cluster)
-        runs = runs + 1
-        cluster:sleep(runs .. "s")
+        local shared = require "raft.ordered" -- unlike the file, it stays
+        shared.runs = (shared.runs or 0) + 1
+        cluster:sleep(shared.runs .. "s")
       end]], "--twice")
     assert.matches("again.lua; it cannot repeat the failure", out)
     local code, replayed = command:sim "again.lua"

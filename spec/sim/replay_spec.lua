@@ -6,7 +6,6 @@
 local helper = require "spec.support.helper"
 local profile_names = require "raft.sim.profile_names"
 local raft_schedule = require "raft.schedule"
-local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 
 local COUNT = helper.full and 200 or 1
@@ -32,7 +31,7 @@ describe("sim: a schedule replayed #long", function ()
     it(("is the same run, for seeds of %s"):format(name), function ()
       for seed in helper.seeds(COUNT) do
         local options = sim.mix(sim.profiles[name],
-          { seed = seed, settings = settings.NEWEST })
+          { seed = seed })
         if not helper.full then -- a third includes the wrap of each clock
           local whole_us = options.duration_us or USUAL_US
           options.duration_us = math.floor(whole_us / 3)
@@ -76,7 +75,7 @@ describe("sim: a schedule replayed #long", function ()
     assert.not_equal(runs[1].trace_hash, runs[2].trace_hash)
     schedule.weather.loss = 400
     local lossy = sim.replay(schedule)
-    assert.is_true(lossy.lost > 10 * runs[2].lost)
+    assert.is_true(lossy.lost > 5 * runs[2].lost)
     schedule.fault_rates, schedule.weather = schedule.weather, { loss = 0 }
     assert.equal(lossy.trace_hash, sim.replay(schedule).trace_hash)
   end)

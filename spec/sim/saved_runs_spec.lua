@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs that earlier releases have saved or shrunk still fail as they did.
+-- Runs that earlier releases have saved or shrunk still load, and no saved run
+-- passes in silence.
 
+local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 
 -- Returns a directory with the files of a release, and one of them as run.lua.
@@ -13,11 +15,10 @@ local function open(release, name)
   return command
 end
 
--- Returns the output of a run, which must fail.
-local function replay(release, name)
-  local code, out = open(release, name):sim "run.lua --no-shrink"
-  assert.equal(1, code, out)
-  return out
+local function expect(command, code, text, words)
+  local got, out, err = command:shell("luaraft " .. words)
+  assert.equal(code, got, out .. err)
+  assert.matches(text, out .. err, 1, true)
 end
 
 -- Returns the error of a saved spec.
@@ -26,77 +27,61 @@ local function spec_error(command)
     .. " -e 'function it(_, body) body() end describe = it' run.lua")))
 end
 
-describe("a run of 1.1.0 #once", function()
-  for _, row in ipairs {
-    { "shop-saved",
-      'entry 31, {"add", "tie", 79}: the total is 400 (at 3.053 s)' },
-    { "shop-1-small",
-      'entry 19, {"add", "hat", 84}: the total is 420 (at 1.606 s)' },
-    { "story-saved",
-      'entry 21, {"add", "hat", 53}: the total is 403 (at 6.105 s)' },
-    { "story-1-small",
-      'entry 17, {"add", "hat", 58}: the total is 403 (at 10.358 s)' },
-  } do
-    it("replays: " .. row[1], function()
-      local out = replay("1.1.0", row[1])
-      assert.equal(row[2], out:match "is broken after ([^\n]*)")
+-- Each row has the release, the file, and a part of its failure. A schedule
+-- may miss its bug under today's timing, but then a further seed finds it.
+local RUNS = {
+  { "1.1.0", "shop-saved", '{"add", "tie", 79}: the total is 400' },
+  { "1.1.0", "shop-1-small", '{"add", "hat", 84}: the total is 420' },
+  { "1.1.0", "story-saved", "the total is 4" },
+  { "1.1.0", "story-1-small", "the total is 4" },
+  { "1.3.0", "alarm-saved", "the timer ring: it returned false" },
+  { "1.3.0", "heir-1-small", "the heir leads" },
+  { "1.3.0", "queue-1-small", '"take" gives' },
+  { "1.5.0", "aside-1-small", "the other server leads" },
+  { "1.6.0", "doors-1-small", "the timer lock(1): it returned false" },
+  { "1.6.0", "tickets-1-small", '["take"] gives 1 here' },
+  { "1.6.0", "slow-1-small", "another member leads" },
+  { "1.6.0", "test-g-set-1-small", "did not reach every member" },
+  { "1.7.0", "rooms-1-small", "expire(101): it returned false" },
+  { "1.7.0", "lamp-1-small", "a tick: it returned false" },
+  { "1.7.0", "loan-1-small", "the first member leads again" },
+  { "1.8.0", "far-1-small", "the reads took" },
+  { "1.9.0", "joint-1-small", "a leader is back at" },
+  { "1.10.0", "results-1-small", "the log has 1208 entries" },
+}
+
+describe("a run of an earlier release #once", function()
+  for _, row in ipairs(RUNS) do
+    it(("still fails: %s of %s"):format(row[2], row[1]), function()
+      expect(open(row[1], row[2]), 1, row[3], "sim run.lua --no-shrink")
     end)
   end
-end)
 
--- These need elections, restarts and snapshots. One more random draw or message
--- can make them pass, so a member's new behaviour needs a simulator option.
-describe("a run of 1.3.0 #once", function()
-  for _, row in ipairs {
-    { "alarm-saved", "189, the timer ring: it returned false (at 307.444 s)" },
-    { "deposed-saved", "the term has changed (at 6.860 s)" },
-    { "deposed-1-small", "the term has changed (at 6.717 s)" },
-    { "heir-1-small", "the heir leads (at 3.032 s)" },
-    { "queue-1-small", '11 differently: "take" gives 1 here (at 1.442 s)' },
-  } do
-    it("replays: " .. row[1], function()
-      assert.matches(row[2], replay("1.3.0", row[1]), 1, true)
-    end)
-  end
-end)
-
-describe("a run of 1.5.0 #once", function()
-  it("replays with settings = 4 and a custom fault", function()
-    assert.matches("the other server leads (at 7.414 s)",
-      replay("1.5.0", "aside-1-small"), 1, true)
-  end)
-end)
-
-describe("a run of 1.6.0 #once", function()
-  for _, row in ipairs {
-    { "doors-1-small", "the timer lock(1): it returned false (at 61.451 s)" },
-    { "tickets-1-small", '["take"] gives 1 here (at 1.530 s)' },
-    { "slow-1-small", "another member leads (at 4.246 s)" },
-    { "test-g-set-1-small", "did not reach every member (at 21.011 s)" },
-  } do
-    it("replays: " .. row[1], function()
-      assert.matches(row[2], replay("1.6.0", row[1]), 1, true)
+  -- Today's leader keeps its term while its follower installs a snapshot.
+  for _, name in ipairs { "deposed-saved", "deposed-1-small" } do
+    it("passes with further seeds if its bug is gone: " .. name, function()
+      expect(open("1.3.0", name), 0, "further seeds of deposed.lua",
+        "sim run.lua")
     end)
   end
 
   for _, row in ipairs {
-    { "doors_found_spec", '"doors lock" is broken after entry 11' },
+    { "1.8.0", "club-1-small", '"b980"}: it returned false' },
+    { "1.9.0", "rooms-1-small", '{"let", "c"}: it returned false' },
+  } do
+    it("fails where luaraft test has kept it: " .. row[2], function()
+      local command = open(row[1], row[2])
+      command:shell "mkdir scenarios && mv run.lua scenarios"
+      expect(command, 1, row[3], "sim scenarios/run.lua --no-shrink")
+    end)
+  end
+
+  for _, row in ipairs {
+    { "doors_found_spec", '"doors lock" is broken after entry' },
     { "tickets_found_spec", "answers differently: 1, not 2" },
   } do
-    it("replays: " .. row[1], function()
+    it("still fails: " .. row[1], function()
       assert.matches(row[2], spec_error(open("1.6.0", row[1])), 1, true)
-    end)
-  end
-end)
-
-describe("a run of 1.7.0 #once", function()
-  for _, row in ipairs {
-    { "rooms-1-small", "expire(101): it returned false (at 61.406 s)" },
-    { "lamp-1-small", "a tick: it returned false (at 61.396 s)" },
-    { "loan-1-small", "the first member leads again (at 33.798 s)" },
-  } do
-    it("replays: " .. row[1], function()
-      assert.matches(row[2], replay("1.7.0", row[1]), 1, true)
     end)
   end
 
@@ -107,8 +92,7 @@ describe("a run of 1.7.0 #once", function()
   it("follows an edit: rooms-1-small", function()
     local command = open("1.7.0", "rooms-1-small")
     command:shell(EDIT)
-    local _, out = command:sim "run.lua --no-shrink"
-    assert.matches("expire(201): it returned false", out, 1, true)
+    expect(command, 1, "expire(201): it returned", "sim run.lua --no-shrink")
   end)
 
   for _, row in ipairs {
@@ -123,39 +107,106 @@ describe("a run of 1.7.0 #once", function()
   end
 end)
 
-describe("a run of 1.8.0 #all #once", function()
-  it("replays: far-1-small", function()
-    assert.matches("the reads took 1640034 us (at 4.686 s)",
-      replay("1.8.0", "far-1-small"), 1, true)
+describe("a saved failure whose replay passes #once", function()
+  local STAMP = ("release = %q"):format(raft.version)
+  local FIX = "sed -i 's/snapshot() return {}/snapshot(self) return self/;"
+    .. " s/restore()/restore(self, saved) self.last = saved.last/' tickets.lua"
+
+  -- A schedule without rows, which ends before the first snapshot.
+  local function open_missed()
+    local command = open("1.3.0", "queue-1-small")
+    command:shell "sed -i 's/441550/1000/' run.lua"
+    return command
+  end
+
+  it("fails if a further seed does, whatever runs it", function()
+    local command = open_missed()
+    local text = "the replay passes, but seed 1 of queue.lua fails: member"
+    expect(command, 1, text, "sim run.lua")
+    expect(command, 1, text, "test run.lua")
+    local path = command.folder .. "/run.lua"
+    assert.error_matches(function() raft.scenario.load(path):check {} end,
+      "but seed 1 of %S+queue.lua fails")
+    assert.error_matches(function()
+      raft.scenario.load(command.folder .. "/queue.lua"):check { replay = path }
+    end, "but seed 1 of %S+queue.lua fails")
   end)
 
-  it("replays where luaraft test has kept it: club-1-small", function()
-    local command = open("1.8.0", "club-1-small")
-    command:shell "mkdir scenarios && mv run.lua scenarios"
-    local code, out = command:sim "scenarios/run.lua --no-shrink"
-    assert.equal(1, code, out)
-    assert.matches('"b980"}: it returned false (at 1.474 s)', out, 1, true)
-  end)
-end)
-
-describe("a run of 1.9.0 #all #once", function()
-  it("replays: joint-1-small", function()
-    assert.matches("a leader is back at 1377000 us",
-      replay("1.9.0", "joint-1-small"), 1, true)
+  it("says what has run beside it, once the bug is fixed", function()
+    local command = open_missed()
+    command:shell(FIX)
+    local text = "the replay passes, and so do 20 further seeds of queue.lua"
+    expect(command, 0, text, "sim run.lua")
+    expect(command, 0, text, "test run.lua")
   end)
 
-  it("replays where luaraft test has kept it: rooms-1-small", function()
-    local command = open("1.9.0", "rooms-1-small")
-    command:shell "mkdir scenarios && mv run.lua scenarios"
-    local code, out = command:sim "scenarios/run.lua --no-shrink"
-    assert.equal(1, code, out)
-    assert.matches('{"let", "c"}: it returned false', out, 1, true)
+  it("fails after a comment has moved the first snapshot", function()
+    local command = open("1.3.0", "queue-1-small")
+    for _, seed in ipairs { 2, 7 } do
+      expect(command, 1, "schedule: " .. seed,
+        ("sim queue.lua --seed %d --no-shrink --record %d.lua"):format(seed,
+          seed))
+      assert.matches(STAMP, command:read(seed .. ".lua"), 1, true)
+    end
+    command:write("tickets.lua", command:read "tickets.lua"
+      .. ("-- A comment that explains what this machine does.\n"):rep(7))
+    expect(command, 1, "failures: state machine safety 2",
+      "sim 2.lua 7.lua --no-shrink")
   end)
-end)
 
-describe("a run of 1.10.0 #all #once", function()
-  it("replays: results-1-small", function()
-    assert.matches("the log has 1208 entries (at 3.455 s)",
-      replay("1.10.0", "results-1-small"), 1, true)
+  it("is inconclusive if all further seeds are", function()
+    local command = open_missed()
+    command:write("queue.lua", [[return require("raft").scenario {
+      run = function(cluster) cluster:not_applicable "never" end }]])
+    expect(command, 3, "each further seed of queue.lua is inconclusive",
+      "sim run.lua")
+  end)
+
+  it("runs random steps if its own steps depend on seeds", function()
+    local command = open("1.1.0", "shop-1-small")
+    for fields, code in pairs {
+      ['steps = { { "call", 1 } }'] = 1,
+      ['steps = { { "propose", { "add", "hat", 1 } } }, same_faults = true']
+        = 1,
+      ['steps = { { "propose", { "add", "hat", 1 } } }'] = 0,
+    } do
+      command:write("run.lua", ([[return require("raft.drive").scenario {
+        machine = "shop.lua", %s }]]):format(fields))
+      expect(command, code, code == 1 and "of shop.lua fails" or "none",
+        "sim run.lua")
+    end
+  end)
+
+  it("runs the next seeds if it has only a seed", function()
+    local command = open("1.3.0", "alarm-saved")
+    expect(command, 1, "schedule", "sim alarm.lua --seed 1 --no-shrink"
+      .. " --record new.lua")
+    assert.matches(STAMP, command:read "new.lua", 1, true)
+    command:shell "sed -i 's/not self.has_rung/true/' alarm.lua"
+    for _, name in ipairs { "run.lua", "new.lua" } do
+      expect(command, 0, "further seeds of alarm.lua", "sim " .. name)
+    end
+  end)
+
+  it("runs random requests if it is Maelstrom's", function()
+    local command = open("1.6.0", "test-g-set-1-small")
+    command:shell "sed -i 's/6375728us/1s/' run.lua" -- before the cut
+    expect(command, 1, "of the workload g-set fails", "sim run.lua")
+  end)
+
+  it("is inconclusive without a scenario, unless of this release", function()
+    local command = open("1.1.0", "shop-saved")
+    command:shell "sed -i 's/400/40000/' shop.lua"
+    expect(command, 3, "write " .. STAMP .. " into it", "sim run.lua")
+    expect(command, 3, "an earlier release has saved it", "test run.lua")
+    local old = command:read "run.lua"
+    local function stamp(field)
+      return command:write("run.lua", (old:gsub("seed = ", field .. ", %0")))
+    end
+    assert.error_matches(function()
+      raft.scenario.load(stamp 'release = "0.9.0"'):check {}
+    end, "inconclusive: the replay passes, but luaraft 0.9.0 has saved it")
+    stamp(STAMP)
+    expect(command, 0, "remark: run.lua: the replay passes", "sim run.lua")
   end)
 end)

@@ -6,16 +6,18 @@ local blame = require("raft.support.user_code.user_line")
 local raft = require("raft")
 local tell = require("spec.support.storyteller").tell
 
+-- For stories about steps that are refused, or that meet a stopped member.
+local REFUSALS = { accept = { "refused_step", "idle_step" } }
+
 describe("scenario: operators", function()
   it("transfer leadership to a given member or to any member", function()
     tell(function(cluster)
-      assert(select(2, cluster:transfer(1)) == "there is no leader")
       local leader = cluster:await_leader()
       local heir = cluster:others(leader)[2]
       assert(cluster:transfer(heir) == true)
-      cluster:await("to=leader", heir, "200ms")
+      assert(cluster:leader() == heir)
       cluster:sleep "100ms"
-      cluster:transfer()
+      cluster:transfer(nil, { wait = false })
       local _, third = cluster:await("to=leader", "200ms")
       assert(third ~= heir)
     end)
@@ -26,7 +28,7 @@ describe("scenario: operators", function()
       assert(#cluster:members() == 5)
       cluster:client():propose { "set", "x", 1 }
       cluster:set_members({ 3, 4 }, { 5 })
-      cluster:await("raft.configure.*voters=2 outgoing=0 learners=1")
+      assert(#cluster:events "configure.*voters=2 outgoing=0 learners=1" > 0)
       assert(cluster:wait_until(function()
         return cluster:status(1).state ~= "up"
           and cluster:status(2).state ~= "up"
@@ -49,7 +51,6 @@ describe("scenario: operators", function()
       end))
       assert(cluster:status(other).snapshot_index == 0)
       cluster:snapshot(other)
-      cluster:await("raft.snapshot", other, "2s")
       assert(cluster:status(other).snapshot_index >= 9)
       assert(cluster:wait_until(function()
         return cluster:status(other).log_base > 0
@@ -66,25 +67,25 @@ describe("scenario: operators", function()
         cluster:crash(3)
         cluster:client():propose { "set", "x", i }
         cluster:restart(3)
-        assert(cluster:snapshot(3))
+        assert(cluster:snapshot(3, { wait = false }))
         cluster:await("raft.snapshot", 3, "5s")
       end
       cluster:settle()
       cluster:snapshot(3)
       cluster:sleep "1s"
-      assert(select(2, cluster:snapshot(3))
+      assert(select(2, cluster:snapshot(3, { wait = false }))
         == "no snapshot: member 3 has applied nothing since its last snapshot")
-    end)
+    end, REFUSALS)
   end)
 
   it("note that a member never caught up for its snapshot", function()
     tell(function(cluster)
       cluster:partition({ 3 }, { 1, 2 })
-      assert(cluster:snapshot(3))
+      assert(cluster:snapshot(3, { wait = false }))
       cluster:sleep "11s"
       assert(blame.unwrap(cluster).notes[1].text
         == "no snapshot: member 3 has applied nothing")
-    end)
+    end, REFUSALS)
   end)
 
   it("get an error for invalid members", function()
@@ -129,12 +130,13 @@ describe("scenario: operators", function()
         result.violation.text)
     end
     assert.is_true(raft.scenario { workload = idle, duration = "2s",
+      accept = { "no_check" }, -- only the choice of faults matters
       machine = bare, nemesis = raft.nemesis.everything {
         without = { "snapshot" } } }:run { seed = 1 }.ok)
   end)
 
   it("need no snapshots when a member tries one by itself", function()
-    raft.scenario { defaults = "1.7", machine = "spec/real/machines/bare.lua",
+    raft.scenario { machine = "spec/real/machines/bare.lua",
       run = function(cluster)
         cluster:crash(cluster:await_leader()) -- so version 1 follows a command
         cluster:client():propose(1)

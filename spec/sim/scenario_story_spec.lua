@@ -183,7 +183,7 @@ describe("scenario: members", function()
       local ok, message = cluster:wipe(cluster:await_leader())
       assert(ok == nil and message == "a quorum might not recover")
       assert(cluster:rot(leader) == nil)
-    end)
+    end, { accept = { "refused_step" } }) -- the refusals are the subject
   end)
 
   it("show no private state", function()
@@ -263,7 +263,7 @@ describe("scenario: disks and clocks", function()
       cluster:machine(2, { fail = 1 })
       client:propose { "set", "x", 4 }
       cluster:sleep "1s"
-    end)
+    end, { accept = { "idle_step" } }) -- the full disk meets no write
     assert.equal(2, result.jumps)
     assert.equal(1, result.disk_fulls)
     assert.is_true(result.disk_failures > 0)
@@ -341,6 +341,7 @@ describe("scenario: after the faults", function()
   it("the final checks run automatically", function()
     local result = raft.scenario { run = function(cluster)
       cluster:partition({ 1 }, { 2 }, { 3 })
+      cluster:sleep "1s"
       cluster:crash(1)
     end }:run { seed = 1 }
     assert.is_true(result.ok)

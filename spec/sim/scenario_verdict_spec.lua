@@ -13,9 +13,10 @@ end
 describe("a network that duplicates requests", function()
   local function passes_and_replays(seed)
     local scenario = raft.scenario { duration = "10s",
-      sim_options = { delay_min_us = 1000, delay_max_us = 60000, settings = 1,
+      sim_options = { delay_min_us = 1000, delay_max_us = 60000,
         duplicate = 200, reorder = 300, reorder_us = 500000 },
       workload = raft.workload.register { pause = "300ms" },
+      accept = { "no_write" }, -- leaders seldom live long enough to commit
       nemesis = raft.nemesis.crash { target = "leader", every = "300ms",
         lasts = "1ms" } }
     local result = scenario:run { seed = seed, record = true }
@@ -93,10 +94,14 @@ describe("the bounds of the simulator", function()
 
   it("give no verdict when they are reached", function()
     local bounds = require "raft.scenario.bounds"
-    local result = bounds.excuse({ violation = { name = "events",
-      text = "more than 5 events" } }, {})
+    local add = bounds.add
+    finally(function() bounds.add = add end)
+    function bounds.add(flat) return raft.sim.mix(flat, { events_max = 50 }) end
+    local result = raft.scenario {
+      run = function(cluster) put(cluster, 1, 1) end }:run()
     assert.is_nil(result.violation)
     assert.matches("sim_options.events_max raises it", result.unknown, 1, true)
+    bounds.add = add
     result = raft.scenario { run = function(cluster)
       for _ = 1, 65 do
         cluster:client()

@@ -148,6 +148,8 @@ describe("scenario: workload and nemesis", function()
 
   it("heal what a nemesis left broken", function()
     local result = raft.scenario { duration = "1s", workload = register(),
+      -- With all these faults at once, no call and no write gets through.
+      accept = { "no_write", "idle_step" },
       nemesis = { run = function(_, cluster)
         cluster:network { loss = "100%" }
         cluster:crash(1)

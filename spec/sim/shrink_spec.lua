@@ -133,12 +133,6 @@ describe("shrink", function ()
     assert.equal(1, best.schedule[2][2])
   end)
 
-  it("keeps the settings, even if the failure needs none", function ()
-    local best = shrink.run({ nodes = 1, seed = 1, schedule = {},
-      options = { settings = 2, format = 1 } }, function () return "any" end)
-    assert.same({ settings = 2 }, best.options)
-  end)
-
   it("shortens times and delays as far as they may", function ()
     local best = shrink.run({ nodes = 1, seed = 1,
       options = { duration_us = 9000000, settle_us = 0 },

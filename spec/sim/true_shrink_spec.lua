@@ -171,6 +171,7 @@ describe("a shrunk run #once", function()
         end
       end
       return require("raft").scenario { machine = "machine.lua",
+        accept = { "no_read", "blind_judge" }, -- the invariants are the check
         workload = workload, duration = "1s" }]], '"few clients" is broken')
   end)
 

@@ -123,7 +123,8 @@ function reference.check_options(heading, schema, common)
     end
   end
   for name, row in pairs(schema) do
-    if type(name) == "string" and not row.alias and not row.inner then
+    if type(name) == "string" and not (row.alias or row.inner or row.removed)
+    then
       if row.required then
         real[name] = "required"
       elseif row.default ~= nil and type(row.default) ~= "table" then

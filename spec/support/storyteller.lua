@@ -19,7 +19,7 @@ function storyteller.tell(run, more)
   assert.is_nil(result.not_applicable)
   assert.is_nil(result.violation and result.violation.name .. ": "
     .. result.violation.text)
-  assert.is_true(result.ok)
+  assert.is_true(result.ok, result.unknown)
   return result
 end
 

@@ -25,6 +25,7 @@ local function conclude(given)
     crashes[at] = { member = id, dropped_bytes = 0 }
   end
   local service = { is_open = true, late = {}, driver = { name = "mine" },
+    journal = given.journal,
     servers = function() return { 1, 2, 3 } end,
     operations = function()
       return { { kind = given.kind or "write", code = "ok" } }
@@ -41,13 +42,15 @@ local function conclude(given)
         is_lost = asks "is_lost", excuses_exit = asks "has_exited" } } }
   local result = { ok = true, now = 1e6, violation = given.violation,
     history = { operations = operations } }
-  gaps.conclude(result, service, { workload = {}, defaults = given.defaults,
-    accept = given.accept }, given.plan)
-  local verdict = "passes"
-  if result.violation then
-    verdict = "fails"
-  elseif result.unknown then
-    verdict = "unknown"
+  local found = gaps.examine { result = result, handle = service, read = {
+    workload = {}, accept = given.accept, nemesis = given.journal and {} } }
+  local verdict = given.violation and "fails" or "passes"
+  for _, finding in ipairs(found) do
+    if finding.name == "liveness" then
+      verdict = "fails"
+    elseif verdict == "passes" and finding.is_final then
+      verdict = "unknown"
+    end
   end
   return verdict .. ": " .. table.concat(result.evidence.warnings, "; ")
 end
@@ -62,8 +65,6 @@ describe("a run of another service", function()
       { [2] = ELSEWHERE, crashed = { 2, 2 } } },
     { "accepts that doubt", "^passes: $",
       { [2] = ELSEWHERE, crashed = { 2 }, accept = { "missed_fault" } } },
-    { "leaves a member's data unchecked, under defaults", "^unknown: member 2",
-      { [2] = { final_error = "not_leader" }, defaults = "1.6" } },
     { "slows only that disk", "^unknown: the faults of disks",
       { [2] = { writes_elsewhere = true, is_slow = true } } },
     { "crashes such members and another", "^passes: .*members 2, 3 of mine",
@@ -84,7 +85,7 @@ describe("a run of another service", function()
       { [2] = { final_error = "not_leader" },
         [3] = { final_error = "not_leader" } } },
     { "has one member that refuses what the others answer",
-      "^passes: member 3 has refused its final reads",
+      "^unknown: member 3 has refused its final reads",
       { [3] = { final_error = "not_leader" } } },
     { "has final reads with errors", "^unknown: the final reads of member 3",
       { [3] = { final_error = "unknown" } } },
@@ -101,8 +102,8 @@ describe("a run of another service", function()
     { "cuts an idle link for a moment", "^passes: $",
       { cuts = { { stopped = 0, time_us = 0.9e6 } } } },
     { "has a nemesis that does nothing", "^passes: the nemesis has injected no",
-      { plan = { faults = {} } } },
-    { "has one that acts", "^passes: $", { plan = { faults = { {} } } } },
+      { journal = { faults = {} } } },
+    { "has one that acts", "^passes: $", { journal = { faults = { {} } } } },
   } do
     it("gets its verdict if it " .. case[1], function()
       assert.matches(case[2], conclude(case[3]))

@@ -11,6 +11,8 @@ local sim_command = require "spec.support.sim_command"
 local nemesis = raft.nemesis
 local load_text = rawget(_G, "loadstring") or load
 local IDLE = { client = function() end }
+-- These specs look at when faults happen, whether or not they meet anything.
+local ACCEPT = { "no_check", "idle_step", "idle_fault" }
 
 describe("nemesis.schedule", function()
   local function bands_of(faults, seed)
@@ -19,7 +21,7 @@ describe("nemesis.schedule", function()
       function(_, cluster)
         leader = cluster:await_leader()
         nemesis.schedule(faults):run(cluster)
-      end }, workload = IDLE }:run { seed = seed,
+      end }, workload = IDLE, accept = ACCEPT }:run { seed = seed,
       watch = function(_, _, cluster) bands = nemesis.bands(cluster) end }
     assert.is_true(result.ok)
     return bands, leader, result
@@ -30,7 +32,7 @@ describe("nemesis.schedule", function()
     folder:write("s.lua", ([[local raft = require "raft"
       local nemesis = raft.nemesis.schedule { %s }
       return raft.scenario { nemesis = nemesis, duration = "100ms",
-        accept = { "no_check" },
+        accept = { "no_check", "idle_step" }, -- as in ACCEPT
         workload = { client = function() end } }]]):format(call))
     local code, out, err = folder:sim("s.lua " .. words)
     folder:close()
@@ -107,14 +109,14 @@ describe("the schedule of a run #once", function()
         return function(_, ...) return method(simulation, ...) end
       end }), initial
     end }
-    assert.is_true(result.ok, result.violation and result.violation.text)
+    assert.is_true(result.ok, (result.violation or {}).text or result.unknown)
     return made.faults, result
   end
 
   it("has the nemesis's calls, and not those of the workload", function()
     assert.same({ { at = "1000ms", "partition", { 1 }, { 2, 3 } },
                   { at = "1500ms", "heal" } },
-      (recorded(raft.scenario { duration = "2s",
+      (recorded(raft.scenario { duration = "2s", accept = ACCEPT,
         workload = { client = function(_, cluster) cluster:pause(1) end },
         nemesis = { run = function(_, cluster)
           cluster:sleep "1s"
@@ -131,7 +133,7 @@ describe("the schedule of a run #once", function()
     local text = page:read "*a":match "## Repeat a failure.-```\n(.-)```"
     page:close()
     local loaded = assert(load_text("local raft = ... " .. text))(raft)
-    loaded.base = raft.scenario { workload = IDLE }
+    loaded.base = raft.scenario { workload = IDLE, accept = ACCEPT }
     local faults, result = recorded(loaded)
     assert.same({ { name = "kill", count = 1 } }, result.nemeses)
     assert.same({ at = "2000ms", "cut", 1, 2 }, faults[2])
@@ -139,6 +141,7 @@ describe("the schedule of a run #once", function()
 
   it("is a scenario that causes the same faults", function()
     local original = raft.scenario { duration = "20s", workload = IDLE,
+      accept = ACCEPT,
       nemesis = nemesis.everything { without = { "membership", "wipe" } } }
     local faults, first = recorded(original)
     local plan = { faults = faults, duration_us = 20000000, members = 3,

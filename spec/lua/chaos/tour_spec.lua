@@ -3,7 +3,6 @@
 -- Tests the decisions of nemesis.tour in simulated time, on a model of a worker
 -- that calls the store, and sends heartbeats to the part "stats".
 
-local doubts = require "raft.check.doubts"
 local grid = require "raft.tour.grid"
 local raft = require "raft"
 local tour_run = require "raft.tour.run"
@@ -106,7 +105,7 @@ local function tour(only, on)
   local run = raft.scenario { members = 1, run = function(real)
     cluster = with_model(unwrap(real), app, on)
     local _, options = tour_run.tour(cluster, { apps = APPS,
-      workload = on.workload or workload, defaults = on.defaults,
+      workload = on.workload or workload,
       timeout = 60 * SECOND, concurrency = 2,
       nemesis = raft.nemesis.tour { only = only, keeps = on.keeps,
         recover = "4s" } })
@@ -115,7 +114,7 @@ local function tour(only, on)
   if not run.ok then
     return run.not_applicable or error(run.violation.text)
   end
-  verdict.conclude(cluster.tour, result)
+  result.found = verdict.examine(cluster.tour, result)
   return grid.text(result.tour or {}), result, cluster.tour.options
 end
 
@@ -163,15 +162,10 @@ describe("nemesis.tour", function()
     end
   end)
 
-  it("needs a tested cell only with the defaults of 1.7", function()
-    for _, on in ipairs { { steps = 0 }, { steps = 0, defaults = "1.6" } } do
-      local _, result = tour({ KILL }, on)
-      assert.is_nil(result.unknown)
-      assert.equal("untested_cell", result.doubts[1].name)
-      assert.is_nil(doubts.verdict(result, on.defaults))
-    end
-    local _, result = tour({ KILL }, { steps = 0, defaults = "1.7" })
-    assert.matches("no fault of the tour met a job", result.unknown)
+  it("needs a tested cell", function()
+    local _, result = tour({ KILL }, { steps = 0 })
+    assert.same({ name = "untested_tour",
+      text = "no fault of the tour met a job" }, result.found)
   end)
 
   it("counts no step between two jobs", function()
@@ -190,21 +184,13 @@ describe("nemesis.tour", function()
   end)
 
   it("takes no job in a queue for a job in progress", function()
-    for version, is_remark in pairs { ["1.6"] = true, ["1.7"] = false } do
-      local text, result = tour({ "worker kill", KILL },
-        { steps = 0, defaults = version })
-      assert.matches("worker>store +untested", text)
-      assert.equal(is_remark, result.doubts[1].is_remark or false)
-    end
+    local text, result = tour({ "worker kill", KILL }, { steps = 0 })
+    assert.matches("worker>store +untested", text)
+    assert.equal("untested_cell", result.found.name)
   end)
 
-  it("gives a part that calls nobody a row, or else a remark", function()
-    assert.matches("\n  stats ", (tour({ "kill" }, { defaults = "1.7" })))
-    local text, result = tour({ "kill" }, { defaults = "1.6" })
-    assert.not_matches("\n  stats ", text)
-    local remark = result.doubts[#result.doubts]
-    assert.matches("left out stats", remark.text)
-    assert.is_true(remark.is_remark)
+  it("gives a part that calls nobody a row", function()
+    assert.matches("\n  stats ", (tour({ "kill" }, {})))
   end)
 
   it("kills a part that calls nobody just after an answer", function()
@@ -243,9 +229,9 @@ describe("nemesis.tour", function()
   it("does not call a link with only heartbeats ok", function()
     local text, result = tour({ "reset" }, {})
     assert.matches("worker>stats +untested\n  worker>store +ok\n", text)
-    assert.equal("untested_cell", result.doubts[1].name)
+    assert.equal("untested_cell", result.found.name)
     result = select(2, tour({ "worker>stats reset" }, {}))
-    assert.matches("no fault of the tour met a job", result.unknown)
+    assert.matches("no fault of the tour met a job", result.found.text)
   end)
 
   it("does not call a part ok that has no share in the work", function()
@@ -258,7 +244,7 @@ describe("nemesis.tour", function()
       reset = function(app) app.works_at = math.huge end,
       kill = function(app) app.works_at = 0 end })
     assert.matches("STALLED %d+", text)
-    assert.equal("liveness", result.violation.name)
+    assert.equal("liveness", result.found.name)
   end)
 
   it("takes no slow recovery for a stall", function()
@@ -266,8 +252,8 @@ describe("nemesis.tour", function()
       local _, result = tour({ RESET }, { reset = function(app, now)
         app.works_at = now + seconds * SECOND
       end })
-      assert.is_nil(result.violation)
-      assert.matches("raise the option recover", result.unknown)
+      assert.equal("untested_tour", result.found.name)
+      assert.matches("raise the option recover", result.found.text)
     end
   end)
 
@@ -278,7 +264,7 @@ describe("nemesis.tour", function()
       end
     end })
     assert.matches("worker>store +unknown +ok\n", text)
-    assert.matches("raise the option recover", result.unknown)
+    assert.matches("raise the option recover", result.found.text)
   end)
 
   it("waits for a slow heartbeat after a silent crash", function()
@@ -331,9 +317,10 @@ describe("nemesis.tour", function()
     assert.matches("unknown %d+ +ok so far\n.*option converge", text)
   end)
 
-  it("is inconclusive if a part has no link", function()
+  it("doubts a part that has no link", function()
     local _, result = tour(nil, { calls = {} })
-    assert.matches("no link of stats", result.unknown)
+    assert.equal("untested_cell", result.found.name)
+    assert.matches("stats kill", result.found.text)
   end)
 
   it("refuses an unknown cell, another workload and other nemeses", function()

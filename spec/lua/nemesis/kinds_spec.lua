@@ -69,7 +69,10 @@ local ROWS = {
 -- Injects the fault of 'row' at 1 s. Returns the calls made at that time, and
 -- the calls made later.
 local function verbs_of(row)
-  local given = { target = 2, lasts = "500ms" }
+  local given = { lasts = "500ms" }
+  if row[1] ~= "network" and row[1] ~= "crash_all" then -- these hit everybody
+    given.target = 2
+  end
   for name, value in pairs(row[2]) do
     given[name] = value
   end

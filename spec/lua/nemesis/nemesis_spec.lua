@@ -64,7 +64,8 @@ describe("nemesis: single faults", function ()
       nemesis.disk { kind = "full", target = 2, every = "1100ms",
                      lasts = "200ms" },
     }, { lasts = "2600ms" })
-    assert.same({ "1.000 pause 2", "2.500 resume 2", "2.501 pause 2" }, log)
+    -- The pause does not return at once, since it is the turn of the others.
+    assert.same({ "1.000 pause 2", "2.500 resume 2" }, log)
   end)
 
   it("cut power everywhere but where a process is down", function ()

@@ -140,7 +140,7 @@ describe("the option expect", function()
     local result = run({ recovery = "900ms" }, { run = function(_, cluster)
       cluster:sleep "500ms"
       cluster:partition({ 1 }, { 2 }, { 3 })
-      cluster:sleep "1200ms"
+      cluster:sleep "1700ms"
       cluster:heal()
     end })
     assert.is_true(result.ok, tostring(result))
@@ -152,7 +152,7 @@ describe("the option expect", function()
       { name = "pause", { at = "1ms", "pause", 3 },
         { at = "2ms", "resume", 3 } },
       { at = "500ms", "partition", { 1 }, { 2 }, { 3 } },
-      { at = "1700ms", "heal" } })
+      { at = "2200ms", "heal" } })
     assert.is_true(result.ok, tostring(result))
     assert.is_true(result.statistics.outage_us > 1000000)
   end)

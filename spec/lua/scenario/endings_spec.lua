@@ -9,12 +9,11 @@ local sim_command = require "spec.support.sim_command"
 local tables = require "raft.support.tables"
 
 local function run(script, more)
-  return raft.scenario(tables.copy({ defaults = "1.9", run = script }, more))
-    :run()
+  return raft.scenario(tables.copy({ run = script }, more)):run()
 end
 
 local function beside_workload(nemesis, more)
-  return raft.scenario(tables.copy({ defaults = "1.9", duration = "1s",
+  return raft.scenario(tables.copy({ duration = "1s",
     concurrency = 2, workload = raft.workload.register {}, nemesis = nemesis },
     more))
 end
@@ -30,11 +29,6 @@ local function remarks_of(result)
 end
 
 describe("a script that has called cluster:settle", function()
-  local function kills_later(cluster)
-    cluster:settle()
-    cluster:kill(1)
-  end
-
   it("must settle again at its end, also in a replay", function()
     local command = sim_command.open()
     finally(function() command:close() end)
@@ -46,7 +40,7 @@ describe("a script that has called cluster:settle", function()
       function Counter:snapshot() return { n = self.n } end
       function Counter:restore() self.n = 0 end
       return Counter]])
-    local scenario = raft.scenario { defaults = "1.9",
+    local scenario = raft.scenario {
       machine = command.folder .. "/forgets.lua", run = function(cluster)
         cluster:client():propose { "count" }
         cluster:settle()
@@ -57,15 +51,6 @@ describe("a script that has called cluster:settle", function()
     assert.equal("restored_state", result.violation.name)
     assert.equal("restored_state",
       scenario:of_schedule(result.schedule):run().violation.name)
-  end)
-
-  it("gets a remark instead with earlier defaults", function()
-    assert.matches("endings_spec.lua:%d+: cluster:kill follows the last",
-      remarks_of(run(kills_later, { defaults = "1.8" })))
-    assert.equal("", remarks_of(run(function(cluster)
-      kills_later(cluster)
-      cluster:settle()
-    end, { defaults = "1.8" })))
   end)
 end)
 
@@ -89,11 +74,6 @@ describe("a nemesis that still waits when the workload ends", function()
     assert.matches("endings_spec.lua:%d+: the nemesis never struck",
       by_hand(waits).unknown)
     assert.is_string(by_hand(function(c) c:sleep "1h" end).unknown)
-  end)
-
-  it("gets only a remark with earlier defaults", function()
-    assert.matches("never struck",
-      remarks_of(custom(waits, { defaults = "1.8" })))
   end)
 
   it("passes if it has caused a fault, even in another process", function()
@@ -175,7 +155,8 @@ describe("a request in a schedule", function()
 
   it("is retried while the leader is missing or busy", function()
     local result = play({ { at = "0s", "set_members", { 1, 2, 3, 4 } },
-      { at = "0s", "set_members", { 1, 2, 3 } } }, { members = 5 })
+      { at = "0s", "set_members", { 1, 2, 3 } } },
+      { members = 5, duration = "3s" })
     assert.equal("", remarks_of(result))
     assert.same({ membership_changes = 2 }, result.step_counts)
   end)
@@ -210,14 +191,12 @@ describe("a request in a schedule", function()
     assert.same({ membership_changes = 1 }, result.step_counts)
   end)
 
-  it("is sent once in a saved schedule, or with earlier defaults", function()
-    assert.matches("was refused",
-      remarks_of(play(SHRINK, { defaults = "1.8" })))
-    local saved = raft.scenario { defaults = "1.9", of = "original",
+  it("is sent once in a saved schedule", function()
+    local saved = raft.scenario { of = "original",
       nemesis = raft.nemesis.schedule(SHRINK) }
     saved.base = beside_workload()
     assert.same({}, saved:run().step_counts)
-    local recording = raft.scenario { defaults = "1.9", of = "saved",
+    local recording = raft.scenario { of = "saved",
       live = true, schedule = {} }
     recording.base = saved
     assert.same({}, recording:run().step_counts)

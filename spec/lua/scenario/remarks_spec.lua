@@ -1,16 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests the remarks on a script that passes without doing what it says.
+-- Tests the doubts about a script that ends without doing what it says.
 
 local doubts = require "raft.check.doubts"
 local raft = require "raft"
 
--- Runs each script as one seed of a test, and returns the test's remarks.
+-- Runs each script as one seed of a test, and returns the test's doubts.
 local function remarks_of(...)
   local doubted, texts = nil, {}
   for seed, run in ipairs { ... } do
-    local result = raft.scenario { defaults = "1.8", run = run }
-      :run { seed = seed }
+    local result = raft.scenario { run = run }
+      :run { seed = seed, keeps_doubts = true }
     assert.is_true(result.ok, tostring(result))
     doubted = doubts.merge(doubted, result)
   end
@@ -36,7 +36,7 @@ end
 local function never() return false end
 
 describe("a script", function()
-  it("gets one remark if it restarts only running members", function()
+  it("gets one doubt if it restarts only running members", function()
     assert.matches("^%S*remarks_spec.lua:25: cluster:restart [^\n]*first$",
       remarks_of(restart_all, restart_all))
   end)
@@ -61,9 +61,8 @@ describe("a script", function()
       end))
   end)
 
-  it("may start a running member, and reach its own timeout", function()
+  it("may reach its own timeout", function()
     assert.equal("", remarks_of(function(cluster)
-      cluster:start(1)
       assert.is_false(cluster:wait_until(never, "10ms"))
     end))
   end)

@@ -279,7 +279,9 @@ describe("the HTML report in a browser #once #all", function()
       out.below = all(".logs, .step svg").filter(logs => {
         const box = logs.getBoundingClientRect();
         return box.bottom > innerHeight || box.right > innerWidth; }).length;
-      out.fifth = all(".step").map(step => [...step.querySelectorAll(".log")]
+      // From the third step on, the pictures show the entries 3 to 8.
+      out.seventh = all(".step").slice(2)
+        .map(step => [...step.querySelectorAll(".log")]
         .map(log => log.querySelectorAll("[data-term]")[4]).filter(Boolean)
         .map(box => box.dataset.term).sort().join("")).join(" ");
       out.step = document.querySelector(".above b").textContent;
@@ -291,8 +293,8 @@ describe("the HTML report in a browser #once #all", function()
     assert.same({}, complaints)
     assert.same({ 0, "Step 1 of 6", "true" },
       { found.below, found.step, found.moved })
-    assert.matches("^223 223 2223 2223 %d+ 33333$", found.fifth)
-    assert.matches("^[%d.]+ s%d discards entry 5", found.cut)
+    assert.matches("^2223 2223 %d+ 33333$", found.seventh)
+    assert.matches("^[%d.]+ s%d discards entry 7", found.cut)
   end)
 
   it("a link leads to its moment, and moving renews the link", function()

@@ -11,7 +11,7 @@ local sim_command = require "spec.support.sim_command"
 
 local function run(script, options, seed)
   options = options or {}
-  options.defaults, options.run = options.defaults or "1.9", script
+  options.run = script
   local result = raft.scenario(options):run { seed = seed or 1 }
   assert.is_nil(result.violation, tostring(result))
   return result
@@ -19,7 +19,7 @@ end
 
 local function run_beside_workload(fault)
   fault.name, fault.every = "own", "1s"
-  return raft.scenario { defaults = "1.9", duration = "3s",
+  return raft.scenario { duration = "3s",
     workload = raft.workload.register {}, nemesis = raft.nemesis.custom(fault),
   }:run()
 end
@@ -121,14 +121,6 @@ describe("a step without an effect", function()
     assert.is_true(run(idle, { accept = { "idle_step" } }).ok)
   end)
 
-  it("is only a remark with earlier defaults", function()
-    local result = run(idle, { defaults = "1.8" })
-    assert.is_true(result.ok)
-    assert.matches("^idle_step cluster:kill", texts_of(result))
-    assert.equal("", texts_of(run(function(cluster) cluster:start(1) end,
-      { defaults = "1.8" })))
-  end)
-
   it("is only a remark if it undoes nothing", function()
     local result = run(function(cluster) cluster:heal() end)
     assert.is_true(result.ok)
@@ -198,7 +190,7 @@ describe("a step without an effect", function()
   end)
 
   it("is found in a schedule that a user has written", function()
-    local result = raft.scenario { defaults = "1.9", duration = "2s",
+    local result = raft.scenario { duration = "2s",
       workload = raft.workload.register {}, nemesis = raft.nemesis.schedule {
         { at = "500ms", "kill", 2 }, { at = "600ms", "pause", 2 } } }:run()
     assert.matches("the scheduled pause at 600ms met nothing", result.unknown)
@@ -312,32 +304,6 @@ describe("a request to the leader", function()
       end).unknown)
   end)
 
-  it("waits with earlier defaults too, if it has options", function()
-    assert.equal("", texts_of(run(function(cluster)
-      assert.is_true(remove_follower(cluster, { wait = true }))
-      assert.equal(2, #cluster:status(cluster:leader()).voters)
-    end, { defaults = "1.8" })))
-  end)
-
-  it("is sent once with earlier defaults, and gets a remark", function()
-    local function remarks(script)
-      local result = run(function(cluster)
-        assert.is_true(script(cluster))
-        cluster:sleep "2s"
-      end, { defaults = "1.8" })
-      assert.is_true(result.ok)
-      assert.equal(1, result.orders)
-      return texts_of(result)
-    end
-    assert.matches("set_members was refused: .*busy", remarks(remove_follower))
-    assert.matches("transfer was accepted, but has not happened",
-      remarks(transfer_to_dead))
-    assert.equal("", remarks(function(cluster)
-      cluster:client():propose { "set", "x", 1 }
-      return cluster:transfer()
-    end))
-  end)
-
   it("of a built-in nemesis is sent once", function()
     assert.equal(1, run(function(cluster)
       cluster:await_leader()
@@ -389,7 +355,7 @@ describe("luaraft sim", function()
     local command = sim_command.open()
     finally(function() command:close() end)
     command:write("a.lua", [[
-      return require("raft").scenario { defaults = "1.9", run = function(c)
+      return require("raft").scenario { run = function(c)
         local leader = c:await_leader()
         c:disk(leader, { slow = "5ms" })
         c:slow_link(leader, c:others(leader)[1], "2ms")

@@ -55,15 +55,14 @@ describe("trace: messages", function()
     assert.is_true(receives > 20)
   end)
 
-  it("that were randomly dropped match the loss counter", function()
-    -- 'older' is a bit mask of member ids. With 14 (bits 1 to 3), members 1 to
-    -- 3 run an older build, which sends no messages to measure round-trip
-    -- times.
-    local simulation = cluster { loss = 200, older = 14 }
+  it("that were randomly dropped are marked as lost", function()
+    local simulation = cluster { loss = 200 }
     simulation:run_for(3000 * 1000)
-    local lost = simulation:result().lost
+    local lost = #simulation:records "^sim%.lost"
     assert.is_true(lost > 10)
     assert.equal(lost, lost_as(trace.of(simulation), "lost"))
+    -- The counter includes the probes of round-trip times, which no trace has.
+    assert.is_true(lost <= simulation:result().lost)
   end)
 
   it("of a duplicating network arrive twice", function()

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests when luaraft sim finds a run inconclusive, and when it only remarks.
+-- Tests when luaraft sim finds a run inconclusive because its history proves
+-- too little.
 
 local sim_command = require "spec.support.sim_command"
 
@@ -78,7 +79,7 @@ describe("the evidence of a simulated run #once", function()
     local got, out, err = command:sim("test.lua " .. (flags or "--strict"))
     assert.equal(code, got, out .. err)
     if part then
-      assert.matches(part, code == 0 and err or out)
+      assert.matches(part, out)
     else
       assert.equal("", err)
     end
@@ -86,7 +87,7 @@ describe("the evidence of a simulated run #once", function()
 
   it("lacks a write, however the reads are named and sent", function()
     for _, read in ipairs { '"query", { "size" }', '"propose", GET' } do
-      expect(0, "^remark: .*no write succeeded.*incr", [[workload = repeating {
+      expect(3, "no write succeeded.*incr", [[workload = repeating {
         model = ANY, { "deposit", "propose", WRONG }, { "balance", ]]
         .. read .. " } }")
     end
@@ -98,36 +99,37 @@ describe("the evidence of a simulated run #once", function()
   end)
 
   it("has a write that began with a query", function()
-    expect(0, nil, [[workload = repeating { model = ANY,
+    expect(0, nil, [[accept = { "blind_model" }, -- ANY is blind on purpose
+      workload = repeating { model = ANY,
       { "update", "query", GET, "propose", SET }, { "look", "query", GET } }]])
   end)
 
-  it("gets a remark if a test with its own check only writes", function()
-    expect(0, "^remark: test.lua: there are no reads", [[workload = repeating {
+  it("is inconclusive if a test with its own check only writes", function()
+    expect(3, "there are no reads", [[workload = repeating {
       judge = function() return true end, { "write", "propose", SET } }]])
   end)
 
-  it("gets a remark if a test expects refusals", function()
+  it("is inconclusive if a test expects refusals", function()
     command:write("refuses.lua", REFUSES)
-    expect(0, "remark: [^\n]*sold out", [[machine = "refuses.lua",
+    expect(3, "sold out", [[machine = "refuses.lua",
       workload = repeating { model = ANY, { "buy", "propose", SET },
         { "stock", "query", GET } }]], "")
-    expect(0, "^remark: .*no write succeeded", [[workload = repeating {
+    expect(3, "no write succeeded", [[workload = repeating {
       judge = function() return true end, { "buy", "propose", WRONG },
       { "stock", "query", GET } }]])
   end)
 
-  it("gets a remark if each cas times out or finds another value", function()
-    expect(0, "^remark: .*no write succeeded", [[workload =
+  it("lacks a write if each cas times out or finds another value", function()
+    expect(3, "no write succeeded", [[workload =
       raft.workload.cas_register { mix = { cas = 1 }, timeout = "100ms" }]])
   end)
 
-  it("gets a remark if the faults block all writes", function()
+  it("is inconclusive if the faults block all writes", function()
     for _, nemesis in ipairs {
       "{ run = function(_, cluster) cluster:pause(1) end }",
       'raft.nemesis.pause { every = "1ms", lasts = "5s" }',
     } do
-      expect(0, "^remark: .*no write succeeded", [[members = 1,
+      expect(3, "no write succeeded", [[members = 1,
         workload = repeating { model = ANY, { "write", "propose", SET } },
         nemesis = ]] .. nemesis)
     end
@@ -148,13 +150,13 @@ describe("the evidence of a simulated run #once", function()
     expect(0, nil, options, "--seeds 1..6 --jobs 2")
     local scenario, unlucky = dofile(command.folder .. "/test.lua"), 0
     for seed = 1, 6 do
-      unlucky = unlucky + (scenario:run { seed = seed }.doubts and 1 or 0)
+      unlucky = unlucky + (scenario:run { seed = seed }.ok and 0 or 1)
     end
     assert.is_true(unlucky > 0)
   end)
 
-  it("gets a remark if no command of a mere load succeeds", function()
-    expect(0, "^remark: .*no command succeeded",
+  it("is inconclusive if no command of a mere load succeeds", function()
+    expect(3, "no command succeeded",
       'workload = repeating { { "write", "propose", WRONG } }')
   end)
 

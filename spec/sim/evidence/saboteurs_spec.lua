@@ -19,8 +19,7 @@ local CORRECT = { "has no flaw", "is slow", "refuses a few calls" }
 local NO_QUERIES = { ["answers no read"] = "it reads with commands" }
 
 -- A row has the workload's options, and in 'blind' why it cannot see a flaw.
--- It needs more 'seeds' than one if it makes few calls. A flaw costs the run
--- its pass, except the one in 'remarks'.
+-- It needs more 'seeds' than one if it makes few calls.
 local BUILT_IN = {
   all = { options = { workload.register {}, workload.set {} } },
   append = {},
@@ -59,7 +58,7 @@ local MAELSTROM = {
 local PRINTED = {
   ["docs/chaos.md 1"] = {},
   ["docs/chaos.md 2"] = { skip = "the same workload, for real applications" },
-  ["docs/reference/scenarios.md 1"] = { remarks = "answers no read" },
+  ["docs/reference/scenarios.md 1"] = {},
   ["docs/scenarios.md 1"] = {},
 }
 
@@ -88,14 +87,14 @@ local function workload_in(code)
   return coroutine.wrap(chunk)(stop).workload
 end
 
-local function run(tested, flaw, seed, defaults)
+local function run(tested, flaw, seed)
   local machine, maelstrom = tested.machine or "raft.kv", nil
   if tested.is_maelstrom then
     machine, maelstrom = "spec.sim.evidence.maelstrom_machine", tested.name
   end
   local program, close = saboteur.new(machine, flaw, maelstrom)
   local result = raft.scenario { program = program, workload = tested,
-    duration = "2s", sim_options = { settle_us = "2s" }, defaults = defaults,
+    duration = "2s", sim_options = { settle_us = "2s" },
     nemesis = raft.nemesis.crash { target = 3, every = "1500ms",
       lasts = "10ms" } }:run { seed = seed }
   close()
@@ -106,12 +105,8 @@ end
 
 local function verdict_on(make, flaw, seeds)
   for seed = 1, seeds do
-    local result = run(make(), flaw, seed)
-    local doubt = result.doubts and result.doubts[1]
-    if not result.ok or doubt and doubt.is_inconclusive then
+    if not run(make(), flaw, seed).ok then
       return "rejects"
-    elseif doubt and doubt.proved then
-      return "remarks on"
     end
   end
   return "misses"
@@ -122,8 +117,6 @@ local function cross(name, row, make)
     local verdict = "rejects"
     if row.blind and row.blind[flaw] then
       verdict = "misses"
-    elseif row.remarks == flaw then
-      verdict = "remarks on"
     end
     it(("%s %s a subject that %s"):format(name, verdict, flaw), function()
       assert.equal(verdict, verdict_on(make, flaw, row.seeds or 1))
@@ -131,7 +124,7 @@ local function cross(name, row, make)
   end
   for _, trait in ipairs(CORRECT) do
     it(("%s passes a subject that %s"):format(name, trait), function()
-      local result = run(make(), trait, 1, "1.6")
+      local result = run(make(), trait, 1)
       assert.is_true(result.ok and not result.doubts, tostring(result))
     end)
   end

@@ -66,11 +66,11 @@ local function at_one(name, lasts)
   return nemesis[name] { target = 1, every = "300ms", lasts = lasts or "50ms" }
 end
 
-local function run(row, flaw, defaults, accept)
+local function run(row, flaw, accept)
   local program, close = saboteur.new("raft.kv", flaw)
   local result = raft.scenario { program = program, duration = "1s",
     workload = row.workload or workload.register {}, nemesis = row.nemesis,
-    sim_options = { settle_us = "2s" }, defaults = defaults, accept = accept,
+    sim_options = { settle_us = "2s" }, accept = accept,
   }:run()
   close()
   return result
@@ -111,7 +111,7 @@ local SLIPS = {
 
 local CORRECT = {
   ["a part that mix has not drawn"] = { nemesis = nemesis.mix {
-    at_one "pause", LATE, weights = { 100000, 1 }, every = "300ms" } },
+    at_one "pause", LATE, weights = { 100000, 1 }, every = "600ms" } },
   ["all faults"] = { nemesis = nemesis.everything { every = "300ms" } },
   ["three faults at one target"] = { nemesis = nemesis.all { at_one "pause",
     at_one "kill", at_one "crash" } },
@@ -153,23 +153,22 @@ describe("a test's own slips", function()
   for name, row in ordered.pairs(SLIPS) do
     it(name .. " is the doubt " .. row[1], function()
       local flaw = row.nemesis and "forgets at a restart" or "stores nothing"
-      assert.is_true(run(row, flaw).ok)
-      local result = run(row, flaw, "1.6")
+      local result = run(row, flaw)
       assert.is_false(result.ok)
       assert.matches(row[1], result.unknown)
-      assert.is_true(run(row, flaw, "1.6", { row[1] }).ok)
+      assert.is_true(run(row, flaw, { row[1] }).ok)
     end)
   end
 
   for name, row in ordered.pairs(CORRECT) do
     it("do not include " .. name, function()
-      local result = run(row, "has no flaw", "1.6")
+      local result = run(row, "has no flaw")
       assert.is_true(result.ok, tostring(result))
     end)
   end
 
   it("do not include a program without a workload", function()
-    local result = raft.scenario { defaults = "1.6", duration = "1s",
+    local result = raft.scenario { duration = "1s",
       program = function() end }:run()
     assert.is_true(result.ok, tostring(result))
   end)
@@ -177,18 +176,15 @@ describe("a test's own slips", function()
   it("include those of a nemesis inside 'run'", function()
     for name, one in pairs { failed_act = fault(function() return false end),
                              idle_fault = nemesis.kill { every = "2s" } } do
-      assert.matches(name, raft.scenario { defaults = "1.6",
+      assert.matches(name, raft.scenario {
         run = function(cluster) one:run(cluster, cluster:now() + 900000) end,
       }:run().unknown)
     end
   end)
 
-  it("get a remark without the line, where parts take no turns", function()
+  it("do not hide a fault whose target another one always holds", function()
     local row = CORRECT["a fault that always holds the target"]
-    local result = run(row, "forgets at a restart")
-    assert.is_true(result.ok)
-    assert.matches("kill never struck: .* held", result.doubts[1].text)
-    assert.is_table(run(row, "forgets at a restart", "1.6").violation)
+    assert.is_table(run(row, "forgets at a restart").violation)
   end)
 end)
 
@@ -201,32 +197,28 @@ describe("a user's judge", function()
     end
   end)
 
-  it("is called once without the line, after 'converge'", function()
+  it("is called once if it may be blind, after 'converge'", function()
     local times = {}
     assert.is_true(run({ workload = custom { converge = "20s",
       judge = function(h)
         table.insert(times, h:operation(h:count()).call_time)
         return true
-      end } }, "has no flaw").ok)
+      end } }, "has no flaw", { "blind_judge" }).ok)
     assert.equal(1, #times)
     assert.is_true(times[1] > 20e6)
   end)
 end)
 
 describe("a lasting fault in nemesis.all", function()
-  local function seconds(lasts, defaults)
+  local function seconds(lasts)
     local result = run({ nemesis = nemesis.all {
-      nemesis.all { at_one("pause", lasts) } } }, "has no flaw", defaults)
+      nemesis.all { at_one("pause", lasts) } } }, "has no flaw")
     assert.is_true(result.ok, tostring(result))
     return result.now / 1e6
   end
 
   it("ends with the workload", function()
     assert.is_true(seconds "1h" < 30)
-    assert.is_true(seconds("30s", "1.6") < 30)
-  end)
-
-  it("keeps the length of an old run that ended in time", function()
-    assert.is_true(seconds "30s" > 30)
+    assert.is_true(seconds "30s" < 30)
   end)
 end)

@@ -88,7 +88,8 @@ describe("a workload with promises", function ()
       local leader = cluster:await_leader()
       removed = cluster:others(leader)[1]
       cluster:partition({ leader }, cluster:others(leader))
-      assert(cluster:set_members(cluster:others(removed))) -- never commits
+      -- The change never commits.
+      assert(cluster:set_members(cluster:others(removed), {}, { wait = false }))
     end }
     local result = raft.scenario { members = 3, machine = "raft.kv",
       duration = "5s", workload = workload.counter { promises = EVENTUAL },
