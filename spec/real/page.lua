@@ -31,7 +31,7 @@ if [ $1 = serve ] && grep -q '^leader=' "$dir/page"; then
     --limits '{"sync_stall":"1h"}'
 fi
 case $1 in
-  init | restore) ;;
+  init | bootstrap | restore) ;;
   serve) echo $$ "$@" >> "$dir/served"; exec >> "$dir/log" 2>&1 ;;
   *) $LUA spec/real/await_served.lua "$dir/served" || exit 1 ;;
 esac

@@ -98,7 +98,7 @@ describe("luaraft", function()
     local _, help = run("serve", "--help")
     assert.matches("^Example: .- %-%-peers .-\nUsage: ", help)
     assert.matches("\nSecurity:\n +%-%-tls DIR", help)
-    assert.matches("\nOptions:\n +%-h, %-%-help[^\n]*\n\n", help)
+    assert.matches("\nOther options:\n +%-h, %-%-help[^\n]*\n\n", help)
     assert.equal(1, select(2, help:gsub("\n   %-%-peers ADDRESSES", "")))
   end)
 
@@ -232,7 +232,7 @@ describe("luaraft", function()
         id = id + 1
         return true, { id = id, machine_name = "m.lua",
           machine_version = versions[id], machine_version_hash = "ab12",
-          machine_version_index = 7 }
+          machine_version_index = 7, troubles = {} }
       end }
       require "raft.cli.inspect.status.report".status(
         { out = function(text) out[#out + 1] = text end }, client,
@@ -249,7 +249,7 @@ describe("luaraft", function()
   it("status prints a line per member, and what did not answer", function()
     fake.answers.status = { true, {
       id = 1, role = "leader", term = 3, leader = 1, commit = 7,
-      applied = 7, last = 8,
+      applied = 7, last = 8, troubles = {},
     } }
     local code, out = run("status", "--to", "a:1,b:2")
     assert.equal(0, code)
@@ -259,7 +259,7 @@ describe("luaraft", function()
     assert.same({ "status", "a:1", { timeout = "3s" } }, fake.asked[2])
     assert.equal(0, code)
     assert.equal('{"address":"a:1","applied":7,"commit":7,"id":1,"last":8,'
-      .. '"leader":1,"role":"leader","term":3}\n', out)
+      .. '"leader":1,"role":"leader","term":3,"troubles":[]}\n', out)
     fake.answers.status = { nil, "no answer", "unreachable" }
     assert.same({ 1, "luaraft status: a:1: no answer (unreachable)\n" },
       { code == 0 and (run("status", "--to", "a:1", "--json")),

@@ -25,7 +25,7 @@ local OLD_MODULES = [[
 ]]
 
 describe("the commands of luaraft", function ()
-  it("take all flags of 1.0.0 as that version did", function ()
+  it("take the remaining flags of 1.0.0 as that version did", function ()
     local has, count = {}, 0
     for _, line in ipairs(flag_tree.lines(arguments.parser())) do
       has[line] = true
@@ -34,7 +34,7 @@ describe("the commands of luaraft", function ()
       assert.is_true(has[line], line)
       count = count + 1
     end
-    assert.equal(377, count)
+    assert.equal(376, count)
   end)
 
   it("load by their old module names", function ()

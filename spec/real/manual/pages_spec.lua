@@ -39,7 +39,7 @@ describe("the commands of #once", function ()
 
   it("luaraft serve --help start a cluster", function ()
     local _, help = command_line.run { "serve", "--help" }
-    local code, out = page.run(help:match "^Example:[^\n]*\n(.-done\n)"
+    local code, out = page.run(help:match "^Example:[^\n]*\n(.-bootstrap.-\n)"
       .. "luaraft propose --to $peers --timeout 30s set x 'a b'\n"
       .. "luaraft query --to $peers get x\n")
     assert.equal(0, code, out)
