@@ -34,7 +34,7 @@ describe("the commands of luaraft", function ()
       assert.is_true(has[line], line)
       count = count + 1
     end
-    assert.equal(376, count)
+    assert.equal(375, count)
   end)
 
   it("load by their old module names", function ()
