@@ -74,6 +74,7 @@ describe("after a rescue,", function ()
       for _ = 1, 2 do
         assert(site:run(1))
         site:wait("a leader", function () return site:leader() end)
+        site:run_for(1) -- the program of the host may admit clients
         assert_refuses(1, "single_voter", "waits for a second voter")
         site:stop(1)
       end
