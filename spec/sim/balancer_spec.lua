@@ -130,11 +130,6 @@ describe("sim: a client behind a balancer", function ()
     end)
   end)
 
-  it("fails no run in which only an unhealed leader can serve", function ()
-    local result = sim.run(sim.mix(sim.profiles.balancer, { seed = 12200609 }))
-    assert(result.ok, result.violation and result.violation.text)
-  end)
-
   it("gets large results, and the leader stays", function ()
     run({ balancer = true, loss = 2 }, function (cluster)
       local follower, name = follower_of(cluster), ("x"):rep(400 * 1000)

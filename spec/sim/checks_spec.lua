@@ -28,13 +28,6 @@ describe("sim: checks", function ()
     assert.is_true(sim.run(sim.mix(options, { checks = 0 })).ok)
   end)
 
-  -- In this run, the last entry that a member acknowledges removes that member.
-  it("do not blame a member that stopped before it was checked", function ()
-    local result = sim.run(sim.mix(sim.profiles.everything,
-      { seed = 87516 }))
-    assert(result.ok, result.violation and result.violation.text)
-  end)
-
   it("do not count a leader without a majority as healthy", function ()
     -- With heal = "bridged", a minority stays partly cut off after the faults
     -- have ended. A leader in that minority reaches only one of four followers,

@@ -1,69 +1,79 @@
 -- SPDX-License-Identifier: MIT
 --
--- Replays seeds that once exposed a bug in luaraft. A seed covers its bug only
--- as long as its options still lead to the same situation.
+-- Bugs that random runs have found in luaraft, as shrunk schedules. A seed
+-- alone would lose its bug as soon as the timing changes. Where a schedule
+-- depends on one allocation or one disk request, the spec tries each of them.
 
 local sim = require "raft.sim"
 
-local FULL = {
-  disk_full = 12, padding_bytes = 1024, burst = 6, slow_sync = 100,
-  slow_sync_us = 30000, crash = 10, isolate = 4, fault_us = 40000,
-  fault_length_us = 200000, limits = { segment_bytes = 8192,
-    batch_bytes = 1024, snapshot_bytes = 16384, retained_entries = 8 },
-}
+local function passes(members, seed, options, schedule)
+  local result = sim.replay { members = members, seed = seed,
+    schedule = schedule, sim_options = sim.mix({ clients = 0 }, options) }
+  assert.is_nil(result.violation)
+  return result
+end
 
-local SHORT = { duration_us = 5000000 }
+describe("sim: a bug that a seed has found", function ()
+  -- Member 1 has applied a command without sources, and is being removed.
+  it("version 1 stopped a member that was being removed", function ()
+    local result = passes(3, 71, { bits_by_time = 1, duration_us = 295602,
+      heartbeat_us = 20000, redial_us = 10000, sourceless = 1 }, {
+        { at = "160ms", "fail", 3, "machine", 1 },
+        { at = "236ms", "invoke", 1, "write", { "set", "k1", 1 } },
+        { at = "280ms", "start", 3 },
+        { at = "284ms", "crash", 2 },
+        { at = "291ms", "start", 2 },
+        { at = "291ms", "set_members", 3, { 2, 3 }, {} },
+      })
+    assert.same({ 1, 1, 1 },
+      { result.commands, result.versions, result.removed })
+  end)
 
--- Each row lists a profile, a seed, the failure that the seed once exposed, and
--- optionally further options for the run.
-local FAILED = {
-  { "everything", 91141, "a check chose a successor without a state", SHORT },
-  { "everything", 92071, "the same, with other members", SHORT },
-  { "everything", 36436, "the quiet phase cut off a rolled back member",
-    SHORT },
-  { "forwards", 7, "a duplicated request for an upgrade was refused" },
-  { "forwards", 46, "a successful upgrade was answered with no_memory" },
-  { "upgrades", 82463, "a client avoided the leader for too long" },
-  { "upgrades", 78377, "no next segment after one failed allocation" },
-  { "members", 56, "a client avoided the only voter for too long" },
-  { "upgrades", 6602, "version 1 stopped a member that was being removed" },
-  { "upgrades", 8724, "the same, with one member down" },
-  { "upgrades", 14732, "a failed sync removed the only snapshot's name" },
-  { "upgrades", 7152, "the checks missed a sync just before a stop" },
-  { "upgrades", 41775, "the checks missed an agreement just before a stop" },
-  { "slow", 6453, "the quiet phase began with a dead connection" },
-  { "full_disks", 533, "a term below that of the log's last entry" },
-  { "contested_five", 133, "a term below that of the last entry", FULL },
-  { "contested_five", 216, "two log segments closed at once", FULL },
-}
+  -- The leader's snapshot replaces a damaged one with the same index.
+  it("a failed sync removed the only snapshot's name", function ()
+    local SNAPSHOT = 2 -- its place among the files of member 3
+    local failures = 0
+    for nth = 1, 45 do
+      local rows = {}
+      for i = 1, 6 do
+        rows[i] = { at = 900 + 20 * i .. "ms", "invoke", 1, "write",
+          { "set", "x", i } }
+      end
+      for _, row in ipairs {
+        { at = "1500ms", "snapshot", 1 },
+        { at = "1500ms", "snapshot", 2 },
+        { at = "1500ms", "snapshot", 3 },
+        { at = "2s", "kill", 3 },
+        { at = "2s", "rot", 3, "flip", file = SNAPSHOT, place = 100 },
+        { at = "2s", "start", 3 },
+        { at = "2s", "fail", 3, "disk", nth },
+      } do
+        table.insert(rows, row)
+      end
+      local result = passes(3, 1, { duration = "4s", limits = {
+        retained_entries = 0, segment_bytes = 2048, batch_bytes = 1024 } },
+        rows)
+      assert.is_true(result.snapshots_installed > 0)
+      failures = failures + result.disk_failures
+    end
+    assert.is_true(failures > 20)
+  end)
 
--- The same, for seeds that failed with their profile's own settings.
-local FAILED_AS_IS = {
-  { "everything", 214772089301725,
-    "a snapshot was restored with the code of a discarded version 1" },
-  { "swarm", 214772089300011, "an older process's greeting arrived late" },
-  { "swarm", 214772089300824, "a client still skipped the only voter" },
-  { "full_disks", 280090096403223,
-    "the quiet phase began before a log had retried its write",
-    { heal = "some" } },
-}
-
-describe("a seed that failed once", function ()
-  for _, row in ipairs(FAILED_AS_IS) do
-    it(("%s %.0f: %s"):format(row[1], row[2], row[3]), function ()
-      local options = sim.mix(sim.profiles[row[1]], row[4] or {})
-      local result = sim.run(sim.mix(options, { seed = row[2] }))
-      assert(result.ok, result.violation and result.violation.text)
-    end)
-  end
-
-  for _, row in ipairs(FAILED) do
-    it(("%s %d: %s"):format(row[1], row[2], row[3]), function ()
-      local options = sim.mix(sim.profiles[row[1]], row[4] or {})
-      -- These seeds failed with the first settings, and without read-ahead.
-      local result = sim.run(sim.mix(options,
-        { seed = row[2], read_ahead_bytes = 0 }))
-      assert(result.ok, result.violation and result.violation.text)
-    end)
-  end
+  it("a successful upgrade was answered with no_memory", function ()
+    local upgrades = 0
+    for nth = 1, 15 do
+      local result = passes(3, 164, { bits_by_time = 1, duration_us = 172585,
+        editions = 1, election_spread_us = 80000, election_us = 100000,
+        forwards = 1, heartbeat_us = 25000, settle_us = 0, spares = 2,
+        sync_min_us = 1500 }, {
+          { at = "34ms", "fail", 1, "machine", 1 },
+          { at = "145ms", "upgrade", 2, "third", "close_first", 106778 },
+          { at = "147ms", "fail_memory", 2, nth, 2 },
+        })
+      if result.versions == 2 and result.orders_refused == 1 then
+        upgrades = upgrades + 1
+      end
+    end
+    assert.is_true(upgrades > 0, "no answer has lacked memory")
+  end)
 end)

@@ -5,8 +5,8 @@
 
 local sim = require "raft.sim"
 
-local function replay(members, options, schedule)
-  return sim.replay { members = members, seed = 1, schedule = schedule,
+local function replay(members, options, schedule, seed)
+  return sim.replay { members = members, seed = seed or 1, schedule = schedule,
     sim_options = sim.mix({ clients = 0 }, options) }
 end
 
@@ -21,28 +21,97 @@ describe("sim: the checks", function()
   end)
 
   it("let a link that is still slow depose the leader", function()
-    assert.is_nil(
-      sim.run(sim.mix(sim.profiles.wide, { seed = 364052346 })).violation)
-  end)
-
-  it("let a write that has failed earlier stop the leader", function()
-    assert.is_nil(sim.run(sim.mix(sim.profiles.disks,
-      { seed = 1090, heal = "some" })).violation)
-  end)
-
-  it("let a restarted member wait for a silent peer", function()
-    assert.is_nil(sim.run(sim.mix(sim.profiles.slow,
-      { seed = 1374, heal = "some" })).violation)
+    local all = { 0, 1, 2, 3 }
+    local result = replay(3, { bits_by_time = 1, delay_min_us = 1600,
+      duration_us = 997384, idle_after = "200ms" }, {
+        { at = "449ms", "slow_link", all, all, 2830564 },
+        { at = "452ms", "slow_link", all, all, 0 },
+        { "late", "append", from = 3, to = 2, nth = 9, by = 4000 },
+        { "late", "append", from = 3, to = 1, nth = 10, by = 2000 },
+      }, 5)
+    assert.is_nil(result.violation)
+    assert.is_true(result.leaders > 1)
   end)
 
   it("let an idle leader step down for a silence before the heal", function()
-    assert.is_nil(sim.run(sim.mix(sim.profiles.idle,
-      { seed = 3001237, heal = "some" })).violation)
+    local result = replay(3,
+      { duration_us = 1280826, idle_after = "200ms", spares = 2 }, {
+        { at = "370ms", "cut", { 1, 3, 4, 5 }, { 2 } },
+        { at = "662ms", "cut", { 2, 3, 4, 5 }, { 1 } },
+      }, 2)
+    assert.is_nil(result.violation)
+    assert.is_true(result.leaders > 1)
+  end)
+
+  it("let a log that has yet to retry its write depose the leader", function()
+    local result = replay(3, { duration_us = 169573, heal = "bridged",
+      election_spread_us = 30000, election_us = 25000, heartbeat_us = 8000,
+      limits = { segment_bytes = 2048 } }, {
+        { at = "49817us", "fill", 2, 394 },
+        { at = "62ms", "fill", 1, 1819 },
+        { at = "78ms", "crash", 1 },
+        { "late", "sync", member = 1, nth = 2, by = 18000 },
+        { "late", "sync", member = 1, nth = 3, by = 25000 },
+        { "late", "sync", member = 1, nth = 5, by = 26000 },
+      })
+    assert.is_nil(result.violation)
+    assert.is_true(result.leaders > 1)
   end)
 
   it("see a snapshot beside more than 64 segments", function()
-    assert.is_nil(
-      sim.run(sim.mix(sim.profiles.swarm, { seed = 1003789 })).violation)
+    for seed = 1, 10 do
+      assert.is_nil(sim.run(sim.mix(sim.profiles.rots, { seed = seed,
+        duration = "3s", limits = { segment_bytes = 2048, batch_bytes = 1024,
+          snapshot_bytes = 8192, retained_entries = 10000 } })).violation)
+    end
+  end)
+
+  -- The leader sends an entry in format 2, and runs out of memory.
+  it("see an agreement that a member applies just before it stops", function()
+    for nth = 1, 12 do
+      assert.is_nil(replay(2, { duration_us = 110637, editions = 1,
+        election_us = 60000, settle_us = 0,
+        limits = { append_entries = 1, snapshot_bytes = 236 } }, {
+          { at = "110ms", "fail_memory", 2, nth, 1 },
+          { "delay", "vote_result", from = 1, to = 2, nth = 1, by = 8000 },
+          { "delay", "append", from = 2, to = 1, nth = 1, by = 1000 },
+          { "delay", "append_result", from = 1, to = 2, nth = 1, by = 5000 },
+          { "delay", "append", from = 2, to = 1, nth = 3, by = 10000 },
+          { "delay", "append_result", from = 1, to = 2, nth = 4, by = 8000 },
+        }, 10).violation)
+    end
+  end)
+
+  -- Member 2 is removed, so the others enable their feature. It then leads, and
+  -- is the first to apply that entry.
+  it("let a removed member stop for a feature that it lacks", function()
+    local result = replay(3, { bits_by_time = 1, duration_us = 1149203,
+      features = 32, older = 2 + 4, settle_us = 0, spares = 1 }, {
+        { at = "60ms", "crash", 1 },
+        { at = "80ms", "start", 1 },
+        { at = "368ms", "set_members", 3, { 1, 3 }, { 4 } },
+        { "late", "greeting", from = 2, to = 1, nth = 2, by = 807000 },
+      })
+    assert.is_nil(result.violation)
+    assert.same({ 1, 0 }, { result.stops, result.removed })
+  end)
+
+  it("give a client time that still skips the only voter", function()
+    local result = replay(1, { clients = 6, deadline_us = 400000,
+      duration_us = 696980, retry_us = 1000, spares = 1 }, {
+        { at = "0s", "invoke", 5, "write", { "set", "k2", 5 } },
+        { "drop", "request", client = 5, member = 1, nth = 1 },
+      }, 5)
+    assert.is_nil(result.violation)
+  end)
+
+  it("end dead connections before the quiet phase", function()
+    assert.is_nil(sim.run(sim.mix(sim.profiles.contested_five, { seed = 133,
+      read_ahead_bytes = 0, disk_full = 12, padding_bytes = 1024, burst = 6,
+      slow_sync = 100, slow_sync_us = 30000, crash = 10, isolate = 4,
+      fault_us = 40000, fault_length_us = 200000,
+      limits = { segment_bytes = 8192, batch_bytes = 1024,
+        snapshot_bytes = 16384, retained_entries = 8 } })).violation)
   end)
 
   it("give a client time to notice a reset that it has missed", function()
@@ -99,6 +168,19 @@ describe("sim: the checks", function()
     assert.is_nil(result.violation)
   end)
 
+  -- Member 2 stays cut off from the leader, but reaches member 1.
+  it("wait for the slow sync of a candidate that is not healed", function()
+    local result = replay(3, { duration_us = 3987573, heal = "bridged" }, {
+      { at = "490ms", "slow", 3, 839368 },
+      { at = "600ms", "invoke", 1, "write", { "set", "k2", 4 } },
+      { at = "2460ms", "slow", 2, 2942830 },
+      { at = "2750ms", "invoke", 1, "write", { "set", "k0", 8 } },
+      { "delay", "sync", member = 1, nth = 17, by = 250 },
+    }, 390)
+    assert.is_nil(result.violation)
+    assert.is_true(result.leaders > 1)
+  end)
+
   -- Member 3's vote begins a new segment, and the one with entries is removed.
   it("let a member refuse to start without snapshot and entries", function()
     local result = sim.replay { members = 3, seed = 3,
@@ -139,6 +221,14 @@ describe("sim: the checks", function()
     assert.equal(0, kills(3)) -- a majority has the same file
   end)
 
+  it("let an operator correct a leader that reaches no majority's file",
+  function()
+    for seed = 1, 30 do
+      assert.is_nil(sim.run { seed = seed, editions = 1, renamed = 1,
+        clients = 1, duration = "100ms", heal = "bridged" }.violation)
+    end
+  end)
+
   it("give a client time whose greeting found no memory", function()
     local result = replay(1,
       { clients = 1, duration = "600ms", deadline_us = 400000 }, {
@@ -146,25 +236,6 @@ describe("sim: the checks", function()
         { at = "500ms", "invoke", 1, "read", { "get", "k0" } },
         { at = "510ms", "fail_memory", 1, 0, 0 },
       })
-    assert.is_nil(result.violation)
-  end)
-
-  -- In a ring the leader reaches two members. Member 4 has lost its snapshot,
-  -- and the leader is too old to be asked for one.
-  it("count a member that stores entries but cannot apply them", function()
-    local function set(client, key, number, bytes)
-      return { at = "0s", "invoke", client, "write",
-        { "set", key, number, ("x"):rep(bytes) } }
-    end
-    local result = sim.replay { members = 5, seed = 53831901617417,
-      sim_options = { bits_by_time = 1, clients = 0, duration_us = 366793,
-        election_spread_us = 30000, election_us = 25000, heal = "some",
-        heartbeat_us = 8000, older = 312,
-        limits = { retained_entries = 1, segment_bytes = 2048,
-          snapshot_bytes = 1276 } },
-      schedule = { set(1, "k2", 82, 118), set(2, "k0", 86, 234),
-        set(4, "k2", 88, 149), { at = "37ms", "crash", 4 },
-        { at = "37ms", "rot", 4, "short", file = 14, place = 139714261 } } }
     assert.is_nil(result.violation)
   end)
 

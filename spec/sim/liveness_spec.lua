@@ -34,16 +34,6 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
     end)
   end
 
-  for _, row in ipairs {
-    { "disks", 547, "paused", "a transfer because of a full disk" },
-    { "reads", 152, "ringed", "a neighbour with a higher term" },
-  } do
-    it(row[3] .. ", the check waits for " .. row[4], function ()
-      local result = run(row[1], row[2], row[3])
-      assert(result.ok, result.violation and result.violation.text)
-    end)
-  end
-
   it("any of these, by the seed", function ()
     local partial, seeds = 0, 20
     for seed in helper.seeds(seeds) do

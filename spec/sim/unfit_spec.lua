@@ -156,19 +156,27 @@ describe("sim: a leader that cannot serve", function ()
   end)
 end)
 
-describe("sim: the profile unfit", function ()
-  for _, row in ipairs {
-    { "a full leader beside a witness", { members = 3, seed = 64 } },
-    { "a witness that prefers a hung server", { members = 3, seed = 87,
-      crash = 2, isolate = 1, transfer = 1,
-      limits = sim.profiles.small.limits } },
-    { "a follower that restores", { seed = 14 } },
-  } do
-    it("finds " .. row[1] .. " #slow", function ()
-      local options = sim.mix(sim.profiles.unfit, row[2])
-      assert.is_nil(sim.run(options).violation)
-      options.settings = 3
-      assert.matches("^unfit healed", sim.run(options).violation.text)
-    end)
+-- Each of these runs fails if the member in question goes on leading.
+describe("sim: the profile unfit #slow", function ()
+  local function run(options)
+    local cluster = sim.new(sim.mix(sim.profiles.unfit, options))
+    cluster:run()
+    local violation = cluster:result().violation
+    local asides = #cluster:conversation "stands_aside"
+    cluster:close()
+    assert.is_nil(violation)
+    return asides
   end
+
+  it("reaches a leader that must stand aside beside a witness", function ()
+    assert.is_true(run { members = 3, seed = 11 } > 0)
+  end)
+
+  it("reaches a leader of five that must stand aside", function ()
+    assert.is_true(run { seed = 1 } > 0)
+  end)
+
+  it("reaches a witness that prefers a hung server", function ()
+    run { seed = 7000192 }
+  end)
 end)

@@ -24,8 +24,10 @@ describe("sim: a witness", function ()
   end)
 
   it("lets its only server record any file as version 1", function ()
-    assert.is_nil(raft.sim.run(raft.sim.mix(raft.sim.profiles.witnesses,
-      { seed = 5301 })).violation)
+    local result = raft.sim.run { members = 2, witnesses = { 2 }, editions = 1,
+      renamed = 1, duration = "1s" }
+    assert.is_nil(result.violation)
+    assert.same({ 1, 0 }, { result.versions, result.kills })
   end)
 
   it("shows no state", function ()
