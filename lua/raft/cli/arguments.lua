@@ -61,24 +61,6 @@ local function add_flag(parser, flag, shell)
   }
 end
 
--- The options of argparse whose flags have 'is_old', and those in a group.
-local is_old = setmetatable({}, { __mode = "k" })
-local is_grouped = setmetatable({}, { __mode = "k" })
-
--- argparse prints the options without a group last, so all get a group.
-local function group_options(parser)
-  local usual, old = {}, {}
-  for _, option in ipairs(parser._options) do
-    if not is_grouped[option] then
-      table.insert(is_old[option] and old or usual, option)
-    end
-  end
-  if old[1] then
-    parser:group("Options", unpack(usual))
-      :group(commands.OLD_TITLE, unpack(old))
-  end
-end
-
 ---@param parser table from argparse
 ---@param list table flags, with a title
 ---@param by_name table<string, table> the options of argparse
@@ -86,7 +68,6 @@ local function add_titled_group(parser, list, by_name)
   local options = {}
   for i, flag in ipairs(list) do
     options[i] = by_name[commands.split(flag)]
-    is_grouped[options[i]] = true
   end
   parser:group(list.title, unpack(options))
 end
@@ -97,8 +78,7 @@ end
 local function add_command(parent, command, shell)
   local parser, by_name = parent:command(command.name, command.summary), {}
   for _, flag in ipairs(commands.flags(command)) do
-    local option = add_flag(parser, flag, shell)
-    by_name[commands.split(flag)], is_old[option] = option, flag.is_old
+    by_name[commands.split(flag)] = add_flag(parser, flag, shell)
   end
   for _, list in ipairs(command.flags or {}) do
     if list.title then
@@ -170,7 +150,6 @@ local function parser_of(version, wanted, shell)
     one:add_help { action = function()
       show(one:get_help())
     end }
-    group_options(one)
     for _, inner in ipairs(one._commands or {}) do
       with_help(inner)
     end

@@ -111,15 +111,12 @@ local function add_table(parts, header, rows)
   end
 end
 
--- Adds the tables of a command's or verb's arguments and flags. The rows of the
--- flags for older releases go to the list 'old'.
-local function add_tables(parts, command, old)
+-- Adds the tables of a command's or verb's arguments and flags.
+local function add_tables(parts, command)
   local arguments, verbs, own, common = {}, {}, {}, {}
   for _, flag in ipairs(visible(command)) do
     if IS_COMMON[flag[2]] then
       common[#common + 1] = commands.split(flag)
-    elseif flag.is_old then
-      old[#old + 1] = row_of(flag)
     else
       table.insert(is_argument(flag) and arguments or own, row_of(flag))
     end
@@ -159,25 +156,20 @@ function generator.page(command, about)
     assert(own[code], ("%s: exit code %d has no meaning"):format(title, code))
   end
   local parts = { "# " .. title, command.summary, usage(title, command), about }
-  local old = {}
   if command.flags then
     parts[#parts + 1] = "## Arguments and flags of " .. command.name
-    add_tables(parts, command, old)
+    add_tables(parts, command)
   end
   for _, verb in ipairs(command.verbs or {}) do
     local name = title .. " " .. verb.name
     parts[#parts + 1] = ("## %s\n\n%s\n\n%s"):format(name, verb.summary,
       usage(name, verb))
-    add_tables(parts, verb, old)
+    add_tables(parts, verb)
   end
   if next(own) then
     parts[#parts + 1] = "## Exit codes of " .. command.name
     parts[#parts + 1] = exit_codes(own)
     parts[#parts + 1] = "See [the common exit codes](README.md#exit-codes)."
-  end
-  if old[1] then
-    parts[#parts + 1] = "## " .. commands.OLD_TITLE
-    add_table(parts, { "flag", "meaning", "default" }, old)
   end
   return table.concat(parts, "\n\n")
 end
