@@ -105,11 +105,12 @@ local function compare(self, ask, now)
 end
 
 -- Warns once if the log stays without a machine version. Only the leader warns,
--- since a follower may just not have received the entry yet.
+-- since a follower may just not have received the entry yet. A leader that
+-- refuses commands meanwhile reports a trouble instead.
 ---@param self raft.upgrade.Watch
 ---@param status table
 local function check_unversioned(self, status)
-  if status.leader ~= status.id then
+  if status.leader ~= status.id or status.ticks_blocked then
     return
   end
   self.warn_at = self.warn_at or core.now() + UNVERSIONED_US

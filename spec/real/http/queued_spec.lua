@@ -27,9 +27,10 @@ describe("Luaraft-Queued", function ()
 
   lazy_setup(function ()
     cluster = web.cluster(2, function (id, made)
-      made.member.machine = web.write(("%s/%d.lua"):format(made.dir, id),
-        MACHINE)
-      made.member.sandbox = false
+      if id == 1 then
+        made.member.machine = web.write(made.dir .. "/machine.lua", MACHINE)
+        made.member.sandbox = false
+      end
       return {}
     end)
     web.wait_for(cluster, cluster.addresses[2] .. "/health?linear")

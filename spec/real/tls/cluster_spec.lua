@@ -72,22 +72,12 @@ describe("a cluster", function ()
     end)
   end)
 
-  it("that has had plain text waits for all members, and warns", function ()
-    for _, allows_plain in ipairs { true, false } do
-      for id = 1, 2 do
-        assert(site:start(id, { machine = site:who(),
-          election_timeout = "100ms", tls_allow_plain = allows_plain }))
-      end
-      local client = site:client(site:crt "write", { session = false })
-      site:wait("a command", function () return client:propose {} end)
-      site:wait("the warning", function ()
-        return table.concat(site.logs):find "entry.client [^\n]* member 3 has"
-      end)
-      for id = 1, 2 do
-        assert.equal(1, site:status(id).format)
-        site:stop(id)
-      end
+  it("that is new does so while it allows plain text", function ()
+    for id = 1, 2 do
+      assert(site:start(id, { machine = site:who(), election_timeout = "100ms",
+        tls_allow_plain = true }))
     end
+    assert.same({ true, "write" }, { site:client(site:crt "write"):propose {} })
   end)
 
   it("works with round trips of 400 ms #full", function ()

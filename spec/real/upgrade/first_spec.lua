@@ -117,6 +117,10 @@ describe("a machine with ticks but no majority for its code #once", function ()
         { trouble.severity, trouble.code })
       assert.matches("member 2 has other options", trouble.text)
     end
+    cluster:wait("the time for a warning", function ()
+      return cluster:status(1).leader_age_us > 5e6
+    end)
+    assert.not_matches("keep the file unchanged", cluster:log_of(1))
     restart(cluster, 2, USUAL)
     acquire(cluster)
     await_expiry(cluster)
