@@ -4,7 +4,7 @@
 -- alike in the simulator and on real processes.
 
 local FRAME = [[
-return require("raft").scenario { defaults = "1.9",
+return require("raft").scenario {
   accept = { "refused_step" }, %s
 run = function(cluster)
   local client = cluster:client { timeout = "60s" }

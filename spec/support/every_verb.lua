@@ -12,7 +12,7 @@ local raft = require "raft"
 local every_verb = { SCRIPTS = {} }
 
 local function script(name, options, run)
-  options.defaults, options.name = "1.9", name
+  options.name = name
   function options.run(cluster)
     local client = cluster:client { timeout = "60s" }
     local function write(count) -- until all running members have it

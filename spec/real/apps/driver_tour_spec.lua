@@ -16,7 +16,7 @@ local function call(conn, command)
   local _, body = http.request(conn, "GET", "/" .. table.concat(command, "/"))
   return (json.decode(body))
 end
-return raft.scenario { members = 1, concurrency = 1, defaults = "1.6",
+return raft.scenario { members = 1, concurrency = 1,
   driver = { call = call,
     ready = function(conn) return call(conn, { "list", "" }) ~= nil end,
     start = function(place)

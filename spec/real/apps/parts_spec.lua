@@ -79,7 +79,7 @@ describe("a part of an application #once", function()
   end)
 
   it_with_disks("loses unsynced data in a crash, not in a kill #all", function()
-    local said = run(0, [[apps = { api = part { disk = true },
+    local said = run(3, [[apps = { api = part { disk = true },
       idle = { "sleep", 600, disk = true } }, run = function(cluster)
       api(cluster, "PUT", "/synced", "a")
       api(cluster, "PUT", "/other", "b")
@@ -104,15 +104,14 @@ describe("a part of an application #once", function()
       assert(api(cluster, "HEAR", "/0.2") == "silence")
       api(cluster, "LINK", "/STORE")
       cluster:crash(1)
-      assert(api(cluster, "HEAR", %q) == %q)
+      assert(api(cluster, "HEAR", "/0.2") == "silence")
       cluster:restart { "store", "pay" }
       cluster:client():propose { "set", "x", 1 }
       cluster:http("pay", "GET", "/PORT", nil, { timeout = "60s" })
       api(cluster, "LINK", "/STORE")
       api(cluster, "LINK", "/PAY")
     end, machine = "raft.kv"]]
-    run(0, TEXT:format("/30", "told"))
-    run(0, TEXT:format("/0.2", "silence"), " --defaults 1.6")
+    run(0, TEXT)
   end)
 
   it("may use a store whose driver has no call #all", function()
@@ -134,7 +133,7 @@ describe("a part of an application #once", function()
         write = function(_, n)
           return { http = { "api", "PUT", "/x", "v" .. n }, value = "v" .. n }
         end } }]]
-    run(0, TEXT:format "/x", " --defaults 1.6")
+    run(0, TEXT:format "/x")
     assert.matches("not linearizable", run(1, TEXT:format "/y"))
   end)
 
@@ -150,7 +149,7 @@ describe("a part of an application #once", function()
         act = function(cluster, id) assert(id == cluster:ids "pay"[1]) end } }]]
     local first, second = runs.dir .. "/first", runs.dir .. "/second"
     assert.matches("partitions of pay have stopped no packets",
-      run(3, TEXT:format "", " --defaults 1.6 --keep " .. first))
+      run(3, TEXT:format "", " --keep " .. first))
     runs:scenario("test", HEAD:format(TEXT:format "added = IDLE,"))
     local _, said = runs:run(first .. "/replay.lua --keep " .. second)
     assert.matches("inconclusive: the partitions of pay", said)

@@ -100,7 +100,8 @@ return raft.scenario { driver = driver, members = 1, duration = "1s",
     n.schedule { { name = "kill", leader = 1, { at = "0s", "kill", 1 } } },
   } } } }
 ]]
-    assert.equal(0, code, said)
+    assert.equal(3, code, said)
+    assert.matches("nemesis.kill never struck", said)
     assert.matches("nemeses: depose 1\n", said)
   end)
 

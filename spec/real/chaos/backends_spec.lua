@@ -72,17 +72,18 @@ for _, backend in ipairs(BACKENDS) do
 
     -- Runs fn(cluster, handle) as a scenario with one member.
     local function run(fn)
-      local options = { members = 1, settle = false, run = function(cluster)
-        fn(cluster, user_line.unwrap(cluster).handle)
-      end }
+      local options = { members = 1, settle = false,
+        accept = { "idle_step" }, -- faults are switched on without any load
+        run = function(cluster)
+          fn(cluster, user_line.unwrap(cluster).handle)
+        end }
       for name, value in pairs(backend.options) do
         options[name] = value
       end
       local scenario = raft.scenario(options)
       local result = backend.is_real and chaos.run(scenario, { dir = dir })
         or scenario:run()
-      assert.is_true(result.ok, result.not_applicable
-        or result.violation and result.violation.text)
+      assert.is_true(result.ok, tostring(result))
       return result
     end
 

@@ -96,7 +96,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   local client = client_of(cluster)
   client:propose { "set", "x", 1 }
   await_faults(cluster)
-  assert(cluster:snapshot(3)) -- member 3 has applied nothing yet
+  assert(cluster:snapshot(3, { wait = false })) -- it has applied nothing yet
   cluster:heal()
   assert(cluster:wait_until(function()
     return (cluster:status(3).snapshot_index or 0) > 0
@@ -168,7 +168,9 @@ end }
 
   it("damages only one log, which its member then refuses", function ()
     local code, said = runs:run(runs:scenario("rot", [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { nodes = 3,
+accept = { "refused_step" }, -- the wipe must be refused
+run = function(cluster)
   local leader, client = ready(cluster), client_of(cluster)
   for i = 1, 5 do
     client:propose { "set", "x", i }
@@ -192,7 +194,9 @@ end }
 
   it("wipes a minority of disks, whose members are then refused", function ()
     local code, said = runs:run(runs:scenario("wipe", [[
-return raft.scenario { nodes = 5, run = function(cluster)
+return raft.scenario { nodes = 5,
+accept = { "refused_step" }, -- the third wipe must be refused
+run = function(cluster)
   local leader, client = ready(cluster), client_of(cluster)
   for i = 1, 5 do
     client:propose { "set", "x", i }

@@ -5,7 +5,7 @@
 local Runs = require "spec.real.chaos_runs"
 local stories = require "spec.support.device_stories"
 
-describe("with defaults 1.9, on real processes #once #all", function()
+describe("on real processes #once #all", function()
   local runs
 
   before_each(function() runs = Runs.new() end)

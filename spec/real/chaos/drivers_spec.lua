@@ -43,11 +43,10 @@ describe("a driver #once", function()
     return changes
   end
 
-  local function run(made, members, script)
+  local function run(made, members, script, accept)
     local result = chaos.run(raft.scenario { driver = made, members = members,
-      run = script or function() end }, { dir = runs.dir })
-    assert.is_true(result.ok, result.violation and result.violation.text
-      or result.not_applicable)
+      accept = accept, run = script or function() end }, { dir = runs.dir })
+    assert.is_true(result.ok, tostring(result))
     return result
   end
 
@@ -273,9 +272,9 @@ while True:
       end }), 3, function(cluster)
       cluster:kill(3)
       cluster:transfer(2)
-      cluster:transfer(3)
+      cluster:transfer(3, { timeout = "100ms" })
       assert(cluster:leader() == 2, "a member that missed a term leads")
-    end)
+    end, { "refused_step" }) -- the second transfer must not happen
     assert.same({ 2, 1, 2 }, terms)
   end)
 

@@ -49,6 +49,8 @@ describe("a driver that changes members #once", function()
 
   local function run(changes, script, spares)
     return chaos.run(raft.scenario { driver = service(changes), members = 3,
+      -- Several stories aim a step at a member that must ignore or refuse it.
+      accept = { "idle_step", "refused_step" },
       sim_options = { spares = spares or 1 }, run = script },
       { dir = runs.dir })
   end
@@ -93,7 +95,7 @@ describe("a driver that changes members #once", function()
     assert.same({ true, true, true }, { asked[2], asked[3], asked[4] })
   end)
 
-  it("has no verdict if a change never succeeds", function()
+  it("is inconclusive if a change never succeeds", function()
     local usual = recovery.limit_us
     finally(function() recovery.limit_us = usual end)
     local result = run({ add_member = function(conn)
@@ -102,8 +104,8 @@ describe("a driver that changes members #once", function()
       recovery.limit_us = 0.5e6
       replace(cluster)
     end)
-    assert.equal("'add_member' has not succeeded for member 4 (unhealthy)",
-      result.unknown)
+    assert.matches("'add_member' has not succeeded for member 4 (unhealthy)",
+      result.unknown, 1, true)
   end)
 
   it("may leave that to its client program", function()

@@ -9,7 +9,7 @@ describe("luaraft chaos #once", function()
     local runs = Runs.new()
     finally(function() runs:close() end)
     local code, out = runs:run(runs:scenario("behind", [[
-      return raft.scenario { defaults = "1.9", run = function(cluster)
+      return raft.scenario { run = function(cluster)
         cluster:await_moment "leader"
         local client = cluster:client { timeout = "30s" }
         client:propose { "set", "x", 0 }
@@ -37,7 +37,7 @@ describe("luaraft chaos #once", function()
     local runs = Runs.new()
     finally(function() runs:close() end)
     local code, out = runs:run(runs:scenario("late", [[
-      return raft.scenario { defaults = "1.9", members = 1,
+      return raft.scenario { members = 1,
         run = function(cluster)
           cluster:await_moment "leader"
           repeat until (cluster:status(1).commit or 0) > 1 -- that is no wait
@@ -55,7 +55,7 @@ describe("luaraft chaos #once", function()
     local runs = Runs.new()
     finally(function() runs:close() end)
     local code, out = runs:run(runs:scenario("early", [[
-      return raft.scenario { defaults = "1.9", members = 1,
+      return raft.scenario { members = 1,
         sim_options = { spares = 1 }, run = function(cluster)
           cluster:await_leader()
           cluster:await_moment("leader", "100ms")

@@ -54,12 +54,13 @@ local FAULTS = {
   { "disks are full", [[
   each(function(id) cluster:disk(id, { full = true }) end)
   await_faults(cluster)
-  local impatient, code = cluster:client { deadline = "2s" }
+  local code
   for _ = 1, 20 do
     -- A command times out if the leader accepts it before it learns that a
     -- disk is full. The outcome is unknown if the command was sent twice.
     if code == nil or code == "timeout" or code == "unknown" then
-      code = select(3, impatient:try("propose", ("x"):rep(200000)))
+      code = select(3, client:try("propose", ("x"):rep(200000),
+        { timeout = "2s" }))
     end
   end
   assert(code == "disk_full", code)]] },

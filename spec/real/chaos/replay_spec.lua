@@ -45,7 +45,7 @@ return raft.scenario { members = 1, duration = "1s", concurrency = 1,
 
   it("saves a request for which the nemesis has waited", function()
     local code, said = runs:run(runs:scenario("moved", [[
-return raft.scenario { defaults = "1.9", duration = "20s",
+return raft.scenario { duration = "20s",
   workload = raft.workload.register {},
   nemesis = { run = function(_, cluster) assert(not cluster:transfer()) end } }
 ]]))
@@ -73,6 +73,8 @@ return raft.scenario { members = 1, duration = "100ms",
     local code, said = runs:run(runs:scenario("cut", [[
 return raft.scenario { members = 1, run = function(cluster)
   cluster:cut("clients", 1)
+  await_faults(cluster)
+  cluster:client():try("query", { "get", "x" }, { timeout = "1s" })
 end }
 ]]))
     assert.equal(0, code, said)

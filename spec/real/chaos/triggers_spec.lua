@@ -13,7 +13,9 @@ function driver.start(place)
   return { "sh", "-c", place.id == require "talker" and %q or "exec sleep 999" }
 end
 local idle = { client = function() end }
-return raft.scenario { driver = driver, members = 3, %s }]]
+return raft.scenario { driver = driver, members = 3,
+  accept = { "no_check" }, -- only the time of the faults matters
+  %s }]]
 
 local CHARGES = "while :; do echo charging; sleep 0.05; done"
 

@@ -63,8 +63,9 @@ describe("the evidence for a run of another service #once", function()
       (check(3, { flaw = "errs" })))
   end)
 
-  it("need not come from members that serve no clients", function()
-    assert.matches("3: 0 %(refused %d+%)", (check(0, { flaw = "refuses" })))
+  it("need not come from members that are known to serve no clients", function()
+    assert.matches("unheard_member.*3: 0 %(refused %d+%)",
+      (check(3, { flaw = "refuses" })))
     for _, driver in ipairs { "driver.has_leader = true",
       "function driver.serves_clients(place) return place.id < 3 end",
     } do

@@ -25,11 +25,11 @@ for message in map(json.loads, sys.stdin):
                       "body": reply}), flush=True)
 ]]
 
--- The nemesis never strikes, so it excuses nothing.
+-- The nemesis never strikes on purpose: a mere nemesis must excuse nothing.
 local SCENARIO = [[
 return raft.scenario { program = { %q, "-S", "-c", %q, %q }, members = 1,
   duration = "2s", concurrency = 1, workload = raft.workload.register {},
-  nemesis = raft.nemesis.pause { every = "10min" } }
+  nemesis = raft.nemesis.pause { every = "10min" }, accept = { "idle_fault" } }
 ]]
 
 local DRIVER = [[

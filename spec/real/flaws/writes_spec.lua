@@ -97,12 +97,13 @@ describe("the writes of another service #once #slow", function()
   end)
 
   it("are not made for a workload that only reads", function()
-    check(0, { driver = "function driver.call(_, c) assert(c[1] == 'get') end",
-      workload = "raft.workload.register { mix = { read = 1 } }" })
+    assert.matches("inconclusive: nothing was written", check(3, {
+      driver = "function driver.call(_, c) assert(c[1] == 'get') end",
+      workload = "raft.workload.register { mix = { read = 1 } }" }))
   end)
 
-  it("cause a warning if those of the user's workload keep failing", function()
-    assert.matches("warning: the last 24 writes have failed", check(0, {
+  it("raise a doubt if those of the user's workload keep failing", function()
+    assert.matches("inconclusive: the last 24 writes have failed", check(3, {
       flaw = "errs", wanted = {}, workload = [[{ client = function() end,
         finish = function(_, cluster)
           local client = cluster:client()

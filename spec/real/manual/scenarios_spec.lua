@@ -98,7 +98,7 @@ describe("docs/scenarios.md #once #all", function()
   end)
 
   it("is right about the leader after a partition", function()
-    raft.scenario { defaults = "1.9", run = function(cluster)
+    raft.scenario { run = function(cluster)
       local old = cluster:await_leader()
       cluster:partition({ old }, cluster:others(old))
       assert.equal(old, cluster:await_leader())
@@ -106,7 +106,7 @@ describe("docs/scenarios.md #once #all", function()
     end }:check { seeds = "1..2", dir = folder.folder }
   end)
 
-  it("is inconclusive if a line never comes, even without defaults", function()
+  it("is inconclusive if a line never comes", function()
     folder:write("example.lua", [[
 local raft = require "raft"
 return raft.scenario { duration = "1s", workload = raft.workload.register {},
@@ -117,7 +117,7 @@ return raft.scenario { duration = "1s", workload = raft.workload.register {},
   end)
 
   it("is right about results, and about heal", function()
-    raft.scenario { defaults = "1.9", run = function(cluster)
+    raft.scenario { run = function(cluster)
       assert.is_nil(cluster:client():propose { "set", "y", 1 })
       cluster:kill(1)
       cluster:cut(2, 3)

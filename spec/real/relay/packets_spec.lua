@@ -28,7 +28,9 @@ return raft.scenario { driver = driver, settle = false, run = function(cluster)
     return numbers, youngest
   end
   local function under(faults, at_least)
-    cluster:network(faults)
+    if next(faults) then
+      cluster:network(faults)
+    end
     ask(cluster, 1, "burst", TWO, 100)
     cluster:heal_all()
     ask(cluster, 1, "stream", TWO, 1)

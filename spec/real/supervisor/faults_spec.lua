@@ -27,7 +27,10 @@ end
 function witness.connect(place)
   return require("raft.chaos.service.wire").connect(place.host, place.port)
 end
-return raft.scenario { driver = witness, members = %d, run = function(cluster)
+return raft.scenario { driver = witness, members = %d,
+-- One story crashes a killed member, and one expects a wipe to be refused.
+accept = { "idle_step", "refused_step" },
+run = function(cluster)
   local client = client_of(cluster, 1)
   local function see(expression)
     return client:query { "get", expression }
