@@ -87,7 +87,7 @@ describe("the page of luaraft play #once #all", function()
       has(seen.delayed, "is delayed by 50 ms")
       has(seen.dropped, "is dropped")
       has(seen.members, "voters%s+1 2 3%s+learners%s+4")
-      has(seen.entry, "Entry 4", "configuration")
+      has(seen.entry, "Entry 6", "configuration")
       assert.same({ "true", "2", "Keys" }, seen.modes)
     end)
 

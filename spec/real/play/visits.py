@@ -93,7 +93,7 @@ def last_moments(page):
 
 def keyboard(page):
     page.play("--members", "3")
-    leader = page.until(r"^(\d) commits")
+    leader = page.until(r"^(\d) commits entry 4")  # the last of a new cluster
     other, seen = str(leader % 3 + 1), {}
 
     def role(*keys):
