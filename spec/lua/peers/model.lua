@@ -320,7 +320,7 @@ function Search:first_world()
     world.hosts[h] = self:booted {}
     self.fixed[h] = { peers = self.peers, address = "host-" .. h, name = "raft",
       seat = self.peers[h] and h, quiet_us = 0, cluster_of = cluster_of,
-      abstains = self.case.abstains, is_permitted = h == 1 }
+      abstains = self.case.abstains, is_permitted = true }
   end
   if self.case.twin then
     world.hosts[TWIN], self.fixed[TWIN] = self:booted {},
