@@ -7,7 +7,7 @@
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
-local NEW = 32 -- a feature that this release does not have
+local NEW = 32 -- the made-up feature of the option 'older'
 local SECOND = 1000000
 local SEEDS = helper.full and 300 or 12
 
@@ -65,8 +65,7 @@ describe("sim: mixed builds", function ()
 
   it("enable features as soon as the last older build is gone",
     function ()
-      local cluster = sim.new { members = 3, seed = 7, features = NEW,
-        older = 2 ^ 2 }
+      local cluster = sim.new { members = 3, seed = 7, older = 2 ^ 2 }
       cluster:start_all()
       assert(cluster:run_for(5 * SECOND))
       assert.equal(0, agreed(cluster, 3))

@@ -96,7 +96,7 @@ local function draw_members(generator, options)
 end
 
 -- Randomly enables optional features: other kinds of reads, leases, priorities,
--- limits in bytes, members of older versions, and upgrades.
+-- limits in bytes, members that lack a feature, and upgrades.
 local function draw_uses(generator, options)
   if generator:number(2) == 1 then
     options.follower_reads = 50 * generator:number(6)
