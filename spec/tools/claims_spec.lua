@@ -13,7 +13,7 @@ end
 
 -- Writes with a client that reaches only one member, which does not lead.
 local function write_through(is_learner)
-  local result = raft.scenario { defaults = "1.8",
+  local result = raft.scenario {
     sim_options = { balancer = true },
     run = function(cluster)
       local leader = cluster:await_leader()
