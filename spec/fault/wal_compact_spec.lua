@@ -100,6 +100,30 @@ describe("wal: compact", function()
     harness.close(log, disk)
   end)
 
+  -- The reader's segment and the smaller spare must both be closed, but the log
+  -- can close only one file at a time.
+  it("removes a segment open for reading while the spare is replaced",
+    function()
+      local steps, ended = 0, false
+      while not ended do -- compacts after each disk request of the write
+        local log, disk = filled(14)
+        local oldest = segments(disk)[1]
+        read_back(log, 2, 2)
+        assert.equal("ok", log:persist { ticket = 15, term = 3, first = 15,
+          entries = { harness.entry(15, 3, 10000) } }) -- exceeds the spare
+        for _ = 1, steps do
+          ended = not disk:step()
+        end
+        log:compact(12)
+        disk:drain()
+        assert.equal(15, log:events().durable)
+        assert.not_equal(oldest, segments(disk)[1])
+        harness.close(log, disk)
+        steps = steps + 1
+      end
+      assert.is_true(steps > 5)
+    end)
+
   it("never removes the segment that is written to", function()
     local log, disk = filled(30)
     log:compact(30)

@@ -80,6 +80,25 @@ describe("wal: the Nth allocation that fails", function ()
     assert.is_true(refused > 10, "refused only " .. refused)
   end)
 
+  it("delays the next segment only until the log's deadline", function ()
+    local log, disk = harness.fresh()
+    for i = 2, 20 do -- each entry needs a segment of its own
+      assert.equal("ok", log:persist { ticket = i, term = 2, first = i,
+        entries = { harness.entry(i, 2, 2000) } })
+    end
+    -- All writes are queued, so the next allocation is the one that grows the
+    -- list of older segments. No mark is due while writes wait, which leaves
+    -- the retry as the only event that can wake the log.
+    log:fail_allocation(1)
+    disk:drain()
+    assert.is_true(log:events().durable < 20)
+    assert.is_false(log:events().full)
+    assert.equal(1000000, log:deadline())
+    log:pass(1000000)
+    assert.equal(20, log:events().durable)
+    harness.close(log, disk)
+  end)
+
   it("leaves init without a trace", function ()
     for nth = 1, 20 do
       local disk = probe.disk {}

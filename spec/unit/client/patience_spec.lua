@@ -25,6 +25,27 @@ local function attempts(runtime, ms)
   return times
 end
 
+-- Proposes a command to a silent member, while the others know no leader.
+-- Returns the time, in ms, at which the client connects to that member again.
+local function returns_to_silent(timeout_us)
+  local runtime, silent = Runtime.ready()
+  runtime.client:propose(encode "x", timeout_us)
+  runtime:did_one "send"
+  for ms = 1, timeout_us / 1000 do
+    runtime.client:advance(1000)
+    for _, row in ipairs(runtime:did()) do
+      if row[1] == "connect" and row[2] == silent then
+        return ms
+      elseif row[1] == "connect" then
+        runtime.client:connected(row[2])
+      elseif row[1] == "send" and row[2] ~= silent then
+        runtime:refuse(row[2], row[3].id, "not_leader")
+      end
+    end
+  end
+  error("the call ended before the client tried the silent member again")
+end
+
 describe("client: timeouts", function()
   it("waits for the response while keep-alives arrive", function()
     for _, seconds in ipairs { 0.5, 2, 30 } do
@@ -77,23 +98,15 @@ describe("client: timeouts", function()
   end)
 
   it("skips a silent member while the others elect a leader", function()
-    local runtime, silent = Runtime.ready()
-    runtime.client:propose(encode "x", 60e6)
-    runtime:did_one "send"
-    local again
-    for ms = 1, 2500 do
-      runtime.client:advance(1000)
-      for _, row in ipairs(runtime:did()) do
-        if row[1] == "connect" and row[2] == silent then
-          again = again or ms
-        elseif row[1] == "connect" then
-          runtime.client:connected(row[2])
-        elseif row[1] == "send" and row[2] ~= silent then
-          runtime:refuse(row[2], row[3].id, "not_leader")
-        end
-      end
-    end
-    assert.near(2050, again, 60)
+    assert.near(2050, returns_to_silent(60e6), 60)
+  end)
+
+  it("skips a silent member for at most half of the time left", function()
+    -- The client notices the silence after 400 ms, and then avoids the member
+    -- for half of the remaining time, up to 1600 ms.
+    assert.near(450 + 800, returns_to_silent(2e6), 60)
+    assert.near(450 + 1300, returns_to_silent(3e6), 60)
+    assert.near(450 + 1600, returns_to_silent(4.4e6), 60)
   end)
 
   describe("when a follower names the silent leader", function()
