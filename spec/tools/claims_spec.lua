@@ -14,6 +14,7 @@ end
 -- Writes with a client that reaches only one member, which does not lead.
 local function write_through(is_learner)
   local result = raft.scenario {
+    accept = { "idle_step" }, -- the balancer avoids the links that are cut
     sim_options = { balancer = true },
     run = function(cluster)
       local leader = cluster:await_leader()
