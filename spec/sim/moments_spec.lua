@@ -2,7 +2,6 @@
 --
 -- Waits for moments inside the protocol, and snapshots that shorten the log.
 
-local doubts = require "raft.check.doubts"
 local raft = require "raft"
 local tables = require "raft.support.tables"
 local whole_file = require "spec.support.whole_file"

@@ -27,8 +27,8 @@ return {
   end),
 
   rejoin = two_majorities(function(cluster, id)
-    assert(cluster:set_members(cluster:others(id)))
+    assert(cluster:set_members(cluster:others(id), {}, { wait = false }))
     cluster:await("sim.kill", id, "30s") -- the removal has been confirmed
-    assert(cluster:set_members(cluster:members()))
+    assert(cluster:set_members(cluster:members(), {}, { wait = false }))
   end),
 }

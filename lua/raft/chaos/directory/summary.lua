@@ -164,9 +164,7 @@ function summary.text(run, result, head)
   local function add(text)
     lines[#lines + 1] = text
   end
-  local is_inconclusive = result.tour
-    or type(result.detail) == "table" and result.detail.verdict == "unknown"
-  if is_inconclusive and result.unknown and not run.violation then
+  if result.unknown and not run.violation then
     add(("The run is inconclusive: %s."):format(result.unknown))
   elseif not run.violation then
     add("No failure was found.")

@@ -113,8 +113,7 @@ the call fails.** 'value' is the command or the query. 'verb' is "propose" or
   { heading = "Options of cluster_client:propose", class = "ProposeOptions",
     only = "", level = 3, text = [[
 It takes [the options](client.md#options-of-clientpropose) 'timeout', 'wait' and
-'key'. A key needs luaraft's own members, and
-[format 2](docs/reference/formats.md#in-the-simulator).]] },
+'key'. A key needs luaraft's own members.]] },
   { heading = "Options of cluster_client:query", class = "QueryOptions",
     only = "", level = 3, text = [[
 It takes [the options](client.md#options-of-clientquery) 'timeout', 'read',

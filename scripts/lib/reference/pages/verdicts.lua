@@ -29,7 +29,7 @@ function page.pages()
   local tables = { OF_RUN = table_of(stages.OF_RUN),
     OF_SEEDS = table_of(stages.OF_SEEDS) }
   return { ["docs/reference/verdicts.md"] =
-    (assert(input.read(TEXT)):gsub("@([%u_]+)@\n", tables)) }
+    (assert(input.read(TEXT)):gsub("@([%u_]+)@", tables)) }
 end
 
 return page
