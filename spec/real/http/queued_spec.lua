@@ -27,7 +27,7 @@ describe("Luaraft-Queued", function ()
 
   lazy_setup(function ()
     cluster = web.cluster(2, function (id, made)
-      if id == 1 then
+      if id == 2 then -- which starts first
         made.member.machine = web.write(made.dir .. "/machine.lua", MACHINE)
         made.member.sandbox = false
       end

@@ -58,8 +58,7 @@ web.write = whole_file.write
 
 --- Starts a cluster of raft.kv that keeps its leader even on a busy computer:
 -- only member 1 has a short election timeout, and a slow sync does not make it
--- transfer leadership. The members start with stored format 2, so that the
--- cluster runs the newest version of raft.kv even if a member starts late.
+-- transfer leadership.
 -- @param options_of optional function (id, cluster) that returns further
 -- raft.node options for member 'id'
 function web.cluster(count, options_of)
