@@ -59,7 +59,7 @@ describe("real: a witness #long #all", function ()
     trio:ready()
     assert.same({ 0, "3\n" }, { Trio.sh(old.command .. " query --read stale"
       .. [[ '["get","n"]' --to ]] .. trio.addresses[3]) })
-    assert.matches("follower", (select(2,
+    assert.matches("witness of term", (select(2,
       Trio.sh(old.command .. " status --long --to " .. trio.addresses[3]))))
   end)
 
