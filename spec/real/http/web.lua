@@ -94,8 +94,7 @@ function web.wait_for(cluster, url)
   end)
 end
 
---- Waits until a new cluster accepts idempotency keys, which requires its
--- members to agree on stored format 2.
+--- Waits until a new cluster has applied a command with an idempotency key.
 function web.wait_for_keys(cluster, address, curl_options)
   cluster:wait_slowly("idempotency keys", function ()
     return web.post(address .. "/propose", '["get","n"]', "-L", "-H",
