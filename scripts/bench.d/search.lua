@@ -49,7 +49,7 @@ local function is_minimal(story, known)
   return excess <= 0
 end
 
--- With those defaults, a Lua error ends the search as a broken invariant does.
+-- A Lua error ends the search as a broken invariant does.
 local function measure(source, bug, seed)
   local from, to = assert(source:find(bug[2], 1, true))
   local report, cpu = simulate(source:sub(1, from - 1) .. bug[3]
