@@ -88,6 +88,15 @@ describe("after a rescue,", function ()
       assert.is_false(has_trouble(1, "single_voter"))
     end)
 
+    it("can be backed up while it is alone #all", function ()
+      assert(site:run(1))
+      site:wait("a leader", function () return site:leader() end)
+      assert_refuses(1, "single_voter", "waits for a second voter")
+      local code, out = Cluster.sh(("%s backup --dir %s %s/again 2>&1"):format(
+        Cluster.COMMAND, site:dir_of(1), site.dir))
+      assert.equal(0, code, out)
+    end)
+
     it("serves without peers, and keeps serving with them #all", function ()
       start(1)
       assert.equal(1, get_x(1))
