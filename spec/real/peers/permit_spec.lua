@@ -104,6 +104,26 @@ describe("luaraft bootstrap", function ()
     site:await "1 2 3"
   end)
 
+  it("permits a host that was killed while it waited #all", function ()
+    local room = files.path(site:dir_of(1), "room")
+    local _, pid = Cluster.sh(("%s serve raft.kv --dir %s --peers %s --listen"
+      .. " %s > /dev/null 2>&1 & echo $!"):format(Cluster.COMMAND,
+      site:dir_of(1), table.concat(site.addresses, ",", 1, 3), site:at(1)))
+    local has_started = pcall(site.wait, site, "the host", function ()
+      return luaraft("status --dir %s", room) == 0
+    end)
+    Cluster.sh("kill -9 " .. tonumber(pid))
+    assert.is_true(has_started)
+    permit(1)
+    assert.is_true(has_permit(1))
+  end)
+
+  it("refuses a --dir that is no host's #all", function ()
+    assert_refused("check --dir", luaraft("bootstrap --dir %s", site.dir))
+    assert_refused("expected a directory that this user can read",
+      luaraft("bootstrap --dir %s/out", site.dir))
+  end)
+
   it("leaves no permit beside a log that has run #all", function ()
     permit(1)
     assert(raft.init { id = 1, dir = site:dir_of(1), name = "spec",
