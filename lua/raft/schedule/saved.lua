@@ -42,4 +42,13 @@ function saved.is_recorded(read)
     or read.seed and options.clients and options.duration_us) ~= nil
 end
 
+--- Returns whether the options of raft.drive may be those of a saved failure.
+--- Before 2.0, a file with only a seed always had the option 'settings'.
+---@param given table
+---@return boolean
+function saved.is_driven(given)
+  return (given.steps or given.seed and (given.release or given.settings))
+    ~= nil
+end
+
 return saved

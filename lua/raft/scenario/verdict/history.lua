@@ -89,8 +89,8 @@ end
 --- are user code, so they run in a scenario coroutine, which reports errors at
 --- the user's line. A replay rebuilds the history from its operations.
 ---@param run EndedRun
----@param workload table?
----@return Finding?
+---@param workload table|false|nil
+---@return StageFinding?
 function history.check(run, workload)
   local alone = processes.new(nil, { limits = run_limits.LIMITS.judge })
   local result, read, finding = run.result, run.read, nil

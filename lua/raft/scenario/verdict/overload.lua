@@ -39,7 +39,7 @@ function overload.examine(run)
   if (result.lag_us or 0) <= LAG_US or result.ok or result.not_applicable then
     return nil
   end
-  local wrong = result.violation ---@type Finding?
+  local wrong = result.violation ---@type StageFinding?
   local symptom = wrong and wrong.text or result.unknown
   if wrong and has_ended_early(result, cluster) then
     local workload = run.read.workload
