@@ -135,6 +135,8 @@ describe("a saved failure whose replay passes #once", function()
   it("says what has run beside it, once the bug is fixed", function()
     local command = open_missed()
     command:shell(FIX)
+    -- The members compare their states, so this workload needs no check.
+    command:shell [[sed -i 's/duration/accept = { "no_check" }, &/' queue.lua]]
     local text = "the replay passes, and so do 20 further seeds of queue.lua"
     expect(command, 0, text, "sim run.lua")
     expect(command, 0, text, "test run.lua")
@@ -159,6 +161,15 @@ describe("a saved failure whose replay passes #once", function()
     command:write("queue.lua", [[return require("raft").scenario {
       run = function(cluster) cluster:not_applicable "never" end }]])
     expect(command, 3, "each further seed of queue.lua is inconclusive",
+      "sim run.lua")
+  end)
+
+  it("is inconclusive if the further seeds leave a doubt", function()
+    local command = open_missed()
+    command:write("queue.lua", [[local raft = require "raft"
+      return raft.scenario { workload = raft.workload.register {},
+        duration = "1s", nemesis = raft.nemesis.crash { every = "1min" } }]])
+    expect(command, 3, "the further seeds of queue.lua are inconclusive",
       "sim run.lua")
   end)
 

@@ -7,6 +7,7 @@
 -- of a replay does not show that the bug is fixed.
 
 local core = require "raft.core"
+local doubts = require "raft.check.doubts"
 local prints = require "raft.support.user_code.prints"
 local processes = require "raft.scenario.processes"
 local shell = require "raft.support.shell"
@@ -40,23 +41,27 @@ end
 -- Runs further seeds until one fails.
 ---@return SimResult last
 ---@return integer passed how many have passed; the others are inconclusive
+---@return Doubted? doubted what those that have passed leave in doubt
 local function run_further(subject, original)
   local own = subject.scenario:resolved()
-  local first, events, passed, result = own.seed or 1, 0, 0, nil
+  local first, events, passed = own.seed or 1, 0, 0
+  local result, doubted
   prints.mute(true)
   for seed = first, first + SEEDS - 1 do
     result = original:run { seed = seed, bug = subject.bug, keeps_doubts = true,
       members = math.max(own.nodes, original:resolved().nodes),
       strict = subject.most_warnings == 0 }
     events = events + (result.cost or result.events)
-    passed = passed + (result.ok and 1 or 0)
+    if result.ok then
+      passed, doubted = passed + 1, doubts.merge(doubted, result)
+    end
     if result.violation or events >= EVENTS then
       break
     end
     processes.check_interrupt()
   end
   prints.mute(false)
-  return result, passed
+  return result, passed, doubted
 end
 
 local function examine_release(release)
@@ -88,7 +93,8 @@ function replay.examine(seeds)
       .. " processes never repeat exactly; to confirm a fix, run luaraft chaos"
       .. " %s --seeds 1..5"):format(shell.typed(name)) }
   end
-  local last, passed = run_further(seeds.subject, original)
+  local last, passed, doubted = run_further(seeds.subject, original)
+  local doubt = doubts.deciding(doubted)
   if last.violation then
     return { name = last.violation.name, text = ("the replay passes, but seed"
       .. " %.0f of %s fails: %s"):format(last.seed, name, last.violation.text) }
@@ -96,6 +102,9 @@ function replay.examine(seeds)
     return { name = "unconfirmed", text = ("the replay passes, but each further"
       .. " seed of %s is inconclusive: %s"):format(name,
       last.unknown or last.not_applicable) }
+  elseif doubt then
+    return { name = "unconfirmed", text = ("the replay passes, but the further"
+      .. " seeds of %s are inconclusive: %s"):format(name, doubts.text(doubt)) }
   end
   return { name = "passed_replay", text = ("the replay passes, and so do %d"
     .. " further seeds of %s"):format(passed, name) }
