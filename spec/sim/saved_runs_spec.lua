@@ -173,6 +173,37 @@ describe("a saved failure whose replay passes #once", function()
       "sim run.lua")
   end)
 
+  it("gives the further seeds its members, and its strictness", function()
+    local command = open_missed()
+    command:write("queue.lua", [[return require("raft").scenario {
+      run = function(cluster) assert(#cluster:members() < 5, "five") end }]])
+    command:shell "sed -i -E 's/(nodes|members) = [0-9]/members = 5/' run.lua"
+    expect(command, 1, "five", "sim run.lua")
+    command:write("tickets.lua", (command:read "tickets.lua"
+      :gsub("self.last %+ 1", "self.first + 1")))
+    command:write("queue.lua", [[return require("raft").scenario {
+      machine = "tickets.lua",
+      run = function(cluster) cluster:client():try("propose", "take") end }]])
+    expect(command, 1, "seed 1 of queue.lua fails", "sim run.lua --strict")
+  end)
+
+  it("takes the scenario of scenario:check if it names none", function()
+    local command = open("1.1.0", "shop-saved")
+    command:shell "sed -i 's/400/40000/' shop.lua"
+    local found = raft.scenario { name = "mine", run = function()
+      error "still there"
+    end }
+    assert.error_matches(function()
+      found:check { replay = command.folder .. "/run.lua" }
+    end, "of mine fails: .*still there")
+  end)
+
+  it("names its release if it has steps", function()
+    local command = open("1.1.0", "shop-1-small")
+    expect(command, 1, "shop-1-small.lua", "sim shop.lua --seed 1")
+    assert.matches(STAMP, command:read "shop-1-small.lua", 1, true)
+  end)
+
   it("runs random steps if its own steps depend on seeds", function()
     local command = open("1.1.0", "shop-1-small")
     for fields, code in pairs {
