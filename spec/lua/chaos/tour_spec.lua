@@ -85,7 +85,7 @@ end
 local function tour(only, on)
   local app = { jobs = {}, effects = {}, works_at = 0, pending = 0,
     exits_at = 0 }
-  local result, cluster = {}, nil
+  local result, cluster = { violation = on.violation }, nil
   local workload = raft.workload.exactly_once {
     call = function(_, id)
       if id == on.late_id then
@@ -166,6 +166,12 @@ describe("nemesis.tour", function()
     local _, result = tour({ KILL }, { steps = 0 })
     assert.same({ name = "untested_tour",
       text = "no fault of the tour met a job" }, result.found)
+  end)
+
+  it("leaves a failure alone, although it has tested no cell", function()
+    local _, result = tour({ KILL },
+      { steps = 0, violation = { name = "exit", text = "worker has exited" } })
+    assert.is_nil(result.found)
   end)
 
   it("counts no step between two jobs", function()

@@ -32,6 +32,13 @@ describe("a verdict", function()
     assert.is_nil(result.unknown)
   end)
 
+  it("stays a failure, whatever a later stage finds", function()
+    local result = run { log = finding "invariant",
+      service = { finding "liveness", finding("missed_fault", true) } }
+    assert.equal("invariant", result.violation.name)
+    assert.is_nil(result.unknown)
+  end)
+
   it("is otherwise the first inconclusive finding", function()
     assert.equal("about unchecked_log", run { log = finding "unchecked_log",
       service = finding("missed_fault", true) }.unknown)
