@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
 local raft = require "raft"
+local request = require "raft.admin.request"
 local web = require "spec.real.http.web"
 
 describe("after a rescue,", function ()
@@ -108,6 +109,55 @@ describe("after a rescue,", function ()
     it("serves if it is meant to be the only voter #all", function ()
       assert(site:run(1, { voters = 1 }))
       assert.equal(1, get_x(1))
+    end)
+
+    it("awaits no vote as one of three restored voters #all", function ()
+      Cluster.sh("rm -r " .. site:dir_of(1))
+      assert(raft.backup.restore { file = site.dir .. "/backup", id = 1,
+        dir = site:dir_of(1), name = "spec", members = site.addresses })
+      assert(site:run(1))
+      assert.is_nil(site:status(1).awaits_vote)
+    end)
+
+    describe("that has served alone and got a learner", function ()
+      before_each(function ()
+        start(1)
+        site:wait("a leader", function () return site:leader() end)
+        assert(raft.admin(site:dir_of(1)):set { voters = { 1 },
+          learners = { { 2, site:at(2) } } })
+      end)
+
+      local function assert_serves_after_change()
+        site:stop(1)
+        local found = assert(raft.core.directory_look { dir = site:dir_of(1) })
+        assert.equal(found.configuration_index, found.last)
+        assert(site:run(1))
+        assert.is_false(has_trouble(1, "single_voter"))
+        assert.equal(1, get_x(1))
+      end
+
+      it("serves if its log ends with that change", function ()
+        assert_serves_after_change()
+      end)
+
+      it("serves if its log ends with the learner's removal #all", function ()
+        assert(raft.admin(site:dir_of(1)):set { voters = { 1 }, learners = {} })
+        assert_serves_after_change()
+      end)
+
+      -- That entry has 'recovered' and one voter, like a restored log's last.
+      it("lets the learner serve if it starts with only entry 1 #all",
+      function ()
+        local _, first = assert(request.at(site:at(1), nil, "first_entry", {},
+          60 * 1000 * 1000))
+        assert(raft.core.node_join { dir = site:dir_of(2), id = 2,
+          first = first })
+        assert(site:run(2))
+        assert.is_false(has_trouble(2, "single_voter"))
+        assert.is_nil(site:status(2).awaits_vote)
+        assert.same({ true, 1 },
+          { client_at("60s", 2):query({ "get", "x" }, { read = "follower" }) })
+      end)
     end)
   end)
 
