@@ -202,7 +202,7 @@ static void start_member (void) {
     .members = { { 1, WIRE_VOTER, RAFT_PRIORITY_DEFAULT, "" } } };
   char path[64], host[20];
   struct real_server_options options
-    = { .dir = path, .tls = dir, .format = 2, .machine = &machine };
+    = { .dir = path, .tls = dir, .machine = &machine };
   struct raft_detail why = { "" };
   /* The pid gives each fuzzer process its own loopback address. */
   int pid = getpid ();

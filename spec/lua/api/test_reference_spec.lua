@@ -41,7 +41,7 @@ local FUNCTIONS = {
   ["raft.saved."] = { (require "raft.saved") },
   ["raft.lab."] = { (require "raft.lab") },
   ["raft.lint."] = { (require "raft.lint") },
-  ["raft.coverage."] = { require "raft.coverage", "discount lines" },
+  ["raft.coverage."] = { require "raft.coverage", "caveats discount lines" },
 }
 
 -- By heading: a function, and the name of its schema.
