@@ -72,7 +72,7 @@ describe("a plain program #once", function()
   for seconds, symptom in pairs { [1.1] = "wrong", [6] = "ended early" } do
     it(("fails only for safety after a lag of %g s"):format(seconds), function()
       local result, text = lagging(true, seconds, { is_liveness = true })
-      assert.matches("No failure was found", text)
+      assert.matches("The run is inconclusive: the host is overloaded", text)
       assert.is_nil(result.violation)
       assert.is_false(result.ok)
       assert.matches("^the host is overloaded.*" .. symptom, result.unknown)
