@@ -153,7 +153,7 @@ describe("a slice of the search #once", function ()
   it("prints a command that repeats a failed seed", function ()
     local failure = slice_of("scenarios",
       "spec/fixture/tells_seed.lua").failures[1]
-    has(failure.text, "the seed is 7")
+    has(failure.text, "the seed draws ")
     local code, text = Cluster.sh(failure.again .. " --no-shrink")
     assert.equal(1, code)
     has(text, "seed 7: " .. failure.text)

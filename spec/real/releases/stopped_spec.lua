@@ -36,14 +36,17 @@ for _, case in ipairs(CASES) do
       return list
     end
 
-    it("keeps its results and its session, and takes an upgrade", function ()
+    it("keeps its results, doubles no retry, and takes an upgrade", function ()
       -- Member 3 lags, so it gets old entries from a member of this release.
       cluster:start(1, nil, { machine = file })
       cluster:start(3, nil, { machine = file })
+      -- The stored session has long expired by the clock of the new entries.
       local _, retry = raft.core.encode { 60, known.session, 60, 60 }
-      assert.same(known.answers[60], cluster:wait("the retry", function ()
-        return raft.core.ask(cluster.addresses[1], "propose", retry, 10e6)
-      end))
+      cluster:wait("the refusal of the retry", function ()
+        local _, _, code = raft.core.ask(cluster.addresses[1], "propose", retry,
+          10e6)
+        return code == "session_expired"
+      end)
       cluster:start(2, nil, { machine = file })
       cluster:ready()
       local versions = starts()
