@@ -13,7 +13,8 @@ local holders = dofile "spec/services/holders.lua"
 local function first_failure(first, last)
   return compiled.run(function()
     for seed = first, last do
-      local result = holders:run { seed = seed, keep_traces = 0 }
+      local result = holders:run { seed = seed, keep_traces = 0,
+        keeps_doubts = true } -- a fault need not strike in every seed
       if not result.ok then
         return ("seed %d: %s"):format(seed, result.violation
           and result.violation.text or result.unknown or result.not_applicable)

@@ -231,7 +231,9 @@ describe("a failed run", function()
   end)
 
   it("shows only its end if it is long #full", function()
-    local player = open { file = file(FAILING:format "590s") }
+    -- An idle leader would send too few heartbeats to fill the film.
+    local player = open { file = file((FAILING:format "590s"
+      :gsub("run =", "sim_options = { idle_after = 0 }, %0"))) }
     assert.is_true(player.play:film().cut)
     assert.equal("up", player:member(1, 1).state)
     assert.truthy(player.frames[#player.frames].violation)

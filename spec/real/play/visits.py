@@ -167,7 +167,7 @@ def motion(page):
     page.click("[data-key=o]", "[data-story=figure_8]")
     page.keys("n", "n", "n", "n", "n", "b")
     seen["step"] = page.text(".above")
-    seen["copies"] = sorted(log[4] for log in page.logs().values() if log[4:])
+    seen["copies"] = sorted(log[6] for log in page.logs().values() if log[6:])
     seen["overflows"] = []
     for width, height in ((1280, 720), (1440, 900), (400, 800)):
         page.screen(width, height)
