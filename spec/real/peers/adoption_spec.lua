@@ -157,8 +157,11 @@ describe("members by hand and peers #full", function ()
       whole_file.write(path, program[3])
       sh("%s %s %s", client, program[1], path)
       whole_file.write(path, (program[3]:gsub("60", "2")))
-      assert.matches("run luaraft bootstrap .* luaraft restore",
-        sh("%s LUARAFT_TO=%s %s %s || :", client, waiting.at, program[1], path))
+      -- If the timeout ends a last attempt, the error only says "no answer".
+      fleet:wait("the advice in an error of " .. program[2], function ()
+        return sh("%s LUARAFT_TO=%s %s %s || :", client, waiting.at, program[1],
+          path):find "run luaraft bootstrap .* luaraft restore"
+      end)
     end
     assert.matches('"role":"waiting"', sh("%s status --json --dir %s || :",
       Cluster.COMMAND, waiting.dir))
