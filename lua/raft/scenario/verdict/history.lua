@@ -43,7 +43,7 @@ local function by_model(recorded, result)
     return { name = "linearizable",
       text = "no order of the operations explains the history" }
   elseif result.check.verdict == "unknown" then
-    return { name = "undecided",
+    return { name = "no_result",
       text = "the history could not be checked within its limits" }
   end
 end
@@ -77,7 +77,7 @@ local function by_judge(recorded, workload, result)
   result.detail = detail
   if ok == nil and type(detail) == "table" and detail.verdict == "unknown"
   then
-    return { name = "undecided", text = tostring(message) }
+    return { name = "no_result", text = tostring(message) }
   elseif not ok then
     return { name = "workload", operation = named_operation(recorded, detail),
       text = message == nil and missing_message(workload.judge, ok)

@@ -46,7 +46,7 @@ function overload.examine(run)
     cluster.recorded.is_cut_short = true
     wrong = history.check(run, traits.of(workload).judges_result and workload)
   end
-  if wrong and wrong.name ~= "undecided"
+  if wrong and wrong.name ~= "no_result"
      and not is_liveness(wrong.name, result.detail,
        cluster.recorded.is_cut_short) then
     return wrong
