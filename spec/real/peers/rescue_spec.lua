@@ -122,7 +122,7 @@ describe("after a rescue,", function ()
     describe("that has served alone and got a learner", function ()
       before_each(function ()
         start(1)
-        site:wait("a leader", function () return site:leader() end)
+        assert.equal(1, get_x(1)) -- a change needs a commit in this term
         assert(raft.admin(site:dir_of(1)):set { voters = { 1 },
           learners = { { 2, site:at(2) } } })
       end)
