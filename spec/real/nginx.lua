@@ -34,15 +34,17 @@ local function sh(format, ...)
 end
 
 --- Starts nginx with two workers. 'http' is the content of its http block.
-function Nginx.start(dir, http)
+--- 'environment' optionally has variables for it, such as "A=1 B=2".
+function Nginx.start(dir, http, environment)
   sh("mkdir %s", dir)
   workshop.write(CONFIGURATION:gsub("ROOT", ROOT) .. http .. "}\n",
     dir .. "/conf")
   local self = setmetatable({ dir = dir }, Nginx)
   sh("LD_LIBRARY_PATH=$(echo %s/usr/lib/*-linux-* %s/lib/* | tr ' ' :)"
     .. " LUA_CPATH= LUA_PATH='%s/usr/share/lua/5.1/?.lua' PATH=$PATH:/usr/sbin"
-    .. " nginx -p %s -c conf -e log < /dev/null > %s/out 2>&1"
-    .. " || { cat %s/out; false; }", ROOT, ROOT, ROOT, dir, dir, dir)
+    .. " %s nginx -p %s -c conf -e log < /dev/null > %s/out 2>&1"
+    .. " || { cat %s/out; false; }", ROOT, ROOT, ROOT, environment or "",
+    dir, dir, dir)
   self.pid = sh("for i in $(seq 6000); do [ -s %s/pid ] && break; sleep 0.01;"
     .. " done; cat %s/pid", dir, dir):match "%d+"
   return self

@@ -2,7 +2,8 @@
 //
 // batch.mjs - lets concurrent calls share requests.
 
-import { PROBE_PAUSE, RESULT_MAX, now } from "./constants.mjs";
+import { now } from "./clock.mjs";
+import { PROBE_PAUSE, RESULT_MAX } from "./constants.mjs";
 import { Stop } from "./stop.mjs";
 import { encode } from "./values.mjs";
 

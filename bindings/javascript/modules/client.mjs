@@ -5,7 +5,8 @@
 import { X509Certificate, createHash } from "node:crypto";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
-import { FAREWELL, FORGET, POLL, TIMEOUT_MAX, now } from "./constants.mjs";
+import { now } from "./clock.mjs";
+import { FAREWELL, FORGET, POLL, TIMEOUT_MAX } from "./constants.mjs";
 import { Failed, OutcomeUnknown, Refused, isPassing } from "./errors.mjs";
 import { Job, Lease, Lock } from "./holds.mjs";
 import { Members } from "./members.mjs";

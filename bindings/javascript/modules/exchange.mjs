@@ -4,8 +4,9 @@
 
 import http from "node:http";
 import { isFinal, isFromMember, toReply } from "./calls.mjs";
-import { BATCH_BYTES, BATCH_PAUSE, GRACE, LINGER, RESULT_MAX, ignore,
-  now } from "./constants.mjs";
+import { now } from "./clock.mjs";
+import { BATCH_BYTES, BATCH_PAUSE, GRACE, LINGER, RESULT_MAX,
+  ignore } from "./constants.mjs";
 import { resetOnClose } from "./pool.mjs";
 import { decode, duration } from "./values.mjs";
 

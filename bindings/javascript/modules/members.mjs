@@ -6,8 +6,9 @@ import crypto from "node:crypto";
 import { setImmediate } from "node:timers"; // a test may fake the global one
 import { Batch } from "./batch.mjs";
 import { isFromProxy, judged, throwIfCancelled } from "./calls.mjs";
+import { now } from "./clock.mjs";
 import { CALLS_MAX, FAREWELL, FORGET, PAUSE, PROBE_PAUSE, STAY, TIMEOUT_MAX,
-  ignore, now } from "./constants.mjs";
+  ignore } from "./constants.mjs";
 import { Failed } from "./errors.mjs";
 import { Exchange } from "./exchange.mjs";
 import { Pool } from "./pool.mjs";

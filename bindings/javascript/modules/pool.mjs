@@ -7,7 +7,8 @@ import http from "node:http";
 import net from "node:net";
 import { setImmediate } from "node:timers"; // a test may fake the global one
 import tls from "node:tls";
-import { BATCH_PAUSE, now } from "./constants.mjs";
+import { now } from "./clock.mjs";
+import { BATCH_PAUSE } from "./constants.mjs";
 
 /** @typedef {import("./stop.mjs").Stop} Stop */
 

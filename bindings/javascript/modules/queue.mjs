@@ -2,8 +2,9 @@
 //
 // queue.mjs - decides how many calls are in flight, and which goes next.
 
-import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, PAUSE, ignore,
-  now } from "./constants.mjs";
+import { now } from "./clock.mjs";
+import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, PAUSE,
+  ignore } from "./constants.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
 /** @typedef {import("./errors.mjs").Failed} Failed */

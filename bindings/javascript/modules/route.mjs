@@ -3,8 +3,9 @@
 // route.mjs - the retries of one call.
 
 import { isFinal, judged, throwIfCancelled, throwRefusal } from "./calls.mjs";
-import { CALLS_MAX, GRACE, LINGER, MAY_BE_APPLIED, PASSING, PAUSE, STAY, ignore,
-  now } from "./constants.mjs";
+import { now } from "./clock.mjs";
+import { CALLS_MAX, GRACE, LINGER, MAY_BE_APPLIED, PASSING, PAUSE, STAY,
+  ignore } from "./constants.mjs";
 import { Failed } from "./errors.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */

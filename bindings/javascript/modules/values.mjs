@@ -3,7 +3,7 @@
 // values.mjs - converts values to and from JSON.
 
 import { randomUUID } from "node:crypto";
-import { now } from "./constants.mjs";
+import { now } from "./clock.mjs";
 
 const NUMBERS = new Map([["nan", NaN], ["inf", Infinity], ["-inf", -Infinity]]);
 

@@ -170,6 +170,15 @@ const cases = {
     say(await ended(job));
   },
 
+  async lost_job() {
+    await client.propose(["put", "undone", "a"]);
+    await fails(client.take("undone", { ttl }, (job) => {
+      job._ends = 0; // as after an outage
+    }));
+    await client.take("undone", { ttl, wait: timeout },
+      (job) => say(job.value, job.attempt));
+  },
+
   async count() {
     const take = (more, callback) =>
       client.lock("pool", { count: 3, ttl, ...more }, callback);

@@ -169,6 +169,17 @@ def jobs():
     say(job.ended.wait())
 
 
+def lost_job():
+    def outlive():
+        with client.take("undone", ttl=3600) as job:
+            job.ended.deadline = 0  # as after an outage
+
+    client.propose(["put", "undone", "a"])
+    fails(outlive)
+    with client.take("undone", ttl=3600, wait=60) as job:
+        say(job.value, job.attempt)
+
+
 def count():
     ann, bob, cy = (client.lock("pool", count=3, ttl=3600) for _ in range(3))
     fails(client.lock, "pool", count=3, wait=0)

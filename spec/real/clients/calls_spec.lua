@@ -37,6 +37,7 @@ local CASES = {
     "Refused lease_ended" },
   { "jobs", "gives a job back after an error, finishes it, or loses it",
     "a 2", "false", "true" },
+  { "lost_job", "does not finish a job that was lost", "Lost lost", "a 2" },
   { "count", "holds each place of a semaphore by itself",
     "Refused not_ready", "true false true", "true 1" },
 }

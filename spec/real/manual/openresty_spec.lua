@@ -37,7 +37,7 @@ describe("raft.plain in nginx #once #all", function()
     assert.equal(0, (Cluster.sh("CLONE=.; " .. block "sh" .. "chmod a+rx "
       .. cluster.dir)))
     servers[#servers + 1] = Nginx.start(cluster.dir .. "/nginx" .. #servers,
-      http)
+      http, cluster.environment)
     return servers[#servers]
   end
 
@@ -109,6 +109,26 @@ describe("raft.plain in nginx #once #all", function()
     cluster:wait("a worker without routes", function()
       return select(2, get(8081, "/")) == 503
     end)
+  end)
+
+  it("has a clock that counts a suspend of the host", function()
+    cluster, servers = Cluster.new { count = 1 }, {}
+    local mark = cluster.dir .. "/suspended"
+    cluster:preload("host_suspend", "SPEC_SUSPENDED=" .. mark)
+    serve(([[
+      lua_package_path "%s/lua/?.lua;;";
+      init_by_lua_block {
+        local now = require "raft.plain" { "%s" }.sockets.now
+        local before = now()
+        io.open("%s", "w"):close()
+        package.loaded.passed = now() - before
+      }
+      server {
+        listen %s:8081;
+        location / { content_by_lua_block { ngx.print(require "passed") } }
+      }
+    ]]):format(cluster.dir, cluster.addresses[1], mark, cluster.host))
+    assert.is_true(tonumber((get(8081, "/"))) > 59e6)
   end)
 
   local WORKER = [[
