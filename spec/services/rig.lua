@@ -3,8 +3,8 @@
 -- rig.lua - one instance of a service, with a log and a clock of its own.
 
 local core = require "raft.core"
+local old_version = require "spec.support.old_version"
 local refusal = require "raft.support.refusal"
-local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local Rig = {}
@@ -92,8 +92,8 @@ end
 --- Upgrades to a service S whose handlers are in 'source'. Returns its code.
 function Rig:upgrade(source, options, semantics)
   local path = workshop.write(Rig.file_of(source))
-  local code = assert(version.collect({ machine = path,
-    machine_options = options }, { semantics = semantics }))
+  local code = old_version({ machine = path, machine_options = options },
+    semantics)
   os.remove(path)
   self.index, self.number = self.index + 1, (self.number or 1) + 1
   assert(self.machine:prepare { code = code, number = self.number,

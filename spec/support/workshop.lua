@@ -11,6 +11,9 @@ local whole_file = require("spec.support.whole_file")
 
 local workshop = {}
 
+--- Begins a machine without rollback and step limit, and adds no line.
+workshop.NO_ROLLBACK = 'require "raft.no_rollback" '
+
 --- Writes a file, which the caller must remove. The returned path contains a
 -- "/".
 function workshop.write(source, path)

@@ -34,6 +34,7 @@ struct machine_versions {
 struct machine_offer {
   struct wire_view code;
   uint64_t semantics;
+  struct wire_view error; /* if not empty: why the file has no such version */
 };
 
 /* code.c: the code that the machine runs. */

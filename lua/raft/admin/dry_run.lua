@@ -34,7 +34,6 @@ function dry_run.run(member, given)
     return nil, refusal, refusal_code
   end
   given.may_leave_sandbox = version.decode(now.code).sandbox == false
-  given.semantics = now.semantics
   if now.number == 0 then
     given.first = { number = 1, index = 0, code = now.code,
       limits = now.limits }

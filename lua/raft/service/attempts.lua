@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- attempts.lua - under raft.atomic, makes a unit of each call of a handler: it
+-- attempts.lua - with rollback, makes a unit of each call of a handler: it
 -- gets its own steps, and a failure undoes it. What the library does around a
 -- handler stays, such as taking a timer or leaving a line.
 
-local atomic = require("raft").atomic -- nil unless the machine is atomic
+local atomic = require("raft").atomic -- nil without rollback
 local running = require "raft.service.running"
 
 local attempts = {
+  can_undo = atomic ~= nil,
   --- The handlers of the library. They are no units, but may run several.
   own = {}, ---@type table<function, true>
 }

@@ -20,15 +20,21 @@ local READ_MAX = 32 -- versions from the log, since clients wait meanwhile
 
 --- Returns the set of hashes that this code has under each revision of the
 --- sandbox rules (machine/semantics.lua). The revision is part of the hash, but
---- a different revision alone must not count as a changed file.
+--- a different revision alone must not count as a changed file. Nor must the
+--- rollback that it brings.
 ---@param decoded raft.machine.Code
 ---@param hashes table<string, boolean> is added to
 ---@return table<string, boolean>
 function earlier.hashes_of(decoded, hashes)
-  local has_signals = semantics.has_signals(decoded)
+  local has_signals, steps = semantics.has_signals(decoded), decoded.atomic
   for number = 1, semantics.NEWEST do
     semantics.set(decoded, number, has_signals)
     hashes[core.machine_hash(version.encode(decoded))] = true
+    if steps and number < semantics.SINCE.rollback then
+      decoded.atomic = nil
+      hashes[core.machine_hash(version.encode(decoded))] = true
+      decoded.atomic = steps
+    end
   end
   return hashes
 end
@@ -120,8 +126,7 @@ function earlier.find(given, code, now, ask)
   end
   local hashes, with_stored, active = {}, {}, version.decode(now.code)
   active.sources = nil -- or the file would keep their rule
-  for _, in_force in ipairs { {},
-    { code = version.encode(active), semantics = now.semantics } } do
+  for _, in_force in ipairs { {}, { code = version.encode(active) } } do
     local collected = version.collect(given, in_force) or code
     local decoded = version.decode(collected)
     earlier.hashes_of(decoded, hashes)

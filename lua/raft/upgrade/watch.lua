@@ -90,6 +90,10 @@ local function compare(self, ask, now)
   if was and not (given.upgrade and served.has_held(given, now)) then
     text = ("%s; it was version %.0f, to go back"):format(text, was)
   elseif given.upgrade then
+    local obstacle = version.obstacle(code, given, now)
+    if obstacle then
+      return ("%s; this member cannot propose it: %s"):format(text, obstacle)
+    end
     self.code, self.replaces = code, now
     text = text .. ": this member proposes it"
     if doubtful and not served.has_held(given, now) then

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- changes.lua - warns of a command that changes the state and then fails, and
--- of a question that changes the state. Without raft.atomic the change stays,
+-- of a question that changes the state. Without rollback the change stays,
 -- although the client of such a command believes that nothing has happened.
 
 local Survey = require "raft.watcher.checks.survey"
@@ -27,14 +27,12 @@ end
 
 local function warn_of_command(watcher, call, names)
   local origin = watcher.host.origin(call.raised)
-  local advice = watcher.class and ' without service.new { defaults = "1.9" }'
-    or ' without require "raft.defaults_1_9"'
   watcher:warn { kind = "changed", file = origin.file, line = origin.line,
     traceback = origin.traceback, subject = call.name,
     text = format("%s changed %s and then %s; the change stays%s",
       call.name and "the command " .. call.name or "a command", names,
       call.is_refused and "refused" or "raised an error",
-      watcher.host.is_sandboxed and advice or "") }
+      watcher.host.is_sandboxed and " without rollback" or "") }
 end
 
 local function warn_of_question(watcher, call, names)
@@ -59,7 +57,8 @@ function changes.new(watcher)
     end
   end
   function check.after(instance, call)
-    if before and (call.kind == "question" or not call.ok) then
+    local is_meant = watcher.library and watcher.library.running.has_kept
+    if before and (call.kind == "question" or not (call.ok or is_meant)) then
       local names = survey:changed(before, instance)
       if names and call.kind == "question" then
         warn_of_question(watcher, call, names)

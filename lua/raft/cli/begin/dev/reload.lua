@@ -59,6 +59,21 @@ local function upgrade(session, code)
   if not leader then
     return "the cluster has no leader"
   end
+  local function ask(...)
+    return request.at(leader.dir, nil, ...)
+  end
+  local has_answer, now = ask("version", {}, TIMEOUT_US)
+  if not has_answer then
+    return now, true
+  elseif not now.code then
+    return "the leader is catching up", true
+  end
+  local obstacle, obstacle_code = version.obstacle(code,
+    { machine = session.source.machine, add_rollback = session.add_rollback },
+    now)
+  if obstacle then
+    return obstacle, obstacle_code == "machine" -- a member may be starting
+  end
   -- If the dry run fails, the upgrade says why.
   local has_run, report = rehearsal.run(leader.dir, { commands = COMMANDS,
     machine = session.source.machine, machine_options = session.source.options,
@@ -69,9 +84,8 @@ local function upgrade(session, code)
   elseif has_run and report.migrate_repeats then
     return REPEATS
   end
-  local ok, result, why = version.propose(function(...)
-    return request.at(leader.dir, nil, ...)
-  end, code, nil, { timeout = TIMEOUT_US })
+  local ok, result, why = version.propose(ask, code, now.number,
+    { timeout = TIMEOUT_US })
   if not ok then
     return result, why ~= "machine" and why ~= "too_large" and why ~= "timeout"
   end

@@ -14,6 +14,7 @@ local version = require "raft.upgrade.version"
 ---@class raft.dev.Session
 ---@field terminal raft.dev.Terminal
 ---@field source raft.dev.Source
+---@field add_rollback boolean? as for admin:upgrade
 ---@field messages raft.dev.Messages
 ---@field members raft.dev.Members
 ---@field caller string the name under which lines are sent, or ""
@@ -52,11 +53,12 @@ for noun, calls in pairs {
 end
 
 ---@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,
---- source: raft.dev.Source }
+--- source: raft.dev.Source, add_rollback: boolean? }
 ---@return raft.dev.Session
 function Session.new(given)
   local messages = Messages.new(given.terminal)
   return setmetatable({ terminal = given.terminal, source = given.source,
+    add_rollback = given.add_rollback,
     messages = messages, waiting = 0, caller = "", clients = {},
     members = Members.new { scratch = given.scratch, dir = given.dir,
       terminal = given.terminal, messages = messages } }, Session)

@@ -155,7 +155,7 @@ function Source:settle()
 end
 
 --- Loads the files.
----@param in_force { code: string?, semantics: integer? }
+---@param in_force { code: string? }
 ---@return string? code an encoded raft.machine.Code
 ---@return string? message
 function Source:load(in_force)
