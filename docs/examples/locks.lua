@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 -- A lock with expiry, fencing tokens, and waiters in order of arrival.
-local Locks = require("raft.service").new { defaults = "1.9" }
+local Locks = require("raft.service").new()
 function Locks:init() self.held = {} end
 function Locks.ready:acquire(name) return not self.held[name], name end
 function Locks.command:acquire(name, owner, ttl)

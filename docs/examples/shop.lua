@@ -2,7 +2,7 @@
 -- A box office: a seat is held for 15 minutes, and sold if it is paid by then.
 
 local service = require "raft.service"
-local Shop = service.new { defaults = "1.9" }
+local Shop = service.new()
 function Shop:init() self.taken, self.orders = {}, {} end
 
 function Shop.command:hold(seat)

@@ -2,7 +2,7 @@
 --
 -- rollback.lua [ROUNDS] - CPU time of handlers with and without rollback.
 --
--- One service is opened in this process with and without its 'defaults', so the
+-- One service is opened in this process with and without rollback, so the
 -- figures leave out the network and the disk. The two take turns in each round.
 
 local arguments = require("lib.arguments")
@@ -10,7 +10,8 @@ local core = require("raft.core")
 local load = require("lib.load")
 
 local SOURCE = [[
-local S = require("raft.service").new(%s)
+local S = require("raft.service").new()
+%s
 function S:init()
   self.balances, self.orders = {}, {}
   for n = 1, 1000 do self.balances[n] = 1000 end
@@ -67,7 +68,8 @@ local function open(name, options)
 end
 
 local round_count = arguments.count(arg[2] or 5, "rounds")
-local bare, atomic = open("bare", ""), open("atomic", '{ defaults = "1.9" }')
+local bare = open("bare", 'require "raft.no_rollback"')
+local atomic = open("atomic", "")
 print(("%-36s %10s %10s  ratio"):format("microseconds for a command that",
   "without", "with"))
 for _, case in ipairs(CASES) do

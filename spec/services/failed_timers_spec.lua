@@ -9,7 +9,8 @@ local reruns = require "raft.upgrade.reruns"
 local workshop = require "spec.support.workshop"
 
 local S = 1000 * 1000
-local SOURCE = [[
+-- A failed run leaves its trace in self.runs only without rollback.
+local SOURCE = workshop.NO_ROLLBACK .. [[
   function S:init() self.runs, self.broken = {}, true end
   function S.command:set(key, kind) self:after("1s", kind or "ring", key) end
   function S.command:set_many(count)
@@ -100,7 +101,7 @@ describe("a timer that fails", function()
 
   it("rests after an upgrade that older builds apply too", function()
     fail(rig, "a")
-    rig:upgrade(SOURCE, nil, 3)
+    rig:upgrade(SOURCE:sub(#workshop.NO_ROLLBACK), nil, 3)
     rig:pass(S)
     assert.same({ "a" }, rig:ask "runs")
   end)
@@ -201,7 +202,8 @@ describe("a timer that fails", function()
   end)
 
   it("cannot fill the memory by setting others before it fails", function()
-    rig = Rig.new([[function S.command:set() self:after(0, "ring", 1) end
+    rig = Rig.new(workshop.NO_ROLLBACK .. [[
+      function S.command:set() self:after(0, "ring", 1) end
       function S.timer:ring(key)
         self:at(0, "ring", key + 1)
         error(("x"):rep(100), 0)

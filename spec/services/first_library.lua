@@ -29,14 +29,15 @@ function first_library.read_code(commit, name)
   return version.decode(bytes)
 end
 
---- As Rig.new, for a service S whose handlers are in 'source'.
+--- As Rig.new, for a service S whose handlers are in 'source'. These
+--- libraries have no rollback, and do not know the line that opts out.
 function first_library.rig(source, options, commit)
   commit = commit or "c24d013f"
   codes[commit] = codes[commit] or first_library.read_code(commit, "services")
   local code = codes[commit]
   code.sources["raft.services"] = code.sources["raft.services"]
     or code.sources[""]
-  code.sources[""] = Rig.file_of(source)
+  code.sources[""] = Rig.file_of((source:gsub('require "raft.no_rollback"', "")))
   code.module, code.options = nil, options
   return Rig.of(assert(core.machine_open({ machine = "raft.services" },
     version.encode(code), 1)))

@@ -5,14 +5,15 @@
 local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
 
-local CHAT = [[
+local HANDLERS = [[
   function S.command:say(topic)
     self:publish(topic, 1)
     return self:position(topic)
   end
   function S.question:kind() return type(self._service.topics.counters) end
 ]]
-local ATOMIC = 'require "raft.atomic"\n' .. CHAT
+local CHAT = 'require "raft.no_rollback"\n' .. HANDLERS
+local ATOMIC = 'require "raft.atomic"\n' .. HANDLERS
 local OWN_RESTORE = [[
   function S:restore(image)
     for name, value in pairs(image) do self[name] = value end
@@ -73,10 +74,10 @@ describe("the counters of topics", function()
     it("come from " .. commit .. " and go back #slow", function()
       for _, count in ipairs { 16, 17 } do
         local rig = fill(first_library.rig(CHAT, nil, commit), count)
-        rig:upgrade(CHAT, nil, semantics)
+        rig:upgrade(HANDLERS, nil, semantics)
         assert.matches("^2%-", rig:run("say", "t16"))
         assert.equal("userdata", rig:ask "kind") -- as those builds expect
-        rig:upgrade(CHAT, nil, 5)
+        rig:upgrade(HANDLERS, nil, 5)
         fill(rig, 1)
         local back = first_library.rig(CHAT, nil, commit)
         assert(back:restore(rig))
@@ -125,7 +126,7 @@ end)
 
 describe("the last timer of its kind", function()
   it("can cancel itself before it fails", function()
-    local rig = Rig.new [[
+    local rig = Rig.new [[require "raft.no_rollback"
       function S.command:start() self:after(0, "ring") end
       function S.timer:ring() self:cancel "ring" error "broken" end
       function S.question:count() return self._service.timers.count end]]

@@ -45,7 +45,7 @@ describe("raft.service", function()
       { rig:run("cancel", "gone"), (rig:run("cancel", "gone")) })
     assert.matches("assertion failed", (select(2, rig:pass(9 * S))))
     rig:pass(0)
-    assert.same({ "bad", 1, "1", "a", "wall" }, rig:ask "fired")
+    assert.same({ 1, "1", "a", "wall" }, rig:ask "fired")
   end)
 
   it("fires 1,000 timers per tick, and refuses past its limit", function()

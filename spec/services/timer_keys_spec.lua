@@ -58,6 +58,7 @@ describe("timers with close numbers as keys", function()
 
   it("stay failed if the handler has set the other one", function()
     local rig = Rig.new(SOURCE .. ([[
+      require "raft.no_rollback"
       function S.timer:ring() self:after("1h", "ring", %.17g) error "bug" end
       function S.question:count() return self._service.timers.count end
     ]]):format(B))

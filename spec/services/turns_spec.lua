@@ -88,6 +88,7 @@ describe("a line", function()
 
   it("is looked at once, however often an entry wakes its topic", function()
     local crowd = Crowd.new [[
+      require "raft.no_rollback" -- which lets a guard count its calls
       local guards = 0
       function S.ready:enter() guards = guards + 1 return false, "a" end
       function S.command:enter() end

@@ -187,7 +187,7 @@ function S:init() self.values = {} end
 function S.command:set(key, value)
   if value % 2 == 0 then
     if BUG == "keeps" then self.refused = value end
-    self:refuse("even")
+    return require("raft.service").refusal("even")
   end
   if BUG ~= "loses" then self.values[key] = value end
 end

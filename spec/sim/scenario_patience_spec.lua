@@ -19,7 +19,8 @@ describe("luaraft, when a call hangs #once", function()
       .. " function(cluster)\ncluster:await_leader()\nif cluster:random(9) > 4"
       .. " then\n" .. ENDLESS .. "\nend end }")
     command:write("load.lua", "\n" .. ENDLESS)
-    command:write("machine.lua", "return { new = function() return { apply ="
+    command:write("machine.lua", 'require "raft.no_rollback" '
+      .. "return { new = function() return { apply ="
       .. " function()\nlocal at = " .. ENDLESS .. "\nreturn at end } end }")
     command:write("uses.lua", 'return require "raft".scenario { machine ='
       .. ' "machine.lua", run = function(cluster)\n'

@@ -8,7 +8,7 @@
 --   fok   fill or kill: is refused unless all of it trades at once
 --   post  is refused if it would trade at once
 local records = require "raft.records"
-local Book = require("raft.service").new({ defaults = "1.9" }, require "ledger")
+local Book = require("raft.service").new(require "ledger")
 
 local OTHER = { buy = "sell", sell = "buy" }
 local MAX_FILLS = 50 -- bounds the work of one command

@@ -2,7 +2,7 @@
 -- What must always hold, and the calls that random arguments rarely produce.
 local callers = require "raft.callers"
 local service = require "raft.service"
-local Checks = service.new { defaults = "1.9" }
+local Checks = service.new()
 
 service.invariant(Checks, "balances match legs and open orders", function(self)
   local sums = {}

@@ -24,7 +24,7 @@ local args = require "raft.arguments"
 local callers = require "raft.callers"
 local service = require "raft.service"
 local Book, Checks = require "book", require "checks"
-local Exchange = service.new({ defaults = "1.9" }, Book, Checks)
+local Exchange = service.new(Book, Checks)
 Exchange.commands = Checks.commands -- a part's generator is not inherited
 
 local NAME = args.string { max = 32, pattern = "[%w_@-]+", from = "open",

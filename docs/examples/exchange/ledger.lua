@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 -- Accounts and their money. The legs of a posting sum to zero for each asset.
 local records = require "raft.records"
-local Ledger = require("raft.service").new { defaults = "1.9" }
+local Ledger = require("raft.service").new()
 
 records.define(Ledger, "accounts", { key = { "name" } })
 records.define(Ledger, "balances", { key = { "account", "asset" } })

@@ -4,7 +4,7 @@
 
 local service = require "raft.service"
 
-local Shop = service.new({ defaults = "1.9" }, require "raft.services.queue",
+local Shop = service.new(require "raft.services.queue",
   (require "raft.services.lock"))
 
 function Shop:init()

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 -- registry.lua - the replicated state: a record for each instance of a service.
 local args, records = require "raft.arguments", require "raft.records"
-local Registry = require("raft.service").new { defaults = "1.9" }
+local Registry = require("raft.service").new()
 
 local NAME = args.string { min = 1, max = 63, examples = { "web", "db" } }
 local ADDR = args.string { min = 1, max = 63, examples = { "a:80", "b:80" } }

@@ -3,6 +3,8 @@
 -- accounts.lua - the machine of scripts/bench peers: transfers between
 -- accounts, in plain Lua. Each account begins with a balance of 1,000.
 
+require "raft.no_rollback"
+
 local Accounts = {}
 Accounts.__index = Accounts
 

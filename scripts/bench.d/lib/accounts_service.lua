@@ -3,7 +3,7 @@
 -- accounts_service.lua - accounts.lua as the guides would write it: a service
 -- whose commands are rolled back if they fail.
 
-local Accounts = require("raft.service").new { defaults = "1.9" }
+local Accounts = require("raft.service").new()
 
 function Accounts:init()
   self.balances = {}

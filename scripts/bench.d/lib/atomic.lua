@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- atomic.lua - what raft.atomic costs: for a command that succeeds, for one
+-- atomic.lua - what rollback costs: for a command that succeeds, for one
 -- that is undone, and for one without an end.
 
 local core = require("raft.core")
@@ -8,7 +8,7 @@ local load = require("lib.load")
 
 local atomic = {}
 
-local LINE = 'require "raft.atomic" '
+local OPT_OUT = 'require "raft.no_rollback" '
 local ROUNDS, UNDONE = 7, 1000
 
 local SMALL = [[
@@ -21,7 +21,7 @@ end
 return S]]
 local STORE = 'return require "raft.services.store"'
 
-local RECORDS = LINE .. [[
+local RECORDS = [[
 local service = require "raft.service"
 local S = service.new()
 function S:init(count)
@@ -52,7 +52,7 @@ local function succeeding(dir, puts)
     "atomic", "ratio"))
   for _, row in ipairs { { "small", SMALL }, { "store", STORE } } do
     local clusters = {}
-    for i, source in ipairs { row[2], LINE .. row[2] } do
+    for i, source in ipairs { OPT_OUT .. row[2], row[2] } do
       local stem = dir .. "/" .. row[1] .. i
       clusters[i] = load.cluster { dir = stem,
         machine = write(stem .. ".lua", source) }

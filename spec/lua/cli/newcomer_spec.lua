@@ -49,16 +49,6 @@ describe("a first service", function()
     end
   end)
 
-  it("gets a hint if it defines a query in S.query", function()
-    assert.matches("s.lua:4: .*; S.query:NAME needs service.new { defaults",
-      load_error(write "function S.query:owner() end"))
-    assert.not_matches("question", load_error(write "S.timer.query.x = 1"))
-    local plain = load_error(dir:write("plain.lua",
-      "local M = {} function M:query() end function M.query:owner() end"))
-    assert.matches("field 'query'", plain)
-    assert.not_matches("question", plain)
-  end)
-
   it("gets no remark for having no queries", function()
     local report = assert(lint.run { machine = write "", commands = 60 })
     assert.is_true(report.ok)

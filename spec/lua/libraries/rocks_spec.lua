@@ -3,6 +3,7 @@
 -- Modules from a project's lua_modules.
 
 local Project = require "spec.lua.libraries.project"
+local old_version = require "spec.support.old_version"
 local probe = require "raft.probe"
 local rocks = require "raft.machine.rocks"
 local settings = require "raft.upgrade.settings"
@@ -149,7 +150,7 @@ describe("lua_modules", function()
   end)
 
   it("is stored in the version, also under semantics 5", function()
-    local code = version.collect({ machine = main() }, { semantics = 5 })
+    local code = old_version({ machine = main() }, 5)
     local stored = version.decode(code)
     assert.same({ 5, "return 'installed'", { lib = true } },
       { stored.semantics, stored.sources.lib, stored.installed })
@@ -158,8 +159,7 @@ describe("lua_modules", function()
   it("is searched by a repair, unless 1.1.0 may have made the version",
   function()
     local function finds(top, semantics)
-      local code = version.collect({ machine = main(top) },
-        { semantics = semantics })
+      local code = old_version({ machine = main(top) }, semantics)
       return answer({ machine = main(OPTIONAL), repairs = 1 }, code, 1)
     end
     assert.same({ true, true, false },

@@ -2,6 +2,8 @@
 --
 -- asked.lua - changes its state in queries, by counting them.
 
+require "raft.no_rollback"
+
 local Machine = {}
 Machine.__index = Machine
 

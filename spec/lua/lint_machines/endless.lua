@@ -2,6 +2,8 @@
 --
 -- endless.lua - loops forever on the command "key 3".
 
+require "raft.no_rollback"
+
 local Machine = {}
 Machine.__index = Machine
 

@@ -2,6 +2,8 @@
 --
 -- fractions.lua - uses fractions as table keys, which cannot be encoded.
 
+require "raft.no_rollback"
+
 local Machine = {}
 Machine.__index = Machine
 

@@ -44,7 +44,8 @@ describe("a request with several commands", function()
   end
 
   it("counts the instructions of each command alone", function()
-    local source = workshop.around "for _ = 1, command do end return 1"
+    local source = workshop.around("for _ = 1, command do end return 1",
+      workshop.NO_ROLLBACK)
     local limit = { instructions = 20000 }
     assert.same({ 1, 1, 1, 1 },
       (apply(source, { 9000, 9000, 9000, 9000 }, limit)))

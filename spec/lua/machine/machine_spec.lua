@@ -187,7 +187,7 @@ describe("machine: requests", function()
   end)
 
   it("opens again after it has halted", function()
-    local path = workshop.write(workshop.around [[
+    local path = workshop.write(workshop.NO_ROLLBACK .. workshop.around [[
       if command == "loop" then while true do end end
       return "fine"]])
     local machine = assert(probe.machine_open {

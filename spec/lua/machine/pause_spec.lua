@@ -98,8 +98,8 @@ end
 describe("the garbage collector of a forked machine", function()
   -- Returns a machine that has just completed a garbage collection cycle, and
   -- its highest memory use during that cycle.
-  local function settled(options)
-    local machine = open(options)
+  local function settled(options, more)
+    local machine = open(options, more)
     apply(machine, "fill", 300, 4000, "a")
     cycle(machine)
     return machine, cycle(machine)
@@ -164,7 +164,8 @@ describe("the garbage collector of a forked machine", function()
   end)
 
   it("starts again in the middle of a command", function()
-    local machine, usual = settled()
+    -- An undo log would keep the command's litter alive.
+    local machine, usual = settled(nil, workshop.NO_ROLLBACK)
     fork(machine)
     apply(machine, "litter", 12 * 1024)
     assert.is_true(machine:status().peak < 2 * usual)
@@ -203,7 +204,8 @@ end)
 
 describe("the garbage collector of a machine with many small tables", function()
   local function with_tables()
-    local machine = open(nil, [[
+    -- The undo log of one large command would be most of the garbage.
+    local machine = open(nil, workshop.NO_ROLLBACK .. [[
       function M:tables(count)
         for n = 1, count do self.map[n] = { n } end
       end
@@ -271,7 +273,7 @@ describe("the pages that a child has shared #once", function()
 
   for _, size in ipairs { 20, 200 } do
     it("cause no faults later, with tables of " .. size .. " items", function()
-      local machine = open(nil, [[
+      local machine = open(nil, workshop.NO_ROLLBACK .. [[
         function M:tables(size)
           local zeros = ("0"):rep(size)
           for n = 1, 400000 / size do self[n] = { zeros:byte(1, -1) } end

@@ -72,29 +72,13 @@ describe("semantics 3", function()
     assert.same({ "ok", "function" }, { machine:query(1) })
   end)
 
-  it("is refused by an upgrade while a member lacks it", function()
-    local given = { machine = "raft.services" }
-    assert.matches("needs semantics 3, .* have 2",
-      (select(2, version.collect(given, { semantics = 2 }))))
-    assert.equal(3,
-      version.decode(version.collect(given, { semantics = 3 })).semantics)
-    assert.equal(2, version.decode(version.collect({ machine = "raft.kv" },
-      { semantics = 3 })).semantics)
-    assert.matches("needs semantics 4, .* have 3", (select(2, version.collect(
-      { machine = "docs/examples/lease.lua" }, { semantics = 3 }))))
-  end)
-
-  it("gives way to the newest semantics that all members have", function()
-    local function collected(given, common)
-      return version.decode(version.collect(given, { semantics = common }))
-        .semantics
+  it("gives way to the newest semantics in an upgrade", function()
+    local function collected(given)
+      return version.decode(version.collect(given, {})).semantics
     end
-    for common = 4, NEWEST do
-      assert.equal(common, collected({ machine = "raft.services" }, common))
-      assert.equal(common, collected({ machine = "raft.kv" }, common))
-      assert.equal(2,
-        collected({ machine = "raft.kv", sandbox = false }, common))
-    end
+    assert.equal(NEWEST, collected { machine = "raft.services" })
+    assert.equal(NEWEST, collected { machine = "raft.kv" })
+    assert.equal(2, collected { machine = "raft.kv", sandbox = false })
   end)
 
   it("is a flag of a version with later semantics", function()
@@ -138,7 +122,7 @@ describe("semantics 3", function()
   describe("topics", function()
     local machine
     before_each(function()
-      machine = assert(open [[
+      machine = assert(open [[require "raft.no_rollback"
         function M:apply(topics, entry)
           self.wake = entry.wake
           if topics == "wait" then self.wait "a" end

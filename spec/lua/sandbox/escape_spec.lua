@@ -187,13 +187,13 @@ describe("sandbox: no way out", function()
   end)
 
   it("removes a __mode that is added later, and reports it once", function()
-    local machine = assert(workshop.open(workshop.around [[
+    local machine = assert(workshop.open(workshop.around([[
       if command == 1 then
         self.meta = {}
         self.t = setmetatable({}, self.meta)
         self.meta.__mode = "k"
       end
-      return self.meta.__mode]]))
+      return self.meta.__mode]], workshop.NO_ROLLBACK)))
     local results = assert(machine:apply {
       { index = 1, command = 1 }, { index = 2, command = 2 },
     })

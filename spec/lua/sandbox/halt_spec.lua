@@ -2,7 +2,8 @@
 --
 -- A machine must not be able to catch the error of running out of memory, stack
 -- or instructions. Such an error may occur on some members only, so a member
--- that gets it halts.
+-- that gets it halts. With rollback, the limits on steps and depth come first,
+-- so some specs use semantics 8, which lacks it.
 
 local probe = require("raft.probe")
 local workshop = require("spec.support.workshop")
@@ -51,12 +52,14 @@ describe("sandbox: a machine that is out of #slow", function()
       .. " .. s end" }, { memory = MEMORY }, "no_memory", "limit of 25165824")
   -- Large frames fill the stack in fewer calls.
   halts({ "stack", "local function g() local _" .. (", _"):rep(20)
-      .. " return 1 + g() end return g()" }, nil,
+      .. " return 1 + g() end return g()" }, { semantics = 8 },
     "machine", "the machine's stack is full: a recursion without end?")
   halts({ "stack of C (gsub)",
-      "local function g() return (('a'):gsub('a', g)) end return g()" }, nil,
+      "local function g() return (('a'):gsub('a', g)) end return g()" },
+    { semantics = 8 },
     "machine", "the machine's stack is full: a recursion without end?")
-  halts({ "instructions", "while true do end" }, { instructions = 200000 },
+  halts({ "instructions", "while true do end" },
+    { instructions = 200000, semantics = 8 },
     "machine", "more than 200000 instructions: a loop without end?")
 
   it("memory in the string library halts", function()
@@ -68,7 +71,8 @@ describe("sandbox: a machine that is out of #slow", function()
       "local s = ('x'):rep(4e6) pcall(table.concat, { s, s, s, s, s, s, s })",
       "pcall(string.gsub, ('x'):rep(1e6), 'x', ('y'):rep(100))",
     } do
-      local status, message, code = try(body, { memory = MEMORY })
+      local status, message, code = try(body,
+        { memory = MEMORY, semantics = 8 })
       assert.same({ "halted", "no_memory" }, { status, code },
         body .. ": " .. tostring(message))
     end
@@ -97,7 +101,7 @@ describe("sandbox: a machine that is out of #slow", function()
 
   it("memory in load halts", function()
     local status, _, code = try("local s = 'return { ' .. ('{},'):rep(2e6) .."
-      .. " '}' return pcall(load, s)", { memory = 12 * 2 ^ 20 })
+      .. " '}' return pcall(load, s)", { memory = 12 * 2 ^ 20, semantics = 8 })
     assert.same({ "halted", "no_memory" }, { status, code })
   end)
 
@@ -113,7 +117,7 @@ describe("sandbox: a machine that is out of #slow", function()
       "local m = {} m.__tostring = function(s) return tostring(s) .. '' end "
         .. "return pcall(tostring, setmetatable({}, m))",
     } do
-      local status, message, code = try(body)
+      local status, message, code = try(body, { semantics = 8 })
       assert.same({ "halted", "machine" }, { status, code },
         body .. ": " .. tostring(message))
     end
@@ -181,20 +185,20 @@ describe("sandbox: an error that only resembles exhaustion #slow", function()
   end)
 
   it("allows legitimate recursion and nesting", function()
-    assert.same({ "ok", 5000 }, { try [[
+    assert.same({ "ok", 5000 }, { try([[
       local function depth(n)
         if n == 0 then return 0 end
         return 1 + depth(n - 1)
       end
-      return depth(5000)]] })
-    assert.same({ "ok", 100 }, { try [[
+      return depth(5000)]], { semantics = 8 }) })
+    assert.same({ "ok", 100 }, { try([[
       local function nested(n)
         if n == 0 then return 0 end
         local inner
         string.gsub("a", "a", function() inner = nested(n - 1) end)
         return 1 + inner
       end
-      return nested(100)]] })
+      return nested(100)]], { semantics = 8 }) })
     assert.equal("ok", (try [[
       for i = 1, 1000 do
         pcall(string.gsub, "a", "a", function() error("x") end)

@@ -131,14 +131,16 @@ describe("a huge value in a service", function ()
     end
   end)
 
-  it("is refused as an event or a record without raft.atomic #slow", function ()
-    assert.matches("too_large", (apply(SERVICE, { "event" })))
-    assert.matches("too_large", (apply(SERVICE, { "tables" })))
-    assert.matches("too_large", (apply(SERVICE, { "record" })))
+  local WITHOUT = workshop.NO_ROLLBACK .. SERVICE
+
+  it("is refused as an event or a record without rollback #slow", function ()
+    assert.matches("too_large", (apply(WITHOUT, { "event" })))
+    assert.matches("too_large", (apply(WITHOUT, { "tables" })))
+    assert.matches("too_large", (apply(WITHOUT, { "record" })))
   end)
 
   it("is not encoded for a map if it exceeds the memory limit", function ()
     assert.same({ "halted", "no_memory" },
-      { apply(SERVICE, { "store" }, { memory = 64 * 2 ^ 20 }) })
+      { apply(WITHOUT, { "store" }, { memory = 64 * 2 ^ 20 }) })
   end)
 end)

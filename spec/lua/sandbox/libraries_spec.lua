@@ -46,11 +46,4 @@ describe("a file that loads only from semantics 4 on", function()
       { unversioned = true }))
     assert.equal(4, version.decode(machine:code()).semantics)
   end)
-
-  it("is refused by an upgrade that names the older members", function()
-    local path = workshop.write(workshop.around("", LOOKS))
-    finally(function() os.remove(path) end)
-    assert.matches("needs semantics 4, .* have 3",
-      (select(2, version.collect({ machine = path }, { semantics = 3 }))))
-  end)
 end)

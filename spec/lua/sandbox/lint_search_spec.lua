@@ -60,6 +60,8 @@ local TICKETS = [[
     return { "buy" }
   end]]
 
+local NO_ROLLBACK = 'require "raft.no_rollback"\n'
+
 -- Each row: a name, the kind of finding, the calls of the spec, a part of the
 -- spec, and the service.
 local MISTAKES = {
@@ -74,7 +76,8 @@ local MISTAKES = {
     function S.timer:due() assert(not WRONG) end]] },
   { "a question after another warning", "error", 2, "allow = {", [[
     function S.command:set() self.x = 1; self:refuse("no", "no") end
-    function S.question:get() assert(not (self.x and WRONG)) end]] },
+    function S.question:get() assert(not (self.x and WRONG)) end]],
+    head = NO_ROLLBACK },
   { "a caller and an option", "error", 1, '{ caller = "bob" }', [[
     require("raft.callers").test_as(S, { "ann", "bob" })
     function S.command:enter()
@@ -88,10 +91,10 @@ local MISTAKES = {
     function S.command:take() end
     function S.command:ring() self.at = self:time(); self:wake "door" end]] },
   { "an endless loop #full", "halts", 1, "does not halt", [[
-    function S.command:spin() while WRONG do local _ = 1 end end]] },
-  { "an endless atomic loop #full", "runaway", 1, "ends each call", [[
     function S.command:spin() while WRONG do local _ = 1 end end]],
-    head = 'require "raft.atomic"\n' },
+    head = NO_ROLLBACK },
+  { "an endless atomic loop #full", "runaway", 1, "ends each call", [[
+    function S.command:spin() while WRONG do local _ = 1 end end]] },
 }
 
 describe("the search of lint #slow", function()
@@ -113,7 +116,7 @@ describe("the search of lint #slow", function()
   end
 
   it("finds a waiting query that writes when it is woken", function()
-    local runner = runner_of(files.service [[
+    local runner = runner_of(files.service [[require "raft.no_rollback"
       function S.command:open() self.is_open = true; self:wake "x" end
       function S.question:get()
         if self.is_open then self.seen = true else self:wait "x" end
@@ -227,7 +230,7 @@ describe("the search of lint #slow", function()
   end)
 
   it("says so if a spec cannot show the failure", function()
-    local found = searched(files.service [[
+    local found = searched(files.service [[require "raft.no_rollback"
       local calls = 0
       function S.command:go() calls = calls + 1; assert(calls < 500) end]],
       9999)
@@ -261,7 +264,7 @@ describe("the search of lint #slow", function()
   end
 
   it("warns of a line that only the search has run", function()
-    assert.same({ "unstorable" }, kinds_of_warnings([[
+    assert.same({ "unstorable" }, kinds_of_warnings(NO_ROLLBACK .. [[
       function S.command:go()
         if math.random(900) == 1 then
           self.callback = function() end

@@ -53,9 +53,9 @@ local BAD = {
     .. " not 31", 31 },
   { "unrestored", "snapshot", "unrestored.lua:21: attempt to index", 30 },
   { "yields", "yields", "apply yields: it must answer at once", 1 },
-  { "endless", "halts", "endless.lua:1[45]: more than 10000000 instructions: a"
+  { "endless", "halts", "endless.lua:1[67]: more than 10000000 instructions: a"
     .. " loop without end" },
-  { "slow", "slow", "a command takes %d%.%d million instructions",
+  { "slow", "slow", "a command takes %d%.%d million steps",
     commands = 1 },
   { "unencodable", "unencodable", "a function cannot be encoded", 1 },
   { "nan", "nan", "nan.lua:13: [%w ]*index is NaN", 1 },
@@ -214,7 +214,7 @@ describe("lint: commands #long", function()
     local path = os.tmpname() .. ".lua"
     local file = assert(io.open(path, "w"))
     file:write [[
-      local M = {} M.__index = M
+      require "raft.no_rollback" local M = {} M.__index = M
       function M.new() return setmetatable({ n = 0 }, M) end
       function M:apply(command)
         if type(command) ~= "table" then return self.n end

@@ -242,8 +242,8 @@ describe("raft.scenario: a mistake in the machine #long", function()
 
   it("that does not end names the machine's line", function()
     assert.equal("member 1: MACHINE:2: more than 10000000 instructions: a"
-      .. ' loop without end? With require "raft.atomic", only the call fails',
-      (with_machine("return { new = function() return"
+      .. " loop without end? With rollback, only the call fails",
+      (with_machine(workshop.NO_ROLLBACK .. "return { new = function() return"
       .. " { apply = function()\nwhile true do end end } end }")
       :gsub("member %d", "member 1")))
   end)

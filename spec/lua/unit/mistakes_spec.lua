@@ -83,7 +83,7 @@ describe("raft.unit raises an error", function()
   end)
 
   it("for another warning, unless its kind is allowed", function()
-    local path = files.service(TYPOS)
+    local path = files.service('require "raft.no_rollback" ' .. TYPOS)
     assert.matches('changed self.paid and then refused.*allow = { "changed" }',
       raised_by(function() raft.unit(path):propose { "pay" } end))
     local shop = raft.unit(path, { allow = { "changed", "error" } })
@@ -151,9 +151,9 @@ describe("raft.unit raises an error", function()
       raised_by(function() bank:state() end))
   end)
 
-  it("for an endless loop, and at each later call", function()
+  it("for an endless loop that halts, and at each later call", function()
     local spinner = raft.unit(files.service [[
-      function S.command:spin() while true do end end]],
+      require "raft.no_rollback" function S.command:spin() while 1 do end end]],
       { instructions = 1000000 })
     assert.matches("^unit:propose: .*%.lua:2: more than 1000000 instructions",
       raised_by(function() spinner:propose { "spin" } end))

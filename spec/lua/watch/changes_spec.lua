@@ -6,7 +6,10 @@
 local watched = require "spec.lua.watch.watched"
 local workshop = require "spec.support.workshop"
 
-local service = watched.service
+-- With rollback, neither change could stay.
+local function service(body)
+  return workshop.NO_ROLLBACK .. watched.service(body)
+end
 
 describe("a command that fails", function ()
   local function after_command(body)
@@ -34,8 +37,7 @@ describe("a command that fails", function ()
     ['service.map(self, "m").a = 1'] = "the map m" } do
     it("is a warning after " .. body, function ()
       assert.equal("the command run changed " .. name .. " and then refused;"
-        .. ' the change stays without service.new { defaults = "1.9" }',
-        after_command(body))
+        .. " the change stays without rollback", after_command(body))
     end)
   end
 
@@ -60,7 +62,8 @@ describe("a command that fails", function ()
   end)
 
   it("is found in a plain machine", function ()
-    local machine = watched.open(workshop.around 'self.n = 1 error("no", 0)')
+    local machine = watched.open(
+      workshop.around('self.n = 1 error("no", 0)', workshop.NO_ROLLBACK))
     machine:propose "any"
     assert.matches("a command changed self.n and then", machine:lines()[1])
   end)

@@ -44,8 +44,9 @@ describe("an invariant", function ()
     end)
   end
 
-  it("may not change the state", function ()
-    local machine = watched.open(counter "self.n = 0 return true")
+  it("may not change the state without rollback", function ()
+    local machine = watched.open(
+      counter("self.n = 0 return true", workshop.NO_ROLLBACK))
     machine:propose("add", 1)
     assert.equal('2: "small" changed the state after entry 1, {"add", 1}: an'
       .. " invariant may only read self.n", machine:broken())
@@ -72,7 +73,7 @@ describe("an invariant", function ()
     machine:wait()
     assert.matches("after entry 3, the timer %a+", machine:broken())
     machine = watched.open(counter("return self.n < 5",
-      'function S.command:bad() self.n = 9 self:refuse "no" end'))
+      'function S.command:bad() self.n = 9 return service.refusal "no" end'))
     machine:propose "bad"
     assert.matches('after entry 1, {"bad"}', machine:broken())
   end)

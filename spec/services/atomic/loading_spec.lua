@@ -41,24 +41,26 @@ describe("a NaN in math.min and math.max", function()
 end)
 
 describe("require 'raft.atomic'", function()
-  it("holds for all files, wherever it stands", function()
+  local function under_8(source)
+    return Rig.of(assert(workshop.open(Rig.file_of(source), { semantics = 8 })))
+  end
+
+  it("holds for all files under semantics 8, wherever it stands", function()
     for _, line in ipairs { 'require "raft.atomic"',
                             'pcall(require, "raft.atomic")' } do
-      assert.equal(0, count_after_failure(Rig.new(COUNTER .. line)))
+      assert.equal(0, count_after_failure(under_8(COUNTER .. line)))
     end
-    assert.equal(1, count_after_failure(Rig.new(COUNTER)))
+    assert.equal(1, count_after_failure(under_8(COUNTER)))
   end)
 
   it("comes and goes with an upgrade, which records the limit", function()
-    local rig = Rig.new(COUNTER)
+    local rig = under_8(COUNTER)
     assert.equal(1, count_after_failure(rig))
-    local source = COUNTER .. 'require "raft.atomic"'
-    assert.error_matches(function() rig:upgrade(source, nil, 4) end,
-      "needs semantics 5")
-    local code = version.decode(rig:upgrade(source))
-    assert.same({ 10000000, 8 }, { code.atomic, code.semantics })
+    local code = version.decode(
+      rig:upgrade(COUNTER .. 'require "raft.atomic"', nil, 4))
+    assert.same({ 10000000, 5 }, { code.atomic, code.semantics })
     assert.equal(1, count_after_failure(rig))
-    assert.is_nil(version.decode(rig:upgrade(COUNTER)).atomic)
+    assert.is_nil(version.decode(rig:upgrade(COUNTER, nil, 8)).atomic)
     assert.equal(2, count_after_failure(rig))
     code.atomic = 77
     local stored = Rig.of(

@@ -36,9 +36,10 @@ describe("a string that the memory cannot hold", function()
   } do
     it("is not built by " .. body, function()
       local small = { memory = 12e6 }
-      assert.matches("^more than 10000000 steps", outcome(body, "", small))
       assert.matches(":%d+: resulting string too large$",
-        outcome(body, "atomic.limit(1e9) atomic.limit_strings()", small))
+        outcome(body, "atomic.limit(1e9)", small))
+      small.semantics = 8
+      assert.matches("^more than 10000000 steps", outcome(body, "", small))
       small.semantics = 5
       assert.matches("^halted", outcome(body, "", small))
     end)
@@ -95,12 +96,14 @@ describe("atomic.limit_strings", function()
     end)
   end
 
-  it("allows 64 MiB by default, and is opt-in #slow", function()
+  it("allows 64 MiB by default, which semantics 8 lacks #slow", function()
     local body = "return #s:sub(1, %d):gsub('0', s:sub(1, 8192))"
     local top = "atomic.limit_strings()"
     assert.equal(2 ^ 26, outcome(body:format(8192), top))
     assert.matches("too large", outcome(body:format(8193), top))
-    assert.equal(2 ^ 26 + 8192, outcome(body:format(8193)))
+    assert.matches("too large", outcome(body:format(8193)))
+    assert.equal(2 ^ 26 + 8192,
+      outcome(body:format(8193), "", { semantics = 8 }))
   end)
 
   it("does not hold for init", function()

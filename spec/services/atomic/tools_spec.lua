@@ -10,7 +10,7 @@ local watched = require "spec.lua.watch.watched"
 local workshop = require "spec.support.workshop"
 
 local ATOMIC = 'require("raft.atomic").limit(5000) '
-local HINT = 'without end%? With require "raft.atomic", only the call fails'
+local HINT = 'without end%? With rollback, only the call fails'
 
 -- The body is on line 2.
 local HANDLERS = {
@@ -103,7 +103,8 @@ describe("raft.atomic in #long", function()
   end
 
   it("lint and sim is suggested if a loop halts the machine", function()
-    local path = file(HANDLERS.command:format "while true do end")
+    local path = file('require "raft.no_rollback" '
+      .. HANDLERS.command:format "while true do end")
     assert.matches(HINT, linted(path).finding.text)
     assert.matches(HINT,
       drive.scenario { machine = path }:run { seed = 1 }.violation.text)

@@ -269,7 +269,7 @@ end
 local function play(seed, is_atomic, seen)
   local run = { random = random.new(seed), list = {}, values = {}, seen = seen,
     is_atomic = is_atomic,
-    more = COMMANDS .. (is_atomic and 'require "raft.atomic"\n' or "") }
+    more = COMMANDS .. (is_atomic and "" or 'require "raft.no_rollback"\n') }
   for at = 1, 5 do
     run.values[at] = pick(run, VALUES)
   end

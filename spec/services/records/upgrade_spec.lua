@@ -146,7 +146,9 @@ describe("an upgrade of a collection", function()
           self.items:put { n = 1, lists = { {}, {}, {}, {} } }
         end
       end]])), { memory = memory })))
-    assert.same({}, { rig:run("fill", 0.45 * memory) })
+    for percent = 1, 45 do -- one command would need memory for its undo log
+      assert.same({}, { rig:run("fill", percent / 100 * memory) })
+    end
     rig:upgrade(shop.source(BY_N, migrate [[
       self:restore(image)
       for item in self.items:range() do

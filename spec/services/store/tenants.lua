@@ -176,6 +176,7 @@ end
 return raft.scenario {
   machine = "raft.services.store", machine_options = options_of(1),
   workload = workload, concurrency = #ROLES, duration = "12s",
+  accept = { "idle_fault" }, -- a seed may find no follower for its transfer
   nemesis = nemesis.all {
     nemesis.mix { at_leader(nemesis.partition, "isolate"),
       at_leader(nemesis.crash), at_leader(nemesis.pause),
