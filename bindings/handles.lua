@@ -240,4 +240,5 @@
 ---@field set_back function
 ---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
 ---@field stall fun(self, id: integer, state: string?)
+---@field fill_memory fun(self, id: integer, state: string?)
 ---@field short_memory fun(self, id: integer, which: string?)

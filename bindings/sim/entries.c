@@ -115,6 +115,9 @@ static void push_entry (lua_State *L, const struct kept_entries *kept,
   field_set_number (L, "index", entry->index);
   field_set_number (L, "time", entry->time);
   field_set_number (L, "now", one->now);
+  if (entry->is_full) {
+    field_set_boolean (L, "full", true);
+  }
   field_push_hex (L, entry->random);
   lua_setfield (L, -2, "random");
   set_bytes (L, "bytes", kept, one->offset, entry->payload_size);

@@ -380,6 +380,9 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   field_set_number (L, "first_unacknowledged", entry.first_unacknowledged);
   set_text (L, "client", entry.client);
   set_text (L, "key", entry.key);
+  if (entry.is_full) {
+    field_set_boolean (L, "full", true);
+  }
   field_push_hex (L, entry.random);
   lua_setfield (L, -2, "random");
   field_set_boolean (L, "intact", wire_entry_is_intact (&entry));

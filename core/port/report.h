@@ -36,12 +36,13 @@ struct machine_report {
   uint64_t bytes;       /* memory in use, with compact maps and garbage */
   uint64_t bytes_limit; /* the machine halts beyond it; 0: there is no report */
   /* The memory that the state needs, with room for the garbage that piles up
-  ** between two collections. Garbage may inflate this number, but not beyond
-  ** raft_warning_level of the limit. */
+  ** between two collections, or with the reserve of a full state. Garbage
+  ** may inflate this number, but not beyond raft_warning_level of the limit. */
   uint64_t bytes_needed;
   /* The machine is collecting garbage to learn 'bytes_needed', and continues
   ** with the next report, which should follow soon. */
   bool is_collecting;
+  bool is_full; /* as the function is_full of struct machine would say */
   /* The machine is a service whose option 'bytes' bounds what it stores; or one
   ** whose library is too old to tell. */
   bool has_accounts;

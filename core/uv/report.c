@@ -36,8 +36,8 @@ static bool advise (const struct machine_report *report,
                      in_mib (report->bytes_limit) / 2);
   } else if (bytes->limit > report->bytes_limit / 2) {
     (void)raft_fail (advice, RAFT_OK, "the service's option bytes (%llu MiB) "
-                     "does not fit into --memory (%llu MiB), so this member "
-                     "may stop with no_memory before the service refuses; "
+                     "does not fit into --memory (%llu MiB), so the memory "
+                     "may be full before the service reaches that limit; "
                      "give --memory %lluMiB, or lower bytes with luaraft "
                      "upgrade --set-options", in_mib (bytes->limit),
                      in_mib (report->bytes_limit), 2 * in_mib (bytes->limit));
@@ -131,9 +131,19 @@ static void call_sweep (struct real_server *server, void *argument) {
   real_apply_report (&server->apply, on_report);
 }
 
+/* A state that is being rebuilt will be as large as it was. */
+static void take_room (struct real_server *server) {
+  struct real_apply *apply = &server->apply;
+  if (apply->port.room != MACHINE_UNMEASURED && server->replica != NULL
+      && !replica_is_spoiled (server->replica)) {
+    apply->port.room = apply->is_full ? MACHINE_FULL : MACHINE_HAS_ROOM;
+  }
+}
+
 void real_report_complete (struct real_server *server,
                            struct machine_request *request) {
   struct real_report *report = &server->report;
+  take_room (server);
   report->is_fresh = false;
   if (request->operation != MACHINE_SWITCH || request->status != RAFT_OK
       || server->state != REAL_STATE_SERVING

@@ -21,7 +21,7 @@ groups:
       # These two rules report each trouble that has no rule of its own below.
       - alert: RaftTroubleCritical
         expr: >-
-          raft_trouble{severity="critical",trouble!~"apply_stalled|sync_stalled|disk_full|diverged"}
+          raft_trouble{severity="critical",trouble!~"apply_stalled|sync_stalled|disk_full|memory_full|diverged"}
           unless (raft_trouble{trouble="no_leader"} unless on (cluster) raft_role{role="leader"} == 1)
         for: 1m
         labels: {severity: critical}
@@ -122,11 +122,11 @@ groups:
           summary: "{{ $labels.cluster }} may soon close sessions that are in use: have clients close theirs, or raise the limits sessions and session_bytes."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#sessions_almost_full"
       - alert: RaftMemoryAlmostFull
-        expr: raft_trouble{trouble="memory_almost_full"}
+        expr: raft_trouble{trouble=~"memory_almost_full|memory_full"}
         labels: {severity: critical}
         annotations:
-          summary: "The state of {{ $labels.cluster }} nears --memory of member {{ $labels.member }}, which stops there: restart the members with more, one at a time."
-          runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#memory_almost_full"
+          summary: "The state of {{ $labels.cluster }} nears --memory of member {{ $labels.member }}, at which the cluster refuses to grow: delete data, or restart the members with more, one at a time."
+          runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#{{ $labels.trouble }}"
       - alert: RaftServiceAlmostFull
         expr: raft_trouble{trouble=~"service_almost_full|waiters_almost_full|timers_almost_full"}
         for: 1m

@@ -246,7 +246,7 @@ local function entry_of(record)
   local one = { index = record.index, term = record.term,
     time = record.time, kind = record.kind, session = record.session,
     sequence = record.sequence, stands = record.stands,
-    client = record.client, key = record.key }
+    client = record.client, key = record.key, full = record.full }
   if record.payload and record.payload ~= "" then
     local ok, value = core.decode(record.payload)
     if ok then

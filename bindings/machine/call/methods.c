@@ -80,6 +80,10 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   set_number (L, "time", entry->time);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
+  if (self->growth.is_marked) {
+    lua_pushliteral (L, GROWTH_REFUSAL);
+    lua_setfield (L, -2, "full");
+  }
   /* entry.version is set only for a machine that keeps its state in its own
   ** files. It is omitted for version 1 of the machine's code, so that apply()
   ** sees the same fields as in releases of luaraft without machine versions. */

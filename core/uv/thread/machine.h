@@ -34,6 +34,7 @@ struct real_apply {
   struct machine_request report_job;
   struct machine_report report;
   raft_time report_us;      /* each such job adds its duration */
+  _Atomic bool is_full;     /* after the latest job */
   _Atomic bool is_interruptible; /* the running request is */
   struct machine_place place; /* where real_apply_interrupt found the machine */
   unsigned stalled_sweeps;    /* sweeps that found the running call stalled */

@@ -67,6 +67,8 @@
 ---@field client string? the client's name. Only the first entry of a session
 --- has it.
 ---@field key string? idempotency key
+---@field full true? the leader's memory was full, so the entry must not add to
+--- the state
 ---@field value any? what was proposed
 ---@field members table[]? the members, if the entry is a configuration
 ---@field bytes string? the encoded value, if this Lua version cannot represent

@@ -58,6 +58,8 @@
 ---@field time integer the leader's time, in microseconds since 1970
 ---@field client string? the name in the client's certificate
 ---@field random fun(m: integer?, n: integer?): number like math.random
+---@field full string? only while the leader's memory is full: the error with
+--- which a machine without rollback refuses to add to its state
 
 -- luacheck: no unused
 

@@ -134,6 +134,8 @@ names.PLAIN = {
     "Memory that the machine's state needs, with room for garbage." },
   { "raft_machine_limit_bytes", "gauge", "machine_bytes_limit",
     "The option --memory: a machine that needs more stops the member." },
+  { "raft_machine_full", "gauge", "machine_full",
+    "1 while this member, as a leader, would refuse to add to the state." },
   { "raft_service_bytes", "gauge", "service_bytes",
     "Size of the service's data, as its machine option bytes counts it." },
   { "raft_service_limit_bytes", "gauge", "service_bytes_limit",

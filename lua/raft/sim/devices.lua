@@ -31,6 +31,13 @@ function Simulation:short_memory(id, which)
   return self.handle:short_memory(id, which)
 end
 
+--- As the option 'full' of cluster:machine, while 'state' is "on".
+---@param id integer
+---@param state "on"|"off"|nil default: "off"
+function Simulation:fill_memory(id, state)
+  return self.handle:fill_memory(id, state)
+end
+
 --- As the option 'stalls' of cluster:machine, while 'state' is "on".
 ---@param id integer
 ---@param state "on"|"off"|nil default: "off"

@@ -59,13 +59,13 @@ describe("the memory of a machine", function ()
     cluster:close()
   end)
 
-  it("includes compact maps, and is a warning at 80%", function ()
+  it("includes compact maps, and is a warning before it is full", function ()
     start("raft.kv", "16MiB")
-    for key = 1, 26 do
+    for key = 1, 21 do
       assert(client:propose { "set", key, ("x"):rep(MIB / 2) })
     end
     local status = await("the trouble, and the last value", function (now)
-      return trouble_of(now) and now.machine_bytes > 13 * MIB
+      return trouble_of(now) and now.machine_bytes > 10 * MIB
     end)
     assert.matches("%-%-memory", trouble_of(status).text)
     assert.equal(16 * MIB, status.machine_bytes_limit)
@@ -76,16 +76,20 @@ describe("the memory of a machine", function ()
     assert.equal(200, web.get(cluster.addresses[1] .. "/health?linear").status)
   end)
 
-  it("counts tables twice, and garbage not at all", function ()
+  it("counts tables several times, and garbage not at all", function ()
+    local kept, more = 30, 12
+    if _VERSION == "Lua 5.1" then
+      kept, more = 18, 8
+    end
     start(nil, "100MiB")
-    assert(client:propose { "keep", 30 })
+    assert(client:propose { "keep", kept })
     assert(client:propose { "waste", 15 })
     await("the garbage to be collected", function (status)
       assert.is_nil(trouble_of(status))
-      return status.machine_bytes > 30 * MIB
+      return status.machine_bytes > kept * MIB
         and status.machine_bytes_needed < 80 * MIB
     end)
-    assert(client:propose { "keep", 12 })
+    assert(client:propose { "keep", more })
     await("the trouble", trouble_of)
     assert(client:propose { "drop", 0 })
     await("its end", function (status) return not trouble_of(status) end)

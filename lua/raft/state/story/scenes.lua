@@ -55,7 +55,7 @@ function scenes.perform(machine, entry)
   end
   local results, message = machine:apply { { index = entry.index,
     time = entry.time, random = entry.random, client = entry.client,
-    bytes = entry.bytes, elapsed = entry.elapsed } }
+    bytes = entry.bytes, elapsed = entry.elapsed, full = entry.full } }
   if not results then
     return nil, message
   end

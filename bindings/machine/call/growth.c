@@ -1,0 +1,455 @@
+/* SPDX-License-Identifier: MIT
+**
+** growth.c - refuses a handler that adds to a full state.
+**
+** Strings and fields have their own weight. A table may have several holders,
+** so its references are counted first: a young table that has gained one is
+** added, an old table that has lost one is freed, and one that has only moved
+** weighs nothing. */
+
+#include "bindings/machine/call/growth.h"
+
+#include <string.h>
+
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/inside.h"
+#include "bindings/value/value.h"
+
+#define FIELD_BYTES 32
+#define TABLE_BYTES 64
+/* Shorter strings weigh as much, so that "open" can become "cancelled". */
+#define SHORT_BYTES 40
+/* Lua 5.1 and LuaJIT do not tell the allocator what a block is for. */
+#define TABLE_BLOCK_MIN 32
+#define TABLE_BLOCK_MAX 256
+
+/* The fields of the notes. */
+enum note {
+  /* By changed table, compact map or function: by key, the first old value. For
+  ** a compact map that is a weight, and otherwise the inner table itself stands
+  ** for nil. */
+  NOTE_OLD = 1,
+  NOTE_COUNTS /* by table or compact map: the references that it has gained */
+};
+
+/* All numbers are stack indexes. */
+struct scale {
+  struct machine_growth *growth;
+  int old, counts;
+};
+
+/* ---- young tables ------------------------------------------------------ */
+
+static void forget_young (struct machine_growth *growth) {
+  raft_buffer_free (&growth->young_slots);
+  growth->young = (struct seen_set){ .slots = &growth->young_slots };
+}
+
+void machine_growth_begin (struct lua_machine *self, const void *instance) {
+  self->growth.instance = instance;
+  raft_buffer_init (&self->growth.young_slots, &raft_memory_plain);
+  self->growth.young = (struct seen_set){ .slots = &self->growth.young_slots };
+  self->growth.is_marked = true;
+}
+
+/* Setting a key that exists allocates nothing, and so cannot raise an error. */
+static void forget_notes (struct lua_machine *self) {
+  if (self->growth.notes != 0) {
+    lua_pushboolean (self->L, false);
+    lua_rawseti (self->L, LUA_REGISTRYINDEX, self->growth.notes);
+  }
+}
+
+void machine_growth_end (struct lua_machine *self) {
+  if (self->growth.is_marked) {
+    self->growth.is_marked = false;
+    forget_young (&self->growth);
+    forget_notes (self);
+  }
+}
+
+void machine_growth_on_block (struct lua_machine *self, const void *block,
+                              size_t tag, size_t size) {
+  struct seen_set *young = &self->growth.young;
+  bool may_be_table = size >= TABLE_BLOCK_MIN && size <= TABLE_BLOCK_MAX;
+  if (LUA_VERSION_NUM >= 502) {
+    may_be_table = tag == LUA_TTABLE;
+  }
+  if (may_be_table && machine_seen_find (young, block) == NULL
+      && machine_seen_add (young, (struct seen_table){ .address = block })
+           != RAFT_OK) {
+    machine_halt_memory (self);
+  }
+}
+
+static bool is_young (lua_State *L, const struct machine_growth *growth,
+                      int at) {
+  return lua_istable (L, at)
+         && machine_seen_find (&growth->young, lua_topointer (L, at)) != NULL;
+}
+
+/* ---- weights ----------------------------------------------------------- */
+
+static int64_t weight_of_text (size_t size) {
+  return size > SHORT_BYTES ? (int64_t)size : SHORT_BYTES;
+}
+
+static int64_t weight_of_string (lua_State *L, int at) {
+  return lua_type (L, at) == LUA_TSTRING ? weight_of_text (lua_rawlen (L, at))
+                                         : 0;
+}
+
+static int64_t weight_of_map (const struct compact_map *map) {
+  return TABLE_BYTES
+         + (int64_t)compact_map_count (map) * (FIELD_BYTES + SHORT_BYTES);
+}
+
+/* Returns the weight of a key with its value in a compact map, or 0. */
+static int64_t weight_of_pair (lua_State *L, int map, int key) {
+  struct compact_key sought = { .integer = 0 };
+  const struct tree_record *found;
+  if (lua_type (L, key) == LUA_TSTRING) {
+    sought.text.data
+      = (const uint8_t *)lua_tolstring (L, key, &sought.text.size);
+  } else if (LUA_VERSION_NUM >= 503) {
+    sought.integer = lua_tointeger (L, key);
+  } else {
+    sought.integer = (int64_t)lua_tonumber (L, key);
+  }
+  found = compact_map_find (machine_compact_test (L, map), &sought);
+  if (found == NULL) {
+    return 0;
+  }
+  return FIELD_BYTES + weight_of_string (L, key)
+         + weight_of_text (found->value_size);
+}
+
+static bool is_container (lua_State *L, int at) {
+  return lua_istable (L, at) || machine_compact_test (L, at) != NULL;
+}
+
+static bool has (lua_State *L, int set, int key) {
+  bool is_found;
+  lua_pushvalue (L, key);
+  is_found = binding_raw_get (L, set);
+  lua_pop (L, 1);
+  return is_found;
+}
+
+/* Counts a value that a field gains, if 'sign' is 1, or loses, if it is -1. */
+static void count_value (lua_State *L, const struct scale *scale, int at,
+                         int sign) {
+  scale->growth->bytes += sign * weight_of_string (L, at);
+  if (is_container (L, at)) {
+    lua_pushvalue (L, at);
+    lua_pushvalue (L, at);
+    lua_rawget (L, scale->counts);
+    lua_pushinteger (L, lua_tointeger (L, -1) + sign);
+    lua_remove (L, -2);
+    lua_rawset (L, scale->counts);
+  }
+}
+
+static void count_field (lua_State *L, const struct scale *scale, int key,
+                         int value, int sign) {
+  if (!lua_isnil (L, value)) {
+    scale->growth->bytes += sign * FIELD_BYTES;
+    count_value (L, scale, key, sign);
+    count_value (L, scale, value, sign);
+  }
+}
+
+/* Counts how a holder differs from its old values, which are at 'olds'. */
+static void count_changes (lua_State *L, const struct scale *scale, int holder,
+                           int olds) {
+  int key = lua_gettop (L) + 1, old = key + 1, new = key + 2;
+  for (lua_pushnil (L); lua_next (L, olds) != 0; lua_settop (L, key)) {
+    if (lua_rawequal (L, old, olds)) {
+      lua_pushnil (L);
+      lua_replace (L, old);
+    }
+    if (lua_istable (L, holder)) {
+      lua_pushvalue (L, key);
+      lua_rawget (L, holder);
+      count_field (L, scale, key, old, -1);
+      count_field (L, scale, key, new, 1);
+    } else if (lua_isfunction (L, holder)) {
+      (void)lua_getupvalue (L, holder, (int)lua_tointeger (L, key));
+      count_value (L, scale, old, -1);
+      count_value (L, scale, new, 1);
+    } else {
+      scale->growth->bytes
+        += weight_of_pair (L, holder, key) - (int64_t)lua_tonumber (L, old);
+    }
+  }
+}
+
+/* ---- notes ------------------------------------------------------------- */
+
+void machine_growth_enter (struct lua_machine *self) {
+  forget_notes (self);
+  self->growth.bytes = self->growth.accounted = 0;
+  self->growth.has_extras = false;
+}
+
+/* Pushes the notes and their fields. */
+static struct scale push_scale (lua_State *L, struct machine_growth *growth) {
+  int notes = lua_gettop (L) + 1;
+  luaL_checkstack (L, 2 * LUA_MINSTACK, "too many results");
+  if (growth->notes == 0) {
+    lua_pushboolean (L, false);
+    growth->notes = luaL_ref (L, LUA_REGISTRYINDEX);
+  }
+  lua_rawgeti (L, LUA_REGISTRYINDEX, growth->notes);
+  if (!lua_istable (L, notes)) {
+    lua_newtable (L);
+    lua_replace (L, notes);
+    for (int note = NOTE_OLD; note <= NOTE_COUNTS; note++) {
+      lua_newtable (L);
+      lua_rawseti (L, notes, note);
+    }
+    lua_pushvalue (L, notes);
+    lua_rawseti (L, LUA_REGISTRYINDEX, growth->notes);
+  }
+  lua_rawgeti (L, notes, NOTE_OLD);
+  lua_rawgeti (L, notes, NOTE_COUNTS);
+  return (struct scale){ growth, notes + NOTE_OLD, notes + NOTE_COUNTS };
+}
+
+/* Pushes a new table of old values for a holder. */
+static void push_new_olds (lua_State *L, const struct scale *scale,
+                           int holder) {
+  lua_newtable (L);
+  lua_pushvalue (L, holder);
+  lua_pushvalue (L, -2);
+  lua_rawset (L, scale->old);
+}
+
+/* Takes the holder, its key and the old value from 'holder' on. */
+static void note_old (lua_State *L, const struct scale *scale, int holder) {
+  int key = holder + 1, old = holder + 2, olds;
+  lua_pushvalue (L, holder);
+  if (!binding_raw_get (L, scale->old)) {
+    push_new_olds (L, scale, holder);
+  }
+  olds = lua_gettop (L);
+  if (has (L, olds, key)) {
+    return;
+  }
+  lua_pushvalue (L, key);
+  if (lua_isuserdata (L, holder)) {
+    lua_pushnumber (L, (lua_Number)weight_of_pair (L, holder, key));
+  } else {
+    lua_pushvalue (L, lua_isnil (L, old) ? olds : old);
+  }
+  lua_rawset (L, olds);
+}
+
+/* A shift overwrites the last element and repeats the first. It also moves the
+** fields that have been noted, so those are counted now. */
+static void note_shift (lua_State *L, const struct scale *scale, int first) {
+  int last = first + 1, list = first + 2;
+  lua_pushvalue (L, list);
+  if (binding_raw_get (L, scale->old)) {
+    count_changes (L, scale, list, lua_gettop (L));
+  }
+  push_new_olds (L, scale, list);
+  lua_rawgeti (L, list, (int)lua_tointeger (L, last));
+  count_field (L, scale, last, lua_gettop (L), -1);
+  lua_rawgeti (L, list, (int)lua_tointeger (L, first));
+  count_field (L, scale, first, lua_gettop (L), 1);
+}
+
+static bool begins_with (const char *text, const char *start) {
+  return strncmp (text, start, strlen (start)) == 0;
+}
+
+/* A function of the sandbox, such as table.insert, writes for its caller. */
+static bool is_library_writing (lua_State *L) {
+  lua_Debug frame;
+  for (int level = 0; lua_getstack (L, level, &frame); level++) {
+    (void)lua_getinfo (L, "S", &frame);
+    if (strcmp (frame.what, "C") != 0
+        && !begins_with (frame.source, "@raft/machine/")) {
+      return begins_with (frame.source, "@raft/service")
+             || begins_with (frame.source, "@raft/records");
+    }
+  }
+  return false;
+}
+
+void machine_growth_note (lua_State *L, struct lua_machine *self) {
+  int top = lua_gettop (L), first = top - JOURNAL_RECORD_VALUES + 1;
+  bool is_shift = lua_type (L, first) == LUA_TNUMBER;
+  struct scale scale;
+  /* An upvalue may be a local variable of a running function. */
+  if (lua_isfunction (L, first) || lua_isnil (L, first + 1)
+      || is_young (L, &self->growth, is_shift ? top : first)
+      || is_library_writing (L)) {
+    return;
+  }
+  scale = push_scale (L, &self->growth);
+  if (is_shift) {
+    note_shift (L, &scale, first);
+  } else {
+    note_old (L, &scale, first);
+  }
+  lua_settop (L, top);
+}
+
+void machine_growth_note_variable (lua_State *L, struct lua_machine *self,
+                                   int number) {
+  int function = lua_gettop (L);
+  struct scale scale;
+  lua_pushinteger (L, number);
+  (void)lua_getupvalue (L, function, number);
+  scale = push_scale (L, &self->growth);
+  note_old (L, &scale, function);
+  lua_settop (L, function);
+}
+
+int machine_growth_report (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
+  self->growth.accounted += (int64_t)lua_tonumber (L, 1);
+  self->growth.has_extras |= lua_toboolean (L, 2);
+  return 0;
+}
+
+/* ---- the verdict ------------------------------------------------------- */
+
+/* A list of containers that await their turn. */
+struct pending {
+  int list; /* a stack index */
+  int count;
+};
+
+static void add_pending (lua_State *L, const struct scale *scale,
+                         struct pending *pending, int at) {
+  if (lua_topointer (L, at) != scale->growth->instance) {
+    lua_pushvalue (L, at);
+    lua_rawseti (L, pending->list, ++pending->count);
+  }
+}
+
+/* Pushes a list of the containers that the unit has added, if 'sign' is 1, or
+** has freed, if it is -1. */
+static struct pending push_pending (lua_State *L, const struct scale *scale,
+                                    int sign) {
+  struct pending pending = { lua_gettop (L) + 1, 0 };
+  int key = pending.list + 1;
+  lua_newtable (L);
+  for (lua_pushnil (L); lua_next (L, scale->counts) != 0; lua_pop (L, 1)) {
+    if (lua_tointeger (L, -1) * sign > 0
+        && (lua_isuserdata (L, key)
+            || is_young (L, scale->growth, key) == (sign > 0))) {
+      add_pending (L, scale, &pending, key);
+    }
+  }
+  return pending;
+}
+
+/* An old table in a young one has gained a reference, and so is not freed. */
+static void add_part (lua_State *L, const struct scale *scale,
+                      struct pending *pending, int at) {
+  if (is_young (L, scale->growth, at) || machine_compact_test (L, at) != NULL) {
+    if (!has (L, scale->counts, at)) {
+      add_pending (L, scale, pending, at);
+    }
+  }
+  count_value (L, scale, at, 1);
+}
+
+/* Returns whether a table is, or directly holds, one that the unit has changed.
+** Such a table is probably still in the state. */
+static bool is_near_change (lua_State *L, const struct scale *scale, int at) {
+  if (has (L, scale->old, at)) {
+    return true;
+  } else if (!lua_istable (L, at)) {
+    return false;
+  }
+  for (lua_pushnil (L); lua_next (L, at) != 0; lua_pop (L, 1)) {
+    if (lua_istable (L, -1) && has (L, scale->old, lua_gettop (L))) {
+      lua_pop (L, 2);
+      return true;
+    }
+  }
+  return false;
+}
+
+/* A link to a neighbour or an owner must not free all that it reaches. */
+static void free_part (lua_State *L, const struct scale *scale,
+                       struct pending *pending, int at) {
+  if (is_container (L, at)) {
+    if (!has (L, scale->counts, at) && !is_near_change (L, scale, at)) {
+      add_pending (L, scale, pending, at);
+    }
+  }
+  count_value (L, scale, at, -1);
+}
+
+/* Weighs the containers that the unit has added or freed. Of the freed ones it
+** needs only enough to show that the state has shrunk. */
+static void weigh_containers (lua_State *L, const struct scale *scale,
+                              int sign) {
+  struct pending pending = push_pending (L, scale, sign);
+  int table = pending.list + 1, key = table + 1;
+  int64_t *bytes = &scale->growth->bytes;
+  while (pending.count > 0 && (sign > 0 || *bytes >= 0)) {
+    lua_rawgeti (L, pending.list, pending.count--);
+    if (!lua_istable (L, table)) {
+      *bytes += sign * weight_of_map (machine_compact_test (L, table));
+      lua_settop (L, pending.list);
+      continue;
+    }
+    *bytes += sign * TABLE_BYTES;
+    lua_pushnil (L);
+    while ((sign > 0 || *bytes >= 0) && lua_next (L, table) != 0) {
+      *bytes += sign * FIELD_BYTES;
+      for (int at = key; at <= key + 1; at++) {
+        (sign > 0 ? add_part : free_part) (L, scale, &pending, at);
+      }
+      lua_pop (L, 1);
+    }
+    lua_settop (L, pending.list);
+  }
+}
+
+static int refuse (lua_State *L) {
+  lua_pushliteral (L, GROWTH_REFUSAL);
+  return lua_error (L);
+}
+
+void machine_growth_check (lua_State *L, struct lua_machine *self) {
+  struct machine_growth *growth = &self->growth;
+  int top = lua_gettop (L), holder;
+  struct scale scale;
+  if (self->journal.units != 1) {
+    return;
+  }
+  scale = push_scale (L, growth);
+  holder = lua_gettop (L) + 1;
+  for (lua_pushnil (L); lua_next (L, scale.old) != 0; lua_pop (L, 1)) {
+    count_changes (L, &scale, holder, holder + 1);
+  }
+  /* The library itself refuses what its accounts must not gain. */
+  if (growth->accounted < 0) {
+    growth->bytes += growth->accounted;
+  }
+  weigh_containers (L, &scale, 1);
+  weigh_containers (L, &scale, -1);
+  if (growth->bytes > 0 || (growth->bytes == 0 && growth->has_extras)) {
+    (void)refuse (L);
+  }
+  lua_settop (L, top);
+  forget_young (growth);
+}
+
+void machine_growth_check_pair (lua_State *L, const struct tree_record *old,
+                                size_t size) {
+  if (size > 0
+      && (old == NULL
+          || weight_of_text (size) > weight_of_text (old->value_size))) {
+    (void)refuse (L);
+  }
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT
+**
+** growth.h - refuses a handler that adds to the state, in an entry that the
+** leader has marked as full (docs/internals/atomic.md#a-full-state).
+**
+** Each field that the outermost unit changes is weighed before and after. The
+** weight of a value is an estimate of its bytes. The work is in proportion to
+** what the unit has written, and an unmarked entry pays nothing.
+**
+** The writes of the service library are left out, because most of them are the
+** bookkeeping of a command that frees room. The library reports what matters
+** through machine_growth_report.
+**
+** Rule: a weight depends on values alone, never on what the allocator counts.
+**       Weights belong to the revision of the sandbox. */
+
+#ifndef RAFT_BINDINGS_MACHINE_CALL_GROWTH_H
+#define RAFT_BINDINGS_MACHINE_CALL_GROWTH_H
+
+#include "bindings/compat.h"
+#include "bindings/machine/encode/seen.h"
+
+struct lua_machine;
+struct tree_record;
+
+/* Clients recognise the code of a refusal by the beginning of its text. */
+#define GROWTH_REFUSAL                                                         \
+  "refused(full): the state has nearly used up the memory, and this command "  \
+  "would add to it; delete something, or give the members more --memory"
+
+/* A zeroed struct describes an entry that is not marked. */
+struct machine_growth {
+  bool is_marked;
+  const void *instance; /* which no handler can free */
+  /* The tables that were made since the entry began, or since a unit of it was
+  ** kept. The state cannot have had them. */
+  struct seen_set young;
+  struct raft_buffer young_slots;
+  /* The rest is about the outermost unit. */
+  int notes;         /* their key in the registry (growth.c); 0: none */
+  int64_t bytes;     /* of the changes that are no longer among the notes */
+  int64_t accounted; /* what the accounts of a service have gained */
+  bool has_extras;   /* a service has more timers or events */
+};
+
+/* Call these around each entry. The second may be repeated. */
+void machine_growth_begin (struct lua_machine *self, const void *instance);
+void machine_growth_end (struct lua_machine *self);
+
+/* The other functions are only for a marked entry. */
+
+/* The allocator calls this for each new block. 'tag' is Lua's argument 'osize'.
+** */
+void machine_growth_on_block (struct lua_machine *self, const void *block,
+                              size_t tag, size_t size);
+/* Call this when an outermost unit begins. */
+void machine_growth_enter (struct lua_machine *self);
+/* Notes the record of the journal that is on top of the stack. */
+void machine_growth_note (lua_State *L, struct lua_machine *self);
+/* Notes that an upvalue of the function on top of the stack, which is a
+** variable of a file, may be about to change. */
+void machine_growth_note_variable (lua_State *L, struct lua_machine *self,
+                                   int number);
+/* The Lua function report (accounted, has_extras), for the service library. Its
+** upvalue is the struct lua_machine. */
+int machine_growth_report (lua_State *L);
+/* Raises GROWTH_REFUSAL if the outermost unit has added to the state. */
+void machine_growth_check (lua_State *L, struct lua_machine *self);
+/* The same for raft.kv, which has no journal, and whose commands change one
+** pair. Call it before a value of 'size' bytes replaces 'old', or NULL. */
+void machine_growth_check_pair (lua_State *L, const struct tree_record *old,
+                                size_t size);
+
+#endif

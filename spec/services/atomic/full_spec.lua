@@ -1,0 +1,257 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What a machine does with an entry that the leader has marked as full.
+
+local Rig = require "spec.services.rig"
+local helper = require "spec.support.helper"
+local random_numbers = require "raft.support.random"
+local semantics = require "raft.machine.semantics"
+local workshop = require "spec.support.workshop"
+
+local SECOND = 1000000
+local LONG, HUGE = ("x"):rep(1000), ("y"):rep(500000)
+
+local TOP = [[
+local ordered = require "raft.ordered"
+local text, cache = "", {}
+require("raft.records").define(S, "orders", { indexes = { by = { "note" } } })
+function S:init()
+  self.users, self.list, self.map = {}, {}, ordered.compact {}
+  self.count, self.status, self.archive = 0, "open", {}
+  for i = 1, 20 do
+    self.users[i] = { name = ("n"):rep(1000), owner = self }
+    self.list[i] = ("l"):rep(100 * i)
+    self.map[i] = { name = ("m"):rep(1000) }
+    self.orders:put { note = ("o"):rep(100) }
+  end
+  self.users[1].next, self.users[2].previous = self.users[2], self.users[1]
+  self.users[2].photo = ("p"):rep(600000)
+end
+function S.timer:remind(key) self.archive[key] = true end
+function S.timer:expire(key) self.users[key] = nil end
+function S.timer:beat() self.count = self.count + 1 self:after("1s", "beat") end
+function S.question:get(field, key)
+  return key == nil and self[field] or self[field][key] ~= nil
+end
+]]
+
+local ADDS = {
+  "self.users.new = true",
+  "self.status = x",
+  "self.users[3] = { name = x .. x }",
+  "table.insert(self.list, 1, 'a')",
+  "table.remove(self.list, 1) table.insert(self.list, 1, x)",
+  "rawset(self.archive, 1, 1)",
+  "self.map.new = 1",
+  "self.map[1] = { name = x .. x }",
+  "self.orders:put { note = 'a' }",
+  "self.orders:update(1, { note = x })",
+  "text = text .. x",
+  "cache[1] = 1",
+  "self:after('1h', 'remind', 1)",
+  "self:publish('news', 1)",
+  "self:token 'new'",
+  -- What is removed does not pay for more than itself.
+  "self.users[3] = nil self.archive[1] = huge",
+  "self.map[3] = nil self.archive[1] = huge",
+  "self.orders:delete(1) self.archive[1] = huge",
+  "self.archive[1], self.users[3] = { self.users[3] }, nil",
+  "self.users[2].previous, self.users[1] = nil, nil self.archive[1] = huge",
+}
+
+local PASSES = {
+  "self.count = self.count + 1",
+  "self.status = 'cancelled'",
+  "self.users[3] = nil",
+  "self.users[3] = { name = 'short' }",
+  "self.users = {}",
+  "self.users[3] = nil self.archive[3] = { id = 3, why = 'left' }",
+  "self.archive[3], self.users[3] = self.users[3], nil",
+  "self.archive[1] = x self.archive[1] = nil",
+  "self.users[2].photo = nil self.archive[1] = huge",
+  "table.remove(self.list, 1) table.remove(self.list, 1)",
+  "table.insert(self.list, 1, table.remove(self.list))",
+  "self.list[2] = 'a' table.remove(self.list, 1) table.insert(self.list, 'b')",
+  "table.sort(self.list, function(a, b) return a > b end)",
+  "self.map[1] = nil",
+  "self.map[1] = { name = 'short' }",
+  "self.map = ordered.compact {}",
+  "self.orders:delete(1)",
+  "self.orders:delete(1) self.archive[1] = true",
+  "self.orders:update(1, { note = 'short' })",
+  "local all = {} for i = 1, 99 do all[i] = { x } end",
+  "local kept local function keep() kept = x end keep()",
+  -- The bookkeeping of a command that frees room.
+  "self.users[3] = nil self:publish('left', { x, x })",
+  "self.orders:delete(1) self:after('1h', 'remind', 1)",
+}
+
+describe("an entry that is marked as full", function()
+  local rigs
+
+  local function keep(rig)
+    table.insert(rigs, rig)
+    return rig
+  end
+
+  local function open(source, options)
+    return keep(Rig.of(assert(workshop.open(source, options))))
+  end
+
+  local function open_service(bodies, options)
+    local lines = { TOP }
+    for i, body in ipairs(bodies) do
+      table.insert(lines, ("function S.command:c%d(x, huge) %s return true end")
+        :format(i, body))
+    end
+    return open(Rig.file_of(table.concat(lines, "\n")), options)
+  end
+
+  local function marked(rig, ...)
+    return rig:apply { command = { ... }, full = true }
+  end
+
+  local function assert_full(rig, ...)
+    local before = rig.machine:view "state"
+    assert.same({ nil, "full" }, { marked(rig, ...) })
+    assert.is_true(before == rig.machine:view "state")
+  end
+
+  local function pass_full(rig, us)
+    rig:apply { elapsed = 0, full = true }
+    rig.time = rig.time + us
+    assert.same({}, { select(2, rig:apply { elapsed = us, full = true }) })
+  end
+
+  before_each(function()
+    rigs = {}
+  end)
+  after_each(function()
+    for _, rig in ipairs(rigs) do
+      rig.machine:close()
+    end
+  end)
+
+  it("refuses a handler that adds to the state, and rolls it back", function()
+    local rig = open_service(ADDS)
+    for i, body in ipairs(ADDS) do
+      assert.same({ body, nil, "full" },
+        { body, marked(rig, "c" .. i, LONG, HUGE) })
+    end
+    assert_full(rig, "c1")
+    assert.is_true(rig:run "c1")
+  end)
+
+  it("lets a handler run that frees at least what it adds", function()
+    local rig, fresh = open_service(PASSES), open_service(PASSES)
+    for i, body in ipairs(PASSES) do
+      assert(rig:restore(fresh))
+      assert.same({ body, true }, { body, marked(rig, "c" .. i, LONG, HUGE) })
+    end
+  end)
+
+  it("gives the same verdicts after a restart", function()
+    local bodies = {}
+    for _, list in ipairs { ADDS, PASSES } do
+      for _, body in ipairs(list) do
+        table.insert(bodies, body)
+      end
+    end
+    local steady, restarted = open_service(bodies), open_service(bodies)
+    for seed in helper.seeds(helper.full and 20 or 1) do
+      local random = random_numbers.new(seed)
+      for _ = 1, 60 do
+        local command = { "c" .. random:number(#bodies),
+          LONG:sub(random:number(1000)), LONG:rep(random:number(3)) }
+        local full = random:number(3) > 1 or nil
+        assert(restarted:restore(restarted))
+        assert.same({ steady:apply { command = command, full = full } },
+          { restarted:apply { command = command, full = full } })
+      end
+    end
+  end)
+
+  it("changes nothing under older semantics", function()
+    local rig = open(Rig.file_of [[
+      require "raft.atomic"
+      function S:init() self.all = {} end
+      function S.command:add(x) self.all[x] = x return true end]],
+      { semantics = semantics.SINCE.full_entries - 1 })
+    assert.is_true(marked(rig, "add", 1))
+  end)
+
+  it("postpones the timers that add, and runs the others", function()
+    local rig = open_service { "self:after('1s', 'remind', 7)"
+      .. " self:after('2s', 'expire', 3) self:after('1s', 'beat')" }
+    assert(rig:run "c1")
+    pass_full(rig, 2 * SECOND)
+    pass_full(rig, 2 * SECOND)
+    assert.is_false(rig:ask("get", "archive", 7))
+    assert.is_false(rig:ask("get", "users", 3))
+    assert.equal(2, rig:ask("get", "count"))
+    assert.same({}, rig:ask("timers.failed").timers)
+    rig:pass(SECOND)
+    assert.is_true(rig:ask("get", "archive", 7))
+  end)
+
+  it("holds for the commands and ticks of a plain machine", function()
+    local rig = open [[
+      require "raft.ticks"
+      local M = {}
+      M.__index = M
+      function M.new() return setmetatable({ all = {} }, M) end
+      function M:apply(command) self.all[command[1] ] = command[2] return 1 end
+      function M:on_tick(entry) self.all[entry.index] = true end
+      function M:next_tick() return 0 end
+      return M]]
+    assert(rig:run("a", LONG))
+    assert_full(rig, "b", 1)
+    assert.same({ nil, "full" }, { rig:apply { elapsed = 1, full = true } })
+    assert.equal(1, marked(rig, "a"))
+  end)
+
+  it("lets a machine without rollback refuse by itself", function()
+    local rig = open(workshop.around([[
+      if entry.full and command[2] then error(entry.full, 0) end
+      self.held[command[1] ] = command[2] return 1]], workshop.NO_ROLLBACK))
+    assert(rig:run("a", 1))
+    assert_full(rig, "b", 1)
+    assert.equal(1, marked(rig, "a"))
+  end)
+
+  it("holds for raft.kv", function()
+    local rig = keep(Rig.new "raft.kv")
+    rig:run("set", "a", LONG)
+    assert(rig:run("add", "n", 127))
+    assert_full(rig, "set", "b", 1)
+    assert_full(rig, "set", "a", LONG .. "x")
+    assert_full(rig, "append", "a", "x")
+    assert_full(rig, "cas", "a", LONG, { LONG, LONG })
+    assert_full(rig, "add", "m", 1)
+    assert.equal(1127, marked(rig, "add", "n", 1000))
+    assert.equal(LONG, marked(rig, "get", "a"))
+    assert.equal(LONG, marked(rig, "set", "a", "short"))
+    assert.equal("short", marked(rig, "delete", "a"))
+  end)
+
+  it("lets the users of raft.services finish their work", function()
+    local rig = keep(Rig.new "raft.services")
+    assert(rig:run("set", "a", LONG))
+    assert(rig:run("set", "b", LONG, "1s"))
+    assert(rig:run("put", "mail", LONG))
+    local token = assert(rig:run("acquire", "door", "ann", "1h"))
+    assert_full(rig, "set", "c", 1)
+    assert_full(rig, "put", "mail", 1)
+    assert_full(rig, "acquire", "gate", "ann", "1h")
+    assert_full(rig, "permit", "api", 5, "1s")
+    local job = assert(marked(rig, "take", "mail", "1h"))
+    assert(marked(rig, "line.try", { "take", "mail", "1h" }).ticket)
+    assert(marked(rig, "extend", job.id, job.attempt, "2h"))
+    assert(marked(rig, "done", job.id, job.attempt))
+    assert(marked(rig, "renew", "door", token, "2h"))
+    assert(marked(rig, "release", "door", token))
+    assert(marked(rig, "delete", "a"))
+    pass_full(rig, SECOND)
+    assert.same({}, rig:ask("list", "").items)
+  end)
+end)

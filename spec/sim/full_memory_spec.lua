@@ -1,0 +1,118 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Only the leader's memory decides whether a command may add to the state, and
+-- all members obey the mark in its entry.
+
+local helper = require "spec.support.helper"
+local random_numbers = require "raft.support.random"
+local sim = require "raft.sim"
+local workshop = require "spec.support.workshop"
+
+local SECOND = 1000000
+
+local SOURCE = [[
+local S = require("raft.service").new()
+function S:init() self.seats, self.reminded = {}, 0 end
+function S.command:book(seat)
+  self.seats[seat] = { seat }
+  self:after("300ms", "remind", seat)
+  return true
+end
+function S.command:cancel(seat) self.seats[seat] = nil return true end
+function S.timer:remind(seat)
+  if self.seats[seat] then self.seats[seat].is_reminded = true end
+end
+function S.question:seats() return self.seats end
+return S]]
+
+describe("sim: a full memory", function ()
+  local path, cluster
+
+  local function open(options)
+    options.members, options.calm_us = 3, 0
+    cluster = sim.of(sim.open(sim.read_options(options, 1), { machine = path }),
+      3)
+    cluster:start_all()
+  end
+
+  -- Returns the result, or the code of a refusal.
+  local function call(method, ...)
+    local client = cluster:client()
+    client[method](client, { ... })
+    local done = assert(client:wait(), "no answer")
+    return done.ok and done.result
+      or assert(done.message:match "^refused%((%a+)%)", done.message)
+  end
+
+  lazy_setup(function () path = workshop.write(SOURCE) end)
+  lazy_teardown(function () os.remove(path) end)
+  after_each(function ()
+    assert.is_nil(cluster:result().violation)
+    cluster:close()
+  end)
+
+  it("counts only on the leader", function ()
+    open { seed = 1 }
+    local leader = cluster:await_leader()
+    local heir = cluster:others(leader)[1]
+    cluster:fill_memory(heir, "on")
+    assert.is_true(call("propose", "book", "a"))
+    cluster:transfer(leader, heir)
+    assert(cluster:run_until(function ()
+      return cluster:leader() == heir
+    end, 5 * SECOND))
+    assert.equal("full", call("propose", "book", "b"))
+    cluster:run_for(3 * SECOND)
+    assert.same({ a = { "a" } }, call("query", "seats"))
+    assert.is_true(call("propose", "cancel", "a"))
+    cluster:fill_memory(heir, "off")
+    assert.is_true(call("propose", "book", "b"))
+  end)
+
+  it("leaves all members with what the clients were told", function ()
+    for seed in helper.seeds(helper.full and 40 or 2) do
+      if cluster then
+        cluster:close()
+      end
+      open { seed = seed }
+      local random, booked, outcomes = random_numbers.new(seed), {}, {}
+      for step = 1, 40 do
+        local id = random:number(3)
+        if step % 5 == 0 then
+          for each = 1, 3 do
+            local is_full = step % 15 == 0 or step % 15 == 5 and each == id
+            cluster:fill_memory(each, is_full and "on" or "off")
+          end
+        end
+        local fault = ({ "crash", "kill", "snapshot" })[random:number(8)]
+        if fault then
+          cluster[fault](cluster, id)
+        end
+        if fault == "crash" or fault == "kill" then
+          cluster:start(id)
+        end
+        local outcome = call("propose", "book", "s" .. step)
+        outcomes[outcome], booked["s" .. step] = true, outcome == true or nil
+        if step % 3 == 0 then
+          local seat = "s" .. random:number(step)
+          assert.is_true(call("propose", "cancel", seat))
+          booked[seat] = nil
+        end
+      end
+      for id = 1, 3 do
+        cluster:fill_memory(id, "off")
+      end
+      cluster:run_for(5 * SECOND)
+      for seat in pairs(booked) do
+        booked[seat] = { seat, is_reminded = true }
+      end
+      assert.same({ [true] = true, full = true }, outcomes)
+      assert.same(booked, call("query", "seats"))
+      for id = 2, 3 do
+        assert.equal(cluster:status(1).result_hash,
+          assert(cluster:status(id).result_hash))
+      end
+      assert.is_nil(cluster:result().violation)
+    end
+  end)
+end)
