@@ -37,7 +37,7 @@ function first_library.rig(source, options, commit)
   local code = codes[commit]
   code.sources["raft.services"] = code.sources["raft.services"]
     or code.sources[""]
-  code.sources[""] = Rig.file_of((source:gsub('require "raft.no_rollback"', "")))
+  code.sources[""] = Rig.file_of(source):gsub('require "raft.no_rollback"', "")
   code.module, code.options = nil, options
   return Rig.of(assert(core.machine_open({ machine = "raft.services" },
     version.encode(code), 1)))

@@ -17,9 +17,9 @@ local atomic = {}
 ---@param steps integer from 1 to 1,000,000,000
 function atomic.limit(steps) end
 
---- At the top of a file, limits the results of `string.gsub`, `string.format`,
---- `string.pack`, `string.rep` and `table.concat` in handlers. A longer one is
---- the error `resulting string too large`.
+--- At the top of a file, lowers the limit on the results of `string.gsub`,
+--- `string.format`, `string.pack`, `string.rep` and `table.concat` in handlers.
+--- A longer one is the error `resulting string too large`.
 ---@param bytes integer? from 1 MiB to 64 MiB; default 64 MiB
 function atomic.limit_strings(bytes) end
 

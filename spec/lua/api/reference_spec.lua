@@ -183,6 +183,11 @@ describe("docs/reference/lua #once", function ()
     for name in reference.text:gmatch "raft%.[%w_]+" do
       modules[name] = nil
     end
+    for name in pairs(modules) do -- older-releases.md has these
+      if name:find "^raft%.semantics_" or name == "raft.defaults_1_9" then
+        modules[name] = nil
+      end
+    end
     assert.same({}, ordered.keys(modules))
   end)
 end)

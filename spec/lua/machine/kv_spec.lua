@@ -31,6 +31,34 @@ describe("raft.kv", function()
     kv:close()
   end)
 
+  -- This is why raft.kv may do without rollback where it runs alone.
+  it("changes nothing with a command that fails, nor with a query", function()
+    local numbers = require("raft.support.random").new(helper.seed)
+    local WORDS = { "add", "append", "cas", "delete", "get", "set", "keys",
+      "size", "other", 1, null }
+    local KEYS = { "a", "b", 1, 2, 1.5, 2 ^ 53, true, null, {} }
+    local VALUES = { "", "x", 1, -1, 0.5, 2 ^ 53, math.huge, -math.huge, 0 / 0,
+      true, false, null, {}, { 1 }, { a = { null } } }
+    local function any(list) return list[numbers:number(#list)] end
+    assert.is_nil(version.decode(kv:code()).atomic)
+    local failed = 0
+    for _ = 1, 3000 do
+      local call = { any(WORDS), any(KEYS), any(VALUES), any(VALUES) }
+      for at = numbers:number(8), #call do
+        call[at] = nil
+      end
+      local before = kv:digest()
+      kv:query(call)
+      assert.equal(before, kv:digest())
+      index = index + 1
+      if kv:apply { { index = index, command = call } }[1].status ~= "ok" then
+        failed = failed + 1
+        assert.equal(before, kv:digest())
+      end
+    end
+    assert.near(2000, failed, 900)
+  end)
+
   it("sets, gets and deletes, and answers with the old value", function()
     assert.is_nil(apply("set", "x", 1))
     assert.equal(1, apply("set", "x", { 2 }))

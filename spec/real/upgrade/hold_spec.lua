@@ -17,7 +17,7 @@ local function new_cluster(given)
 end
 
 describe("--hold-features #once", function ()
-  it("shows in the status, and holds no semantics of 1.10", function ()
+  it("shows in the status, and holds an upgrade back", function ()
     local cluster = new_cluster { steady = true }
     old_logs.install(cluster, "cluster_1.3.0")
     cluster:start(1)
@@ -26,8 +26,15 @@ describe("--hold-features #once", function ()
     assert.equal(7, select(2, cluster:ready()).machine_semantics)
     local _, out = cluster:luaraft("status --to %s", cluster.addresses[1])
     assert.matches("features: held by member 2", out)
-    assert(ledger.upgrade(cluster, { machine = ledger.write(cluster, 3) }))
-    assert.equal(8, select(2, cluster:ready()).machine_semantics)
+    local given = { machine = ledger.write(cluster, 3), add_rollback = true }
+    assert.matches("needs semantics 9, .* 8: .*%-%-hold%-features",
+      (select(2, ledger.upgrade(cluster, given))))
+    cluster:kill(2)
+    cluster:start(2)
+    cluster:wait("the upgrade", function ()
+      return ledger.upgrade(cluster, given)
+    end)
+    assert.equal(9, select(2, cluster:ready()).machine_semantics)
   end)
 
   it("holds neither format 2 nor version 1", function ()

@@ -3,6 +3,7 @@
 -- Which revision of the sandbox real clusters get without asking.
 
 local Cluster = require "spec.real.cluster"
+local input = require "raft.support.input"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local request = require "raft.admin.request"
@@ -104,10 +105,26 @@ describe("the newest semantics #once", function ()
     assert.equal(NEWEST, semantics_of(cluster))
   end)
 
-  it("are left out for a file that fails under them", function ()
-    local cluster = new_cluster({}, workshop.around("",
-      "assert(not pcall(function() return os.clock end))"))
-    cluster:start_all()
-    assert.equal(2, semantics_of(cluster))
+  it("stop a new cluster whose file fails under them", function ()
+    local cluster = Cluster.new { count = 1 }
+    finally(function () cluster:close() end)
+    cluster:start(1, nil, { machine = workshop.write(workshop.around("",
+      "assert(not pcall(function() return os.clock end), 'too new')"),
+      cluster.dir .. "/machine.lua") })
+    assert.equal(1, cluster:exit_code(1))
+    assert.matches("a new cluster needs semantics " .. NEWEST .. ": .*too new",
+      cluster:log_of(1))
+  end)
+
+  it("are not needed by a used log whose file fails under them", function ()
+    local cluster = Cluster.new { count = 1 }
+    finally(function () cluster:close() end)
+    old_logs.install(cluster, "halved_tank")
+    cluster:start(1, nil, { machine_options = { level = 8 },
+      machine = workshop.write(
+        "assert(not pcall(function() return os.clock end))"
+          .. input.read(old_logs.TANK),
+        cluster.dir .. "/tank.lua") })
+    assert.equal(1, semantics_of(cluster))
   end)
 end)

@@ -66,13 +66,16 @@ function literals.compared(text)
   return found
 end
 
---- Lists the calls such as self:refuse("sold_out") in a source.
+--- Lists the calls such as self:refuse("sold_out") and
+--- service.refusal("denied") in a source.
 ---@param text string
 ---@return { code: string, line: integer, file: string? }[]
 function literals.refusals(text)
   local list, found = tokens.read(text), {}
   for at = 2, #list - 3 do
-    if list[at].text == "refuse" and list[at - 1].kind == ":" then
+    local name, before = list[at].text, list[at - 1].kind
+    if name == "refuse" and before == ":" or name == "refusal" and before == "."
+    then
       local first = list[at + 1].kind == "(" and at + 2 or at + 1
       local code = word_of(list[first])
       if code and list[first + 1].kind ~= ".." then

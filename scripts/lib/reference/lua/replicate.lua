@@ -35,26 +35,22 @@ local raft = {
 - [`raft.arguments`](arguments.md) declares what handlers take.
 - [`raft.callers`](callers.md) controls access to calls and events.
 - [`raft.records`](records.md) keeps records with indexes.
-- [`raft.atomic`](atomic.md) rolls back a command that fails.
+- [`raft.atomic`](atomic.md) changes the limits of a call.
 - [`raft.ordered`](ordered.md) has compact maps, and iterates in a fixed order.
 - `raft.kv` is a
   [key-value store](docs/reference/machines.md#built-in-machines).
 
 The following modules have no functions. A machine requires one for its effect.
 
-- `raft.defaults_1_9` gives a plain machine what
-  [service.new](docs/reference/lua/service.md#servicenew) gives a service with
-  the defaults of 1.9.
+- `raft.no_rollback` lets a machine
+  [do without rollback](docs/reference/atomic.md#do-without-rollback).
 - `raft.compact_migrate` lets 'migrate' get
   [compact maps](docs/reference/upgrades.md#large-compact-maps) in place of
   plain tables.
 - `raft.records.words_1` and `raft.records.words_2` choose a
   [rule for words](docs/reference/records.md#words).
 - `raft.ticks` asks for
-  [ticks and waiting queries](docs/reference/machines.md#ticks).
-- `raft.semantics_3`, `raft.semantics_4`, `raft.semantics_5`,
-  `raft.semantics_6`, `raft.semantics_7` and `raft.semantics_8` ask for a
-  [revision of the sandbox](docs/reference/clusters.md#semantics).]] },
+  [ticks and waiting queries](docs/reference/machines.md#ticks).]] },
   { heading = "Names of machines", text = [[
 These names are for the option 'machine', and not for 'require'.
 
@@ -249,6 +245,7 @@ A duration is a number of microseconds, or a string with the unit 'us', 'ms',
 [warning](docs/debugging.md#warnings), since it was probably meant as
 seconds.]] },
   { "service/methods", "Service.refuse", as = "self:refuse" },
+  { "service", "service.refusal" },
   { heading = "How a refusal reaches the client", level = 3, text = [[
 A Lua client returns `nil, message, code, detail`, where detail.refused is true.
 The detail has retry_ms if service.retry_after gives a time. Over RPC, a refusal
@@ -268,7 +265,8 @@ is the error apply_failed with the text `refused(CODE): MESSAGE`.]] },
   { "service/state", "state.add_account", as = "service.account" },
   { "service", "service.", only = "check_room add_bytes" },
   { "service/state", "state.recount", as = "service.recount" },
-  { "service", "service.", without = "new compact check_room add_bytes" },
+  { "service", "service.",
+    without = "new refusal compact check_room add_bytes" },
   { "service/dispatch", "dispatch.add_retry", as = "service.retry_after" },
 }
 
@@ -340,8 +338,8 @@ local atomic = {
   name = "atomic", title = "Functions of raft.atomic",
   summary = "The limit of steps for a call.",
   text = [[
-If a state machine has `require "raft.atomic"`, a failed command is rolled back.
-Below, 'atomic' is the result of that line. For an introduction, see
+These functions change the limits of a state machine with rollback. Below,
+'atomic' is the result of `require "raft.atomic"`. For an introduction, see
 docs/reference/atomic.md.]],
   { "editor/atomic", "atomic." },
 }

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- service.new { defaults = "1.9" }, and raft.defaults_1_9 for plain machines.
+-- What service.new gives every service, and the spellings of 1.10 for that.
 
 local Rig = require "spec.services.rig"
 local raft = require "raft"
@@ -21,29 +21,31 @@ local BODY = [[
 
 local function rig_of(source) return assert(Rig.new(source)) end
 
-describe("a service with the defaults of 1.9", function()
-  it("rolls back a command that fails, unlike one without", function()
-    for head, n in pairs { [NEW] = 0, [""] = 99 } do
+describe("a service", function()
+  it("rolls back a command that fails, also with defaults", function()
+    for _, head in ipairs { NEW, "" } do
       local rig = rig_of(head .. BODY)
       assert.same({ nil, "no" }, { rig:run "spoil" })
-      assert.equal(n, rig:ask "n")
+      assert.equal(0, rig:ask "n")
     end
   end)
 
   it("limits strings", function()
-    local rig = rig_of(NEW .. BODY)
+    local rig = rig_of(BODY)
     assert.matches("resulting string too large", select(2, rig:run "grow"))
   end)
 
-  it("asks for the eighth sandbox", function()
-    local path = workshop.write(Rig.file_of(NEW .. BODY))
-    finally(function() os.remove(path) end)
-    assert.matches("needs semantics 8",
-      select(2, version.collect({ machine = path }, { semantics = 7 })))
+  it("keeps its rollback under older semantics only with defaults", function()
+    for head, n in pairs { [NEW] = 0, [""] = 99 } do
+      local rig = Rig.of(assert(workshop.open(Rig.file_of(head .. BODY),
+        { unversioned = true })))
+      rig:run "spoil"
+      assert.equal(n, rig:ask "n")
+    end
   end)
 
   it("defines and declares a query under both names", function()
-    local rig = rig_of(NEW .. BODY .. [[
+    local rig = rig_of(BODY .. [[
       local args = require "raft.arguments"
       args.query(S, "plus", { by = args.integer() })
       function S.query:plus(by) return S.query.n(self) + by end
@@ -54,20 +56,20 @@ describe("a service with the defaults of 1.9", function()
   end)
 
   it("rolls back what a query writes", function()
-    local rig = rig_of(NEW .. BODY .. "function S.query:bad() self.n = 5 end")
+    local rig = rig_of(BODY .. "function S.query:bad() self.n = 5 end")
     rig:ask "bad"
     assert.equal(0, rig:ask "n")
   end)
 
   it("may replace the method query, and call the library's", function()
-    local rig = rig_of(NEW .. BODY .. [[
+    local rig = rig_of(BODY .. [[
       local inner = S.query
       function S:query(query, view) return inner(self, query, view) + 7 end]])
     assert.equal(7, rig:ask "n")
   end)
 
   it("runs each of several wrappers around the method query", function()
-    local rig = rig_of(NEW .. BODY .. [[
+    local rig = rig_of(BODY .. [[
       for _ = 1, 2 do
         local inner = S.query
         function S:query(...) return inner(self, ...) + 7 end
@@ -76,11 +78,11 @@ describe("a service with the defaults of 1.9", function()
   end)
 
   it("may set S.__index = S, as Lua's classes do", function()
-    assert.equal(0, rig_of(NEW .. "S.__index = S\n" .. BODY):ask "n")
+    assert.equal(0, rig_of("S.__index = S\n" .. BODY):ask "n")
   end)
 
   it("keeps an __index of its own", function()
-    local rig = rig_of(NEW .. [[
+    local rig = rig_of([[
       local inner = S.__index
       function S:__index(key) return key == "seven" and 7 or inner[key] end
       function S.query:n() return self.seven end]])
@@ -88,21 +90,10 @@ describe("a service with the defaults of 1.9", function()
   end)
 
   it("passes the machine's options to init", function()
-    local rig = assert(Rig.new(NEW .. [[
+    local rig = assert(Rig.new([[
       function S:init(options) self.n = options.n end
       function S.query:n() return self.n end]], { n = 4 }))
     assert.equal(4, rig:ask "n")
-  end)
-
-  it("refuses a second table of options", function()
-    local _, message = Rig.new [[
-      S = service.new({ defaults = "2.0" }, { defaults = "1.9" })]]
-    assert.matches("service.new: expected services, got table", message)
-  end)
-
-  it("names the line of a misspelt option, and the right one", function()
-    local _, message = Rig.new 'S = service.new { default = "1.9" }'
-    assert.matches(':%d+: service.new: .*only option is { defaults =', message)
   end)
 
   for _, made in ipairs { "service.new(With, Without)",
@@ -120,7 +111,7 @@ describe("a service with the defaults of 1.9", function()
   end
 
   it("has rows of raft.callers for query.NAME", function()
-    local rig = rig_of(NEW .. [[
+    local rig = rig_of([[
       function S.command.x() return "command" end
       function S.query.x() return "query" end
       require("raft.callers").allow(S, { ["query.x"] = true,
@@ -130,10 +121,10 @@ describe("a service with the defaults of 1.9", function()
   end)
 
   for options, expected in pairs {
-    ["{ defaults = 1.9 }"] = 'expected the string "1.9" as defaults, got the'
-      .. " number 1.9",
-    ['{ defaults = "2.0" }'] = "got the string 2.0",
-    ['{ defaults = "1.9", x = 1 }'] = "only the option defaults, got x",
+    ["{ defaults = 1.9 }"] = "got the option defaults: leave it out",
+    ['{ defaults = "2.0" }'] = "got the option defaults: leave it out",
+    ['{ defaults = "1.9", x = 1 }'] = "got the option x: leave it out",
+    ['{ default = "1.9" }'] = "expected services, got table",
   } do
     it("refuses " .. options .. " at the user's line", function()
       local _, message = Rig.new("S = service.new " .. options)
@@ -192,7 +183,7 @@ describe("raft.defaults_1_9", function()
     assert.is_nil((rig:apply { command = "read" }))
     local path = workshop.write(source)
     finally(function() os.remove(path) end)
-    local code = assert(version.collect({ machine = path }, { semantics = 8 }))
+    local code = assert(version.collect({ machine = path }, {}))
     assert.is_nil(version.decode(code).ticks)
   end)
 end)
