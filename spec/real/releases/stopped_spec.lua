@@ -53,7 +53,8 @@ for _, case in ipairs(CASES) do
       local load = ledger.load(cluster, known.answers)
       load:advance(20)
       local _, result = assert(ledger.upgrade(cluster,
-        { machine = ledger.write(cluster, #versions + 1) }))
+        { machine = ledger.write(cluster, #versions + 1),
+          add_rollback = true }))
       versions[result.number] = result.index
       load:advance(20)
       load:check(versions)

@@ -90,10 +90,11 @@ describe("raft.atomic on real members #slow", function()
 
   for number, way in ipairs { "a new cluster", "an upgrade" } do
     it("makes errors of endless loops in " .. way, function()
-      start(3, number == 1 and ATOMIC or "")
+      start(3, number == 1 and ATOMIC or workshop.NO_ROLLBACK)
       local dir = cluster:dir_of(1)
       if number == 2 then
-        assert(raft.admin(dir):upgrade { machine = file(ATOMIC) })
+        assert(raft.admin(dir)
+          :upgrade { machine = file(ATOMIC), add_rollback = true })
       end
       survives_loops()
       assert.equal(SPENT, fail_timer("loop").error)
@@ -131,27 +132,22 @@ describe("raft.atomic on real members #slow", function()
   end)
 
   it("cannot be added by --repair", function()
-    start(1, "")
+    start(1, workshop.NO_ROLLBACK)
     cluster:kill(1)
     cluster:start(1, nil, { machine = file(ATOMIC), repair = 1 })
     assert.not_equal(0, cluster:exit_code(1))
     assert.matches("a repair cannot add raft.atomic", cluster:log_of(1))
   end)
 
-  it("stops the member whose empty cache costs too many steps", function()
+  it("keeps a cache through a restart, so that steps stay equal", function()
     start(3, ATOMIC)
     assert(client:propose { "cached", 0 })
     cluster:settle()
     assert(raft.admin(cluster:dir_of(3)):snapshot())
     restart(3)
+    cluster:transfer(3)
     assert(client:propose { "cached", 15000 })
-    for _ = 1, 256 do -- members compare their results at such intervals
-      assert(client:propose { "cached", 0 })
-    end
-    assert.equal(1, cluster:exit_code(3))
-    assert.matches("of a majority.*%(diverged%)",
-      cluster:log_of(3))
-    assert(client:propose { "cached", 15000 })
+    assert_equal_states()
   end)
 
   local function dry_run(top)
@@ -176,7 +172,7 @@ describe("raft.atomic on real members #slow", function()
     "8: the timer work was cut off: " .. SPENT .. " (once)" }
 
   it("shows in a dry run what it would have undone", function()
-    local lines, out = dry_run ""
+    local lines, out = dry_run(workshop.NO_ROLLBACK)
     assert.same({
       "5: the command pay changed self.n, and then failed (2 times)", CUT[1],
       "6: the timer pay changed self.n, and then failed (once)", CUT[2],

@@ -245,7 +245,8 @@ describe("a stored cluster without a version #long #once", function ()
       restart(cluster, id, { machine = path })
       load:advance(100)
     end
-    local _, result = assert(ledger.upgrade(cluster, { machine = path }))
+    local _, result = assert(ledger.upgrade(cluster,
+      { machine = path, add_rollback = true }))
     load:advance(100)
     load:check { 0, result.index }
   end)

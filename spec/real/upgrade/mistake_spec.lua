@@ -88,7 +88,8 @@ describe("a mistaken upgrade #once", function ()
   end)
 
   it("advises a repair that works with records", function ()
-    local added = [[require("raft.records").define(S, "orders")
+    local added = [[require "raft.no_rollback"
+      require("raft.records").define(S, "orders")
       function S.command:later() self.callback = %s end]]
     start(SERVICE:format(added:format "function() end"), 0)
     assert(client:propose { "later" })
