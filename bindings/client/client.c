@@ -5,7 +5,8 @@
 **
 ** These methods start a call and return a number that identifies it:
 **
-**   handle:propose (value, deadline_us, key, lane, patience_us, may_pass)
+**   handle:propose (value, deadline_us, key, lane, patience_us, may_pass,
+**                   age_us)
 **   handle:query (value, read, deadline_us, max_age_us, index, wait_us, cursor)
 **   handle:ask (endpoint, method, params, deadline_us)
 **
@@ -143,6 +144,9 @@ static int client_handle_propose (lua_State *L) {
     proposal.lane = (enum client_lane)luaL_checkoption (L, 5, NULL, lanes);
     proposal.patience_us = check_time (L, 6);
     proposal.may_pass = lua_toboolean (L, 7);
+  }
+  if (key != NULL) {
+    proposal.age_us = check_time (L, 8);
   }
   status = encode (L, box, 2, &detail);
   if (status == RAFT_OK && key != NULL

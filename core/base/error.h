@@ -57,7 +57,10 @@
   X(ROLLED_BACK, 37, "rolled_back",                                          \
     "the directory is an older copy of itself")                              \
   X(LOST_COMMITS, 38, "lost_commits",                                        \
-    "this member has committed entries that its leader lacks")
+    "this member has committed entries that its leader lacks")              \
+  X(KEY_EXPIRED, 39, "key_expired",                                          \
+    "the key may have expired since the first attempt, whose outcome is "    \
+    "unknown")
 
 enum {
   RAFT_OK = 0,

@@ -47,6 +47,9 @@ struct client_call {
   /* A proposal's bytes are the command and then the map {"key": key}, so it
   ** needs no session. */
   bool has_key;
+  /* If an earlier call with that key may have been applied: the time since it
+  ** was sent. */
+  raft_time age_us;
   /* The member may apply this proposal before earlier ones of the client. */
   bool may_pass;
   enum client_lane lane; /* the application chooses it only for a proposal */
@@ -92,6 +95,9 @@ struct client_call {
   unsigned endpoint;
   unsigned tries;
   unsigned unresolved_tries; /* attempts whose outcome is still unknown */
+  raft_time aged_at;         /* when the command's age was 'age_us' */
+  bool has_stated_age;       /* in the last attempt */
+  bool is_age_refused;       /* so the next attempt goes without it */
   int refusal;               /* error code of the last refused attempt */
 };
 

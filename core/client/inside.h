@@ -225,6 +225,10 @@ bool client_accepts_any_member (const struct client_call *request);
 /* Returns whether this request is a proposal that is sent in a session. */
 bool client_uses_session (const struct client *client,
                           const struct client_call *request);
+/* Returns the time since the first attempt of a proposal with a key that may
+** have been applied, rounded up. Returns 0 if there is no such attempt. */
+uint64_t client_age_ms (const struct client *client,
+                        const struct client_call *request);
 /* Returns whether it is safe to send this request again. */
 bool client_may_resend (const struct client *client,
                         const struct client_call *request);

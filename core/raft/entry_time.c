@@ -63,6 +63,13 @@ raft_time raft_next_entry_time (const struct raft *raft, raft_time now,
   return time > raft->time_floor ? time : raft->time_floor + 1;
 }
 
+raft_time raft_entry_time_jump (const struct raft *raft, raft_time now,
+                                raft_time wall) {
+  raft_time time = raft_next_entry_time (raft, now, wall);
+  raft_time expected = raft->time_floor + (now - raft->time_floor_at);
+  return time > expected ? time - expected : 0;
+}
+
 static raft_time excess (const struct raft *raft, raft_time a, raft_time b) {
   return a > b && differ (raft, a, b) ? a - b : 0;
 }

@@ -70,7 +70,8 @@ int replica_session_encode (const struct session_table *table,
                             struct replica_meta_writer *writer) {
   writer->sessions.session = table->least_recent;
   writer->sessions.record = NULL;
-  writer->sessions.keys = writer->sessions.is_format_2 ? &table->keys : NULL;
+  writer->sessions.table = table;
+  writer->sessions.lacks_key_count = writer->sessions.is_format_2;
   writer->sessions.is_open = false;
   return wire_value_array (&writer->bytes, (uint32_t)table->session_count);
 }
@@ -97,7 +98,8 @@ static int put_next (struct replica_meta_writer *writer) {
 
 static int put_key (struct replica_meta_writer *writer,
                     const struct session_key *key) {
-  const uint64_t numbers[] = { key->checksum, key->expires };
+  const uint64_t numbers[] = {
+    key->checksum, replica_keys_expiry (&writer->sessions.table->keys, key) };
   struct raft_buffer *out = &writer->bytes;
   if (wire_value_array (out, 5) != RAFT_OK
       || wire_value_binary (out, key->text, key->client_size) != RAFT_OK
@@ -109,15 +111,27 @@ static int put_key (struct replica_meta_writer *writer,
   return put_record (writer, &key->record);
 }
 
+static int put_clock (struct replica_meta_writer *writer) {
+  const struct session_table *table = writer->sessions.table;
+  const struct session_key clock = { .record.sequence = table->time,
+                                     .checksum = table->keys.shortest_us,
+                                     .expires = table->keys.shortest_at };
+  return put_key (writer, &clock);
+}
+
 /* Encodes the next idempotency key. The first call encodes the number of keys
-** instead. */
+** and their clock instead. */
 static int put_next_key (struct replica_meta_writer *writer) {
   struct session_writer *at = &writer->sessions;
   int status;
-  if (at->keys != NULL) {
-    status = wire_value_array (&writer->bytes, (uint32_t)at->keys->count);
-    at->key = at->keys->oldest;
-    at->keys = NULL;
+  if (at->lacks_key_count) {
+    status = wire_value_array (&writer->bytes,
+                               (uint32_t)at->table->keys.count + at->has_clock);
+    if (status == RAFT_OK && at->has_clock) {
+      status = put_clock (writer);
+    }
+    at->key = at->table->keys.oldest;
+    at->lacks_key_count = false;
   } else {
     status = put_key (writer, at->key);
     at->key = at->key->next;
@@ -127,7 +141,7 @@ static int put_next_key (struct replica_meta_writer *writer) {
 
 bool replica_session_is_encoded (const struct replica_meta_writer *writer) {
   const struct session_writer *at = &writer->sessions;
-  return at->session == NULL && at->keys == NULL && at->key == NULL;
+  return at->session == NULL && !at->lacks_key_count && at->key == NULL;
 }
 
 int replica_session_encode_more (struct replica_meta_writer *writer) {
@@ -263,6 +277,13 @@ static int get_key (struct session_table *table, struct session_reader *reader,
       || get_record (cursor, &image) != RAFT_OK) {
     return RAFT_EMALFORMED;
   }
+  if (entry.key.size == 0) {
+    table->keys.shortest_us = entry.payload_checksum;
+    table->keys.shortest_at = entry.keep_us;
+    reader->time = image.sequence;
+    reader->keys--;
+    return RAFT_OK;
+  }
   if (replica_keys_reserve (table, &entry) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
@@ -348,6 +369,7 @@ int replica_session_decode (struct session_table *table,
   *is_whole = status == RAFT_OK;
   if (*is_whole) {
     replica_session_batch_end (table);
+    table->time = reader->time; /* earlier, it would have freed some keys */
   }
   return status;
 }

@@ -91,7 +91,7 @@ local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "transfers", "contested_five", "clock_31", "tight",
                 "priorities", "bulk", "rots", "set_backs", "upgrades",
-                "extremes", "balancer", "sessions", "birth" }
+                "extremes", "balancer", "sessions", "birth", "outages" }
 
 -- Maps each hard-to-find bug to the profile that finds it soonest.
 local HINTS = {
@@ -119,6 +119,7 @@ local HINTS = {
   position_without_start = "set_backs",
   results_close_sessions = "sessions", limits_of_options = "sessions",
   snapshot_ahead_of_index = "sessions",
+  age_ignored = "outages", jump_expires_keys = "outages",
   expire_by_clock = "tight", priority_ignores_log = "priorities",
   retry_sync = "disks", accept_short_segment = "disks",
   accept_gap = "disks",

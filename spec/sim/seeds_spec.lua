@@ -49,6 +49,7 @@ local COUNTS = {
   slow_leader = { 4, 1000 },
   balancer = { 30, 3000 },
   sessions = { 30, 3000 },
+  outages = { 20, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
@@ -58,6 +59,7 @@ local MUST = {
   tiny = { "refusals", "unknowns", "snapshots_installed" },
   wide = { "forged", "slow_networks", "snapshots_installed" },
   sessions = { "restarts", "refusals", "versions", "snapshots_installed" },
+  outages = { "crashes", "jumps", "unknowns", "snapshots_restored" },
   witnesses = { "crashes", "versions", "snapshots_installed" },
   unfit = { "partial_heals", "acknowledged" },
   slow_leader = { "crashes", "acknowledged" },

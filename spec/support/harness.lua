@@ -14,8 +14,8 @@ local harness = {}
 
 -- Feature bits (core/wire/version.h): those of this build, those of them that
 -- the members agree on in the log, and one that stands for a later release.
-harness.FEATURES = 0x1ffdf
-harness.AGREED = 0x8510
+harness.FEATURES = 0x3ffdf
+harness.AGREED = 0x28510
 harness.LATER = 0x100000
 
 local function encode(value)

@@ -16,6 +16,7 @@ local old_log = {}
 old_log.RANDOM_SESSIONS = 0x100
 old_log.KEY_SERIES = 0x400
 old_log.KEEP_SESSIONS = 0x8000
+old_log.LASTING_KEYS = 0x20000
 old_log.ALL = harness.AGREED
 
 --- Starts member 1 as the only voter, without the feature bits 'lacking'.

@@ -2,6 +2,7 @@
 //
 // batch.mjs - lets concurrent calls share requests.
 
+import { firstSent } from "./calls.mjs";
 import { now } from "./clock.mjs";
 import { PROBE_PAUSE, RESULT_MAX } from "./constants.mjs";
 import { Stop } from "./stop.mjs";
@@ -74,7 +75,7 @@ export class Batch {
     const calls = [...this.calls.keys()], began = now();
     const earlier = calls.map(({ sent }) => sent);
     const whole = { ...calls[0], key: undefined, status: 0, largeAt: "",
-      count: calls.length,
+      count: calls.length, doubtedAt: Math.min(...calls.map(firstSent)),
       lines: () => calls.map((call) => this.lineOf(call)).join("") };
     for (const call of calls) {
       call.sent ??= began; // from now on, only /cancel can stop it

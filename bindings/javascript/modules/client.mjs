@@ -7,6 +7,7 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { now } from "./clock.mjs";
 import { FAREWELL, FORGET, POLL, TIMEOUT_MAX } from "./constants.mjs";
+import { KeyHistory } from "./doubts.mjs";
 import { Failed, OutcomeUnknown, Refused, isPassing } from "./errors.mjs";
 import { Job, Lease, Lock } from "./holds.mjs";
 import { Members } from "./members.mjs";
@@ -27,6 +28,8 @@ const WAITERS_MAX = 64; // equal commands that stand in a line
 // An earlier call with the same command and key would have met these too.
 const LASTING = ["apply_failed", "conflict", "invalid", "malformed",
   "not_representable", "too_large", "unsupported"];
+
+const APPLIED = ["apply_failed", "result_lost"];
 
 /** The signal cancels the wait, and not what was got.
  *  @typedef {{ttl?: number, wait?: number, signal?: AbortSignal}} Terms */
@@ -79,8 +82,7 @@ export class Client {
 
   /** Applies a command once, and returns its result. With 'wait', a service's
    *  command waits until it is ready. 'key' is the idempotency key, by default
-   *  a new one. It expires key_expire after the call began, even if the command
-   *  still waits.
+   *  a new one.
    *  @param {any} command
    *  @param {{wait?: number, key?: string, signal?: AbortSignal}} [options]
    *  @returns {Promise<any>} */
@@ -90,17 +92,28 @@ export class Client {
       throw new TypeError(`key: expected 1 to 255 bytes of text: "${key}"`);
     }
     const body = encode(command);
+    const history = key ? new KeyHistory(this._members.addresses, key)
+      : undefined;
+    const call = { path: "/propose", body, queue: "command", key,
+      isInSeries: !key, mayJoin: this._mayJoin,
+      doubtedAt: history?.doubt?.since };
     try {
-      return await this._members.run([signal], (stop) => {
+      const answer = await this._members.run([signal], (stop) => {
         if (wait !== undefined) {
-          return this._waitInLine(body, endOf(wait), key, stop)
-            .then(({ result }) => result);
+          return this._waitInLine(body, endOf(wait), key, stop, undefined,
+            history).then(({ result }) => result);
         }
-        return this._members.send({ path: "/propose", body, queue: "command",
-          key, isInSeries: !key, mayJoin: this._mayJoin }, this.timeout, stop);
+        return this._members.send(call, this.timeout, stop);
       });
+      history?.settle();
+      return answer;
     } catch (error) {
       if (!key) throw error;
+      if (error instanceof Refused || APPLIED.includes(Object(error).code)) {
+        history?.settle();
+      } else if (wait === undefined) {
+        history?.note(call);
+      }
       if (error instanceof OutcomeUnknown) throw new OutcomeUnknown(error, key);
       if (error instanceof Failed && !LASTING.includes(error.code)) {
         const message = `${error.message}; an earlier call with this key may`
@@ -219,11 +232,12 @@ export class Client {
    *  first answers. A series forgets earlier attempts, so its key has the
    *  ticket with which to go on.
    *  @param {string} text @param {number} ends @param {string | undefined} key
-   *  @param {Stop} stop @param {(result: any) => Hold} [make] */
-  async _waitInLine(text, ends, key, stop, make) {
+   *  @param {Stop} stop @param {(result: any) => Hold} [make]
+   *  @param {KeyHistory} [history] of the key */
+  async _waitInLine(text, ends, key, stop, make, history) {
     const stem = key && createHash("sha256").update(key).digest("hex");
     let ticket = key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
-    let call;
+    let call, attempt = 1;
     // Equal commands get their turns in order, so most can wait here. Hundreds
     // in the line would take the connections, and answer roll calls too late.
     const { lines } = this._members;
@@ -233,14 +247,17 @@ export class Client {
     try {
       // A repeated key must not expire meanwhile.
       if (!key) await stop.pause(ends - now(), { place });
-      for (let attempt = 2; ; attempt++) {
+      for (;;) {
         call = /** @type {Call} */ ({ path: "/propose", key, isInSeries: !key,
           ticket, queue: ticket ? "urgent" : "command",
+          doubtedAt: history?.doubt?.since,
           body: `["line.try",${text},${encode(ticket)}]` });
         const answer = await this._try(call, ends, stop, Boolean(make));
+        if (!answer) continue;
         const { result = null } = answer;
         if (!answer.ticket) return { result, call };
         [ticket, call] = [answer.ticket, undefined];
+        history?.settle(attempt++);
         if (stem) key = `${stem}-${attempt}`;
         const turn = { path: "/query", body: encode(["line.turn", ticket]),
           queue: "wait" };
@@ -251,6 +268,7 @@ export class Client {
         }
       }
     } catch (error) {
+      if (call) history?.note(call, attempt);
       await this._leave(call, ticket, make);
       throw make && stop.aborted ? stop.reason : error;
     } finally {
@@ -259,14 +277,20 @@ export class Client {
     }
   }
 
-  /** @param {Call} call @param {number} ends @param {Stop} stop
+  /** Returns nothing if the attempt must be made again with a new key.
+   *  @param {Call} call @param {number} ends @param {Stop} stop
    *  @param {boolean} mayRunTwice */
   async _try(call, ends, stop, mayRunTwice) {
     for (;;) {
       try {
         return Object(await this._members.send(call, this.timeout, stop));
       } catch (error) {
-        if (stop.aborted || now() >= ends || !isPassing(error)) throw error;
+        if (stop.aborted || now() >= ends) throw error;
+        if (mayRunTwice && error instanceof OutcomeUnknown
+            && error.code === "key_expired") {
+          return;
+        }
+        if (!isPassing(error)) throw error;
         if (call.sent !== undefined && !mayRunTwice) throw error;
       }
     }

@@ -3,7 +3,7 @@
 // exchange.mjs - one request, and its response.
 
 import http from "node:http";
-import { isFinal, isFromMember, toReply } from "./calls.mjs";
+import { isFinal, isFromMember, stateAge, toReply } from "./calls.mjs";
 import { now } from "./clock.mjs";
 import { BATCH_BYTES, BATCH_PAUSE, GRACE, LINGER, RESULT_MAX,
   ignore } from "./constants.mjs";
@@ -142,6 +142,7 @@ export class Exchange {
     }
     if (this.isLingering) return this.writeNothing();
     this.sent = now();
+    if (call.path === "/propose") request.path += stateAge(call);
     if (call.sent === undefined || !call.key) call.sent = this.sent;
     call.sentTo = this.address;
     [this.status, this.code] = [504, "unknown"];

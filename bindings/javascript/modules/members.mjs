@@ -5,10 +5,11 @@
 import crypto from "node:crypto";
 import { setImmediate } from "node:timers"; // a test may fake the global one
 import { Batch } from "./batch.mjs";
-import { isFromProxy, judged, throwIfCancelled } from "./calls.mjs";
+import { firstSent, isFromProxy, judged, throwIfCancelled } from "./calls.mjs";
 import { now } from "./clock.mjs";
 import { CALLS_MAX, FAREWELL, FORGET, PAUSE, PROBE_PAUSE, STAY, TIMEOUT_MAX,
-  ignore } from "./constants.mjs";
+  UNSTATED_AGE, ignore } from "./constants.mjs";
+import { KeyHistory, seriesClock } from "./doubts.mjs";
 import { Failed } from "./errors.mjs";
 import { Exchange } from "./exchange.mjs";
 import { Pool } from "./pool.mjs";
@@ -30,6 +31,9 @@ const TRIAL = 200; // the longest time for a trial read at another member
 const TRIAL_PAUSE = 1000; // between two such reads
 const STAY_SLOW = 5000; // before a slow member is left for another IP
 const SERIES_IDLE = 6e6; // a minute, in the units of a series
+
+const KEY_EXPIRED = { error: "key_expired", message: "the key may have expired "
+  + "since the first attempt, whose outcome is unknown" };
 
 // After these errors another member may serve.
 const REFUSALS = ["machine", "not_leader", "too_stale"];
@@ -276,11 +280,12 @@ export class Members {
       && !this.isCancelHeld && !this.toCarry(call);
   }
 
-  /** Returns the batch of this turn of the event loop for such attempts.
+  /** Returns the batch of this turn of the event loop for such attempts. It
+   *  states one age, so its commands were first sent in the same second.
    *  @param {string} address @param {Call} call @param {number} timeout */
   batch(address, call, timeout, connect = Infinity) {
     const name = `${address} ${call.parameters} ${connect < timeout} `
-      + Math.round(timeout / PAUSE);
+      + `${Math.round(timeout / PAUSE)} ${Math.floor(firstSent(call) / 1000)}`;
     const open = this.batches.get(name);
     if (open && !open.stop.aborted) return open;
     const batch = new Batch();
@@ -313,7 +318,26 @@ export class Members {
       throwIfCancelled(call, stop);
       timeout = Math.max(1, ends - now());
     }
-    return this.ask(address, call, timeout, wait, stop, connect);
+    if (firstSent(call) === Infinity) {
+      return this.ask(address, call, timeout, wait, stop, connect);
+    }
+    return this.repeat(address, call, timeout, wait, stop, connect);
+  }
+
+  /** Sends a repetition again if a member has refused its age.
+   *  @type {Members["ask"]} */
+  async repeat(address, call, timeout, wait, stop, connect) {
+    const ends = now() + timeout;
+    call.statedAge = 0;
+    const reply = await this.ask(address, call, timeout, wait, stop, connect);
+    if (!call.statedAge || reply.answer.error !== "malformed") return reply;
+    if (call.statedAge > UNSTATED_AGE) {
+      return { ...reply, status: 410, answer: KEY_EXPIRED };
+    }
+    throwIfCancelled(call, stop);
+    call.isAgeRefused = true;
+    return this.repeat(address, call, Math.max(1, ends - now()), wait, stop,
+      connect);
   }
 
   /** Tries another member in the background, without a query. Later reads go
@@ -436,7 +460,7 @@ export class Members {
   async inSeries(call, askAll) {
     // Clones of a process image share its idle series. So numbers follow the
     // clock, which keeps their keys apart, and an old series is dropped.
-    const clock = Math.floor((Date.now() + now() % 1) * 100) % 9e14;
+    const clock = seriesClock();
     let series = idleSeries.pop();
     if (!series || Math.abs(clock - series.number) > SERIES_IDLE) {
       series = { number: 0,
@@ -450,6 +474,7 @@ export class Members {
       return await askAll();
     } catch (error) {
       isCertain = call.sent === undefined;
+      if (!isCertain) new KeyHistory(this.addresses, key).note(call);
       throw error;
     } finally {
       if (isCertain && call.largeAt) {

@@ -10,6 +10,8 @@ import re
 import time
 
 from .calls import _Call
+from .clock import monotonic
+from .doubts import _Doubt, _own_doubts, _series_doubts
 from .errors import Error, Failed, OutcomeUnknown, Refused
 from .members import _Members
 
@@ -17,7 +19,14 @@ _SERIES_IDLE = 6 * 10**6  # a minute, in the units of a series
 # An earlier call with the same command and key would have met these errors too.
 _LASTING = {"apply_failed", "conflict", "invalid", "malformed",
             "not_representable", "too_large", "unsupported"}
+_APPLIED = {"apply_failed", "result_lost"}
 _EARLIER = "; an earlier call with this key may have been applied"
+# The number of such a key is the time at which it was made.
+_TIMED_KEY = re.compile(r"luaraft-series-[0-9a-f]{32}\.([1-9][0-9]{14})(\.|$)")
+
+
+def _series_clock() -> int:
+    return int(time.time() * 1e5 % 9e14)  # a number has at most 15 digits
 
 
 class _Series:
@@ -37,15 +46,12 @@ class _Series:
         with contextlib.suppress(IndexError):
             self.pid, self.stem, self.number = self.idle.pop()
         if (self.pid != os.getpid()
-                or abs(self.clock() - self.number) > _SERIES_IDLE):
+                or abs(_series_clock() - self.number) > _SERIES_IDLE):
             self.pid, self.number = os.getpid(), 0
             self.stem = "luaraft-series-" + os.urandom(16).hex()
 
-    def clock(self) -> int:
-        return int(time.time() * 1e5 % 9e14)  # a number has at most 15 digits
-
     def attempt(self, body: bytes, ticket: str | None = None) -> _Call:
-        self.number = max(self.number + 1, self.clock())
+        self.number = max(self.number + 1, _series_clock())
         key = f"{self.stem}.{self.number}"
         if ticket:
             key += f".{ticket}"
@@ -61,6 +67,9 @@ class _Series:
             if self.latest:
                 self.members.forget(self.latest)
             self.idle.append((self.pid, self.stem, self.number))
+        elif isinstance(error, OutcomeUnknown) and self.latest:
+            _series_doubts.note((*self.members.addresses, error.key),
+                                _Doubt(self.latest.sent or monotonic(), 1))
 
 
 if hasattr(os, "register_at_fork"):  # a child may get a dead ancestor's id
@@ -71,24 +80,43 @@ class _GivenKey:
     """Makes the same attempts whenever a command is repeated with its key, so
     they get their first answers. The key of a series says where to begin."""
 
-    def __init__(self, key: str) -> None:
+    def __init__(self, members: _Members, key: str) -> None:
         if not re.fullmatch(rb"[^\x00-\x1f\x7f]{1,255}", key.encode()):
             raise ValueError(f"key: expected 1 to 255 bytes of text: {key!r}")
         found = re.fullmatch(r"luaraft-series-[0-9a-f]{32}\.[0-9]+\.(.+)", key)
         self.first_ticket = found[1] if found else None
         self.key, self.number = key, 0
+        self.latest: _Call | None = None
+        timed = _TIMED_KEY.match(key)
+        self.name = (*members.addresses, key)
+        self.doubts = _series_doubts if timed else _own_doubts
+        self.doubt = self.doubts.by_name.get(self.name)
+        if timed and not self.doubt:  # another process may have made the key
+            age = max(0, _series_clock() - int(timed[1])) / 1e5
+            self.doubt = _Doubt(monotonic() - age, 1)
 
     def attempt(self, body: bytes, _ticket: str | None = None) -> _Call:
-        self.number += 1
-        if self.number == 1:
-            return _Call("/propose", body, self.key)
-        stem = hashlib.sha256(self.key.encode()).hexdigest()
-        return _Call("/propose", body, f"{stem}-{self.number}")
+        if self.doubt and self.doubt.attempt <= self.number:
+            self.doubt = None  # that attempt has only got a ticket
+            self.doubts.forget(self.name)
+        key, self.number = self.key, self.number + 1
+        if self.number > 1:
+            key = f"{hashlib.sha256(key.encode()).hexdigest()}-{self.number}"
+        self.latest = _Call("/propose", body, key)
+        if self.doubt:
+            self.latest.doubted_at = self.doubt.since
+        return self.latest
 
     def __enter__(self) -> _GivenKey:
         return self
 
     def __exit__(self, _kind: object, error: object, _trace: object) -> None:
+        if (error is None or isinstance(error, Refused)
+                or isinstance(error, Error) and error.code in _APPLIED):
+            self.doubts.forget(self.name)
+        elif self.latest and self.latest.sent is not None:
+            since = self.doubt.since if self.doubt else self.latest.sent
+            self.doubts.note(self.name, _Doubt(since, self.number))
         if isinstance(error, OutcomeUnknown):
             error.key = self.key
         elif isinstance(error, Failed) and error.code not in _LASTING:
@@ -102,4 +130,4 @@ def _in_doubt(error: Error, key: str) -> OutcomeUnknown:
 
 
 def _keys(members: _Members, key: str | None) -> _Series | _GivenKey:
-    return _Series(members) if key is None else _GivenKey(key)
+    return _Series(members) if key is None else _GivenKey(members, key)

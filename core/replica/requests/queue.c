@@ -42,6 +42,7 @@ int replica_queue_propose (struct replica_queue *queue,
     .caller = *caller, .session = entry->session, .sequence = entry->sequence,
     .first_unacknowledged = entry->first_unacknowledged,
     .checksum = entry->payload_checksum, .offset = offset,
+    .first_sent = entry->first_sent,
     .size = entry->payload_size, .kind = entry->kind,
     .client_size = (uint8_t)entry->client.size,
     .key_size = (uint8_t)entry->key.size, .is_from_owner = entry->is_from_owner
@@ -57,6 +58,7 @@ void replica_queue_describe (const struct replica_queue *queue,
   entry->sequence = proposal->sequence;
   entry->first_unacknowledged = proposal->first_unacknowledged;
   entry->payload_checksum = proposal->checksum;
+  entry->first_sent = proposal->first_sent;
   entry->payload_size = proposal->size;
   entry->is_from_owner = proposal->is_from_owner;
   entry->client.size = proposal->client_size;

@@ -18,6 +18,7 @@ struct replica_proposal {
   /* The lowest sequence number whose result the client still needs. */
   uint64_t first_unacknowledged;
   uint64_t checksum; /* checksum of the payload */
+  raft_time first_sent; /* see struct wire_entry */
   /* Offset in 'payloads' of the command, client name and idempotency key. */
   size_t offset;
   uint32_t size;       /* bytes of the payload */

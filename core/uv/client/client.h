@@ -47,6 +47,7 @@ struct real_proposal {
   bool may_pass;
   enum client_lane lane;
   raft_time patience_us;
+  raft_time age_us;
 };
 
 struct real_client_options {

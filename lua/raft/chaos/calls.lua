@@ -100,7 +100,7 @@ local function begin(client, kind, value, deadline, ...)
   if kind == "write" then
     sending = sending or {}
     return client.handle:propose(value, deadline, sending.key, sending.lane,
-      sending.patience)
+      sending.patience, nil, sending.age)
   end
   return client.handle:query(value, READS[kind], deadline, max_age_us, index,
     wait_us)

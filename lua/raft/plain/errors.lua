@@ -11,7 +11,8 @@ errors.names = { "no_memory", "invalid", "not_leader", "overloaded",
   "wrong_cluster", "unsupported", "session_expired", "result_lost", "diverged",
   "apply_failed", "machine", "not_representable", "no_method", "exists",
   "not_found", "unreachable", "denied", "address_in_use", "panic", "busy",
-  "conflict", "removed", "too_stale", "rolled_back", "lost_commits" }
+  "conflict", "removed", "too_stale", "rolled_back", "lost_commits",
+  "key_expired" }
 
 --- The codes after which a command was not applied, and never will be.
 errors.is_refusal = { invalid = true, not_leader = true, overloaded = true,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- drawn.lua - chooses the options of the profiles "birth", "tiny", "wide" and
--- "sessions" from a seed.
+-- drawn.lua - chooses the options of the profiles "birth", "tiny", "wide",
+-- "sessions" and "outages" from a seed.
 --
 -- More seeds of the same options soon stop finding bugs. These profiles vary
 -- what the profile "swarm" (swarm.lua) leaves fixed. They use only whole
@@ -217,10 +217,33 @@ local function sessions(generator)
   return options
 end
 
-local KINDS = { birth = birth, tiny = tiny, wide = wide, sessions = sessions }
+-- ---- outages --------------------------------------------------------------
+
+local OUTAGE_FAULTS = { one_in = 2,
+  { "crash", 1, 4 }, { "isolate", 1, 4 }, { "client_reset", 1, 4 },
+  { "transfer", 1, 2 }, { "jump", 2, 8 },
+}
+
+-- Slow syncs widen the time between a command's arrival and its answer. Only a
+-- sole member is cut off from its clients by a single fault.
+local function outages(generator)
+  local options = { members = pick(generator, { 1, 1, 3 }), clients = 4,
+    sessionless = 800, keyed = 1, reads = 0, operation_us = 60 * MS,
+    deadline_us = 12000 * MS, duration_us = 12000 * MS, calm_us = 300 * MS,
+    fault_us = 1200 * MS, fault_length_us = 5000 * MS, crash_all = 2,
+    client_cut = 4, slow_sync = 300, slow_sync_us = 60 * MS,
+    jump_us = 8000 * MS, varied_limits = pick(generator, { 0, 2 }),
+    limits = { key_expire_us = 2000 * MS, segment_bytes = 16384,
+      batch_bytes = 4096, snapshot_bytes = spread(generator, 2048, 65535) } }
+  draw_some(generator, OUTAGE_FAULTS, options)
+  return options
+end
+
+local KINDS = { birth = birth, tiny = tiny, wide = wide, sessions = sessions,
+  outages = outages }
 
 --- Chooses all options of sim.run at random for one seed.
----@param kind any "birth", "tiny", "wide" or "sessions"
+---@param kind any "birth", "tiny", "wide", "sessions" or "outages"
 ---@param seed integer
 ---@return table? options nil for any other kind
 function drawn.options(kind, seed)

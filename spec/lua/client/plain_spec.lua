@@ -97,6 +97,51 @@ local function code_of(_, _, code)
   return code
 end
 
+describe("raft.plain, with a key,", function()
+  local function ages(seen)
+    local list = {}
+    for _, request in ipairs(seen) do
+      if request.method == "propose" then
+        list[#list + 1] = math.floor((request.params[2].age_ms or -1) / 1000)
+      end
+    end
+    return list
+  end
+
+  it("states the age only of an attempt that may have been applied", function()
+    local client, seen = rig(script(refusal "overloaded", SILENT, "done"))
+    assert(client:propose("x", { key = "within" }))
+    assert.same({ -1, -1, 0 }, ages(seen))
+  end)
+
+  it("states the age of an earlier call, until one is answered", function()
+    local client, seen = rig(script(refusal "key_expired", refusal "denied",
+      refusal "key_expired", "done"))
+    local _, _, code, detail = client:propose("x", { key = "across" })
+    assert.same({ "unknown", { key_expired = true } }, { code, detail })
+    for _ = 1, 4 do
+      client.sockets:sleep(60e6)
+      client:propose("x", { key = "across" })
+    end
+    assert.same({ -1, 60, 120, 180, -1 }, ages(seen))
+  end)
+
+  it("repeats at a member of 1.10 for five minutes", function()
+    local client, seen = rig(function(request)
+      if request.method == "status" then
+        return { cluster = ("a"):rep(16) }
+      end
+      return refusal(request.params[2].age_ms and "malformed" or "unknown")
+    end)
+    local _, _, code, detail = client:propose("x",
+      { key = "old", timeout = "1h" })
+    assert.same({ "unknown", { key_expired = true } }, { code, detail })
+    local stated = ages(seen)
+    assert.same({ 299, -1, 300 },
+      { stated[#stated - 2], stated[#stated - 1], stated[#stated] })
+  end)
+end)
+
 describe("raft.plain", function()
   it("repeats a command with its number, and follows hints", function()
     local client, seen = rig(script(SILENT, refusal("not_leader",

@@ -331,7 +331,7 @@ describe("a restored cluster #once", function ()
       earlier = later
     end
     cluster:start(3)
-    assert.equal(34064, select(2, cluster:ready()).features_agreed)
+    assert.equal(0x28510, select(2, cluster:ready()).features_agreed)
   end)
 
   it("reuses no session if it restarts before its first one", function ()

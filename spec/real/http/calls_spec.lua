@@ -38,6 +38,22 @@ describe("HTTP", function ()
       post(leader .. "/query", '["get","v"]').body)
   end)
 
+  it("applies no repetition whose key may have expired", function ()
+    local function repeat_at(address, key, age_ms)
+      return post(address .. "/propose?timeout=1min&age_ms=" .. age_ms,
+        '["add","aged",1]', "-H", "Luaraft-Forward: 1",
+        "-H", "Idempotency-Key: " .. key)
+    end
+    assert.equal('{"result":1}', repeat_at(leader, "aged", 1000).body)
+    for _, address in ipairs { leader, follower } do
+      assert.equal('{"result":1}', repeat_at(address, "aged", 86400000).body)
+      assert.equal("410 key_expired",
+        outcome(repeat_at(address, "absent", 301000)))
+    end
+    assert.equal("400 malformed", outcome(repeat_at(leader, "absent", "5s")))
+    assert.equal("400 malformed", outcome(post(propose .. "&age_ms=1", "1")))
+  end)
+
   it("escapes a character at any place of a long text", function ()
     local parts = {}
     for size = 0, 33 do

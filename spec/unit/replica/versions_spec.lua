@@ -9,6 +9,7 @@ local old_log = require "spec.support.old_log"
 local probe = require "raft.probe"
 
 local NEW = harness.LATER
+local AGREED_IN_1_10 = harness.AGREED - old_log.LASTING_KEYS
 
 -- A build is the newest and the oldest protocol version that it supports, and
 -- its feature bits.
@@ -35,7 +36,7 @@ end
 
 local page = harness.status
 
--- Lists for each member the agreed features that are newer than 1.10.
+-- Lists for each member the agreed features that this build lacks.
 local function agreed(made)
   local list = {}
   for id = 1, 3 do
@@ -119,7 +120,7 @@ describe("replica: versions", function ()
     assert.equal(2, #page(made, 1).members)
     start(made, 1, NEWER)
     made:run(3e6)
-    assert.same({ 0, false, false }, agreed(made))
+    assert.equal(AGREED_IN_1_10, page(made, 1).features_agreed)
   end)
 
   it("an enabled feature survives restarts and excludes builds without it",
@@ -135,13 +136,13 @@ describe("replica: versions", function ()
       made:run(3e6)
       local state, code = made:state(3)
       assert.same({ "stopped", "unsupported" }, { state, code })
-      assert.matches("expected features 108510, that the members have agreed "
-        .. "on, got 1ffdf (luaraft " .. core.version .. "),", made:traces(), 1,
+      assert.matches("expected features 128510, that the members have agreed "
+        .. "on, got 3ffdf (luaraft " .. core.version .. "),", made:traces(), 1,
         true)
       assert.same({ NEW, NEW, false }, agreed(made))
     end)
 
-  local LACKS = "the members have agreed on features 108510, this version "
+  local LACKS = "the members have agreed on features 128510, this version "
     .. "lacks 100000: run a newer one"
 
   it("a build stops with a reason at an unknown feature in its log", function ()
@@ -219,7 +220,7 @@ describe("replica: --hold-features", function ()
     harness.fill(made, 1, 1)
     made:set_source(1, "one")
     restart(made, 1, NEWER, true)
-    assert.same({ 0, false, false }, agreed(made))
+    assert.equal(AGREED_IN_1_10, page(made, 1).features_agreed)
     assert.same({ 1, 8 }, { page(made, 1).machine_version, semantics(made) })
   end)
 

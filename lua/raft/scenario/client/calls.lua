@@ -4,6 +4,7 @@
 -- end, and their results to the coroutines that wait.
 
 local core = require "raft.core"
+local doubts = require "raft.client.doubts"
 local evidence = require "raft.scenario.evidence"
 local refusal = require "raft.support.refusal"
 local result_calls = require "raft.scenario.result.calls"
@@ -18,6 +19,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field on_cancel (fun(): boolean)|false of a call that is several requests
 ---@field counted CountedCall|false
 ---@field sent SentOperation|false
+---@field keyed raft.client.KeyedRequest|false
 ---@field waiting Process[]
 ---@field results table? the return values, as from table.pack; nil until the
 --- call ends
@@ -31,12 +33,13 @@ local Call = { __metatable = "call" }
 ---@field max_age integer?
 ---@field wait integer?
 ---@field index integer?
+---@field key string? the caller's own, if the call is this one request
 ---@field sending Sending?
 ---@field sent SentOperation?
 
 --- How a call is sent; see core/client/call.h.
 ---@alias Sending { key: string?, lane: string?, patience: integer?,
---- caller: string? }
+--- age: integer?, caller: string? }
 
 local scenario_calls = { Call = Call }
 
@@ -70,7 +73,14 @@ local function results_of(done)
     n = 4 }
 end
 
+local function pack(...)
+  return { n = select("#", ...), ... }
+end
+
 local function finish(call, results)
+  if call.keyed then
+    results = pack(doubts.finish(call.keyed, unpack(results, 1, results.n)))
+  end
   call.results = results
   if call.counted then
     result_calls.finish(call.counted, call.client.handle:now(), results)
@@ -157,7 +167,8 @@ end
 
 local function new(client, verb)
   return setmetatable({ client = client, verb = verb, waiting = {},
-    number = false, on_cancel = false, counted = false, sent = false }, Call)
+    number = false, on_cancel = false, counted = false, sent = false,
+    keyed = false }, Call)
 end
 
 --- Sends a request.
@@ -178,6 +189,10 @@ function scenario_calls.start(client, where, request, is_background)
   if not (is_background and request.wait) then -- that would seem an outage
     call.counted = result_calls.begin(client.cluster, request.verb,
       request.value) or false
+  end
+  if request.key then
+    call.keyed = doubts.begin(client, request.key, client.handle:now())
+    request.sending = { key = request.key, age = call.keyed.age }
   end
   if client.caller ~= "" then
     request.sending = request.sending or {}
@@ -206,7 +221,7 @@ function scenario_calls.open(client, on_cancel)
   local call = new(client, "start")
   call.on_cancel = on_cancel
   return call, function(...)
-    finish(call, { n = select("#", ...), ... })
+    finish(call, pack(...))
   end
 end
 

@@ -1,0 +1,90 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A command with an idempotency key is applied once, whatever comes between its
+-- attempts. The members have their default limits.
+
+local raft = require "raft"
+
+local PAY = { "add", "paid", 100 }
+
+local CALLERS = {
+  ["one call"] = function(client)
+    return client:try("propose", PAY, { key = "order", timeout = "30min" })
+  end,
+  ["a loop"] = function(client)
+    while true do
+      local ok, result, code, detail = client:try("propose", PAY,
+        { key = "order", timeout = "1min" })
+      if ok or detail.key_expired then
+        return ok, result, code
+      end
+    end
+  end,
+}
+
+-- The payment is applied, and its answer is lost. Returns the result or the
+-- code that the caller gets after 'fault'.
+local function outcome(caller, members, fault)
+  local got, paid
+  local result = raft.scenario { members = members, machine = "raft.kv",
+    timeout = "1h", run = function(cluster)
+      local all = cluster:members()
+      local client = cluster:client(cluster:await_leader())
+      client:propose({ "set", "paid", 0 }, { key = "first" })
+      cluster:cut(all, "clients")
+      local payer = cluster:spawn(function()
+        local ok, answer, code = caller(client)
+        got = ok and answer or code
+      end)
+      cluster:sleep "50ms"
+      fault(cluster, all)
+      payer:wait()
+      paid = client:query({ "get", "paid" }, { timeout = "30s" })
+    end }:run { seed = 1 }
+  assert.equal(100, paid)
+  assert.is_true(result.ok)
+  return got
+end
+
+for name, caller in pairs(CALLERS) do
+  describe(name .. " with a key", function()
+    it("gets its result after an outage of eleven minutes", function()
+      assert.equal(100, outcome(caller, 3, function(cluster, all)
+        cluster:crash(all)
+        cluster:sleep "11min"
+        cluster:heal()
+        cluster:start(all)
+      end))
+    end)
+
+    it("has an unknown outcome if it was cut off for as long", function()
+      assert.equal("unknown", outcome(caller, 3, function(cluster)
+        cluster:sleep "11min"
+        cluster:heal()
+      end))
+    end)
+
+    it("has an unknown outcome if a paused member has held it", function()
+      assert.equal("unknown", outcome(caller, 1, function(cluster)
+        cluster:pause(1)
+        cluster:heal()
+        cluster:sleep "11min"
+        cluster:resume(1)
+      end))
+    end)
+  end)
+end
+
+describe("a command that has waited for longer than key_expire", function()
+  it("gives its result to a repetition", function()
+    local unit = raft.unit "raft.services"
+    local put, options = { "put", "orders", "tea" }, { wait = "1h", key = "k" }
+    assert(unit:propose { "set_max_length", "orders", 0 })
+    local call = unit:send_propose(put, options)
+    unit:advance "11min"
+    assert(unit:propose { "set_max_length", "orders", 10 })
+    local _, job = assert(call:wait())
+    assert.equal(job, (select(2, assert(unit:propose(put, options)))))
+    assert.equal(1, select(2, unit:query { "counts", "orders" }).free)
+  end)
+end)
