@@ -22,6 +22,10 @@ paths:
           description: A repetition with this key returns the first result. A key luaraft-series-NAME.NUMBER replaces the lower numbers of NAME.
           schema: {type: string, minLength: 1, maxLength: 255}
           example: order-4711
+        - name: age_ms
+          in: query
+          description: For a repetition with a key, the milliseconds since its first attempt. If the key is absent and may have expired, the command is not applied and gets key_expired.
+          schema: {type: integer, format: int64, minimum: 0}
         - $ref: "#/components/parameters/forward"
         - $ref: "#/components/parameters/timeout"
         - name: Luaraft-Cancellable
@@ -370,7 +374,7 @@ components:
           schema: {$ref: "#/components/schemas/error"}
     refused: {description: Nothing was done; the request is wrong or not allowed., content: *error}
     conflict: {description: Nothing was done; the key belongs to another command., content: *error}
-    lost: {description: The command was applied once (at most once if its series has passed the key); its result is gone., content: *error}
+    lost: {description: The command was applied once (at most once after key_expired or if its series has passed the key); its result is gone., content: *error}
     raised:
       description: The machine raised an error.
       headers:

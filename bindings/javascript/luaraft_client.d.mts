@@ -106,8 +106,7 @@ export class Client {
     close(): Promise<void>;
     /** Applies a command once, and returns its result. With 'wait', a service's
      *  command waits until it is ready. 'key' is the idempotency key, by default
-     *  a new one. It expires key_expire after the call began, even if the command
-     *  still waits. */
+     *  a new one. */
     propose(command: any, { wait, key, signal }?: {
         wait?: number | undefined;
         key?: string | undefined;

@@ -79,6 +79,13 @@ describe("a batch over HTTP #once #all", function ()
         add "a" })))
   end)
 
+  it("has one age for all its keys", function ()
+    assert.same({ 1 }, (send(leader .. "/propose", { add("c", "c1") })))
+    assert.same({ 1, "410 key_expired", 2 },
+      (send(leader .. "/propose?timeout=1min&age_ms=301000",
+        { add("c", "c1"), add("c", "c2"), add "c" })))
+  end)
+
   it("refuses only the line that is wrong", function ()
     for i, line in ipairs { "", "{", "[1]", '{"query":1}', add("b", ""),
         add("b", 1), add("b", ("k"):rep(256)), '{"command":1,"kye":"k"}' } do
