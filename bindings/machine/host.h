@@ -12,5 +12,7 @@
 void machine_host_push (lua_State *L, struct lua_machine *self);
 /* The Lua function hash (text) -> XXH3-64 as 16 hexadecimal digits. */
 int machine_hash_text (lua_State *L);
+/* Replaces the globals error and assert. Call it once, in a new Lua state. */
+void machine_host_open (lua_State *L, struct lua_machine *self);
 
 #endif
