@@ -177,6 +177,27 @@ describe("HTTP", function ()
     end
   end)
 
+  it("ends no waiting call for a list of keys that it refuses", function ()
+    local sender = "Luaraft-Sender: 0123456789abcdef."
+    local function cancel(keys)
+      return outcome(post(leader .. "/cancel", keys, "-H", sender .. 2))
+    end
+    local function waits()
+      return get(leader .. "/status").json.waiting_reads
+    end
+    local waiting = assert(require("raft.support.shell").open("curl %s", {
+      "-qs", "--noproxy", "*", "--json", '["size"]', "-H", sender .. 1, "-H",
+      "Idempotency-Key: w", leader .. "/query?read=stale&index=99999&wait=1min",
+    }))
+    cluster:wait_slowly("the call to wait", function () return waits() == 1 end)
+    assert.equal("400 malformed", cancel '["w",1]')
+    assert.equal("400 malformed", cancel("[" .. ('"w",'):rep(256) .. '"w"]'))
+    assert.equal(1, waits())
+    assert.equal("200", cancel '["w"]')
+    assert.matches("cancelled", waiting:read "*a")
+    waiting:close()
+  end)
+
   it("cancels the keys that a command or a batch carries", function ()
     local function carry(url, key, kind, body)
       return get(url, "-H", ('Luaraft-Cancel: ["%s"]'):format(key), "-H",

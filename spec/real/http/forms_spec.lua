@@ -84,6 +84,39 @@ describe("HTTP", function ()
     assert.matches("^[24]00$", statuses)
   end)
 
+  it("refuses a zero byte in any header", function ()
+    local function with(lines)
+      return request("GET /health?live", "localhost", lines)
+    end
+    expect {
+      [with "A: a|B:|C: c\nD: d|"] = "200",
+      [with "A: a~x|B: b|"] = "400",
+      [with "A: a~|B: b|"] = "400",
+      [with "A: a~x\nB: b|"] = "400",
+      [with "Idempotency-Key: a~x|"] = "400",
+      [with "A: a~~~~~|"] = "400",
+      [with "~A: a|"] = "400",
+    }
+  end)
+
+  it("counts trailers as headers before it applies a command", function ()
+    local function with(trailer)
+      return request("POST /propose", "localhost", "Transfer-Encoding: chunked"
+        .. "|Content-Type: application/json|") .. 'd|["add","t",1]|0|'
+        .. trailer .. "||"
+    end
+    expect {
+      [with("X: " .. ("a"):rep(14000))] = "200",
+      [with("X: " .. ("a"):rep(15200))] = "431",
+      [with("X: " .. (" "):rep(15200) .. "a")] = "431",
+      [with("X: a" .. (" "):rep(15200))] = "431",
+      [with(("X: a|"):rep(230) .. "X: a")] = "431",
+      [with "X: a~x"] = "400",
+    }
+    assert.equal(1,
+      web.post(cluster.addresses[1] .. "/query", '["get","t"]').json.result)
+  end)
+
   it("answers the default health checks of load balancers", function ()
     expect {
       ["OPTIONS /health?leader HTTP/1.0||"] = "200",

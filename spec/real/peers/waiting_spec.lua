@@ -78,6 +78,9 @@ describe("a host that waits", function ()
     local health = web.get(site:at(1) .. "/health")
     assert.equal(503, health.status)
     assert.matches("has no log yet", health.body)
+    assert.same({ error = "not_leader",
+      message = require("raft").core.errors.not_leader.text },
+      web.get(site:at(1) .. "/health?live&linear").json)
     assert.is_nil(health.body:find(site.host, 1, true))
     assert.is_nil(web.get(site:at(1) .. "/health?linear").body
       :find(site.host, 1, true))

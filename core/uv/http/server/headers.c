@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** headers.c - finds the headers of a request, and checks their form and size.
+** headers.c - finds the headers of a request, and checks the form and size of
+** its headers and trailers.
 **
 ** Rule: a request is refused if a proxy and libmicrohttpd might read its
 **       headers differently (RFC 9112, 5 and 6.1). */
@@ -38,7 +39,9 @@ struct header_survey {
   struct http_headers *headers;
   size_t bytes;         /* memory that the request uses in libmicrohttpd */
   const char *repeated; /* name of a header that occurs twice, or NULL */
+  const char *end;      /* of the value of the previous line, or NULL */
   bool has_bad_name;
+  bool has_zero;
   bool is_before_1_0;
 };
 
@@ -60,22 +63,62 @@ static void keep_header (struct header_survey *survey, const char *name,
   }
 }
 
+/* Before version 1.0, libmicrohttpd ends a value at a zero byte, and ignores
+** the rest of its line. But it parses in place, and turns line ends into zeros.
+** So only up to 'most' zeros may lie between the previous value and 'next'. */
+static void check_line_end (struct header_survey *survey, const char *next,
+                            ptrdiff_t most) {
+  static const char zeros[4];
+  if (survey->is_before_1_0 && survey->end != NULL && !survey->has_bad_name) {
+    ptrdiff_t size = next - survey->end;
+    survey->has_zero |= size < 0 || size > most
+                        || memcmp (survey->end, zeros, (size_t)size) != 0;
+  }
+}
+
+static void survey_line (struct header_survey *survey, const char *name,
+                         const char *value) {
+  size_t size = strlen (name);
+  /* Headers that continue on a second line are refused. Before version 1.0,
+  ** libmicrohttpd appends the second line to a copy of the header's name. That
+  ** copy lies after the value in memory, which 'name > value' detects. */
+  survey->has_bad_name |= size == 0 || !http_is_printable (name, size)
+                          || (survey->is_before_1_0 && name > value);
+  check_line_end (survey, name, 2);
+  survey->end = value + strlen (value);
+}
+
 static enum MHD_Result survey_item (void *argument, enum MHD_ValueKind kind,
                                     const char *name, const char *value) {
   struct header_survey *survey = argument;
-  size_t size = strlen (name);
   survey->bytes += ITEM_BYTES;
   if (kind == MHD_HEADER_KIND) {
-    /* Headers that continue on a second line are refused. Before version 1.0,
-    ** libmicrohttpd appends the second line to a copy of the header's name.
-    ** That copy lies after the value in memory, which is what 'name > value'
-    ** detects. */
-    survey->has_bad_name |= size == 0 || !http_is_printable (name, size)
-                            || (survey->is_before_1_0 && name > value);
+    survey_line (survey, name, value);
     /* Cookies count twice towards the memory used, because libmicrohttpd parses
     ** a copy of them. */
     survey->bytes += strcasecmp (name, "Cookie") == 0 ? strlen (value) : 0;
-    keep_header (survey, name, size, value);
+    keep_header (survey, name, strlen (name), value);
+  }
+  return MHD_YES;
+}
+
+/* A trailer keeps its whole line in memory, with the spaces around its value.
+** Since version 1.0, those at its end follow the zero that ends the value. */
+static enum MHD_Result survey_trailer (void *argument, enum MHD_ValueKind kind,
+                                       const char *name, const char *value) {
+  struct header_survey *survey = argument;
+  (void)kind;
+  /* Before version 1.0, the last header may be listed among the trailers. */
+  if (name < survey->headers->end) {
+    return MHD_YES;
+  }
+  survey_line (survey, name, value);
+  if (!survey->has_bad_name) {
+    survey->has_zero |= survey->is_before_1_0 && survey->end[1] != '\0';
+    survey->bytes += ITEM_BYTES + (size_t)(survey->end - name);
+    for (const char *at = survey->end + 1; *at == ' ' || *at == '\t'; at++) {
+      survey->bytes++;
+    }
   }
   return MHD_YES;
 }
@@ -86,12 +129,26 @@ static bool check_size (struct http_connection *connection, size_t bytes) {
     return true;
   }
   (void)raft_fail (why, RAFT_OK, "expected headers of at most %zu bytes, got "
-                   "%zu (each header adds %d, and cookies count twice)",
-                   HEADERS_MOST, bytes, ITEM_BYTES);
+                   "%zu (each header or trailer adds %d, and cookies count "
+                   "twice)", HEADERS_MOST, bytes, ITEM_BYTES);
   http_interrupt (connection, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE,
                   RAFT_ETOO_LARGE, why->text);
   http_connection_become (connection, HTTP_CUT);
   return false;
+}
+
+static bool check_lines (struct http_connection *connection,
+                         const struct header_survey *survey) {
+  if (!check_size (connection, survey->bytes)) {
+    return false;
+  }
+  if (survey->has_bad_name) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected each header "
+                        "on one line, with no space before its colon");
+  }
+  return !survey->has_zero
+         || http_refuse (connection, 0, RAFT_EMALFORMED, "expected headers "
+                         "without a zero byte, got one");
 }
 
 static bool check_framing (struct http_connection *connection) {
@@ -124,22 +181,22 @@ static bool read_own_headers (struct http_connection *connection) {
 }
 
 bool http_read_headers (struct http_connection *connection,
-                        const char *version) {
-  struct header_survey survey = {
-    .headers = &connection->request.headers,
-    .is_before_1_0 = connection->daemon->is_before_1_0 };
-  survey.bytes = MHD_get_connection_info (
+                        const struct http_line *line) {
+  const char *version = line->version;
+  size_t size = MHD_get_connection_info (
     connection->library, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)->header_size;
+  struct header_survey survey = {
+    .headers = &connection->request.headers, .bytes = size,
+    .is_before_1_0 = connection->daemon->is_before_1_0 };
   (void)MHD_get_connection_values (
     connection->library,
     MHD_HEADER_KIND | MHD_COOKIE_KIND | MHD_GET_ARGUMENT_KIND, survey_item,
     &survey);
-  if (!check_size (connection, survey.bytes)) {
+  survey.headers->end = line->method + size;
+  survey.headers->bytes = survey.bytes;
+  check_line_end (&survey, survey.headers->end, 4); /* with the empty line */
+  if (!check_lines (connection, &survey)) {
     return false;
-  }
-  if (survey.has_bad_name) {
-    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected each header "
-                        "on one line, with no space before its colon");
   }
   if (survey.repeated != NULL) {
     return http_refuse (connection, 0, RAFT_EMALFORMED, "expected at most one "
@@ -155,4 +212,17 @@ bool http_read_headers (struct http_connection *connection,
   connection->request.is_last = survey.headers->transfer != NULL
                                 && strcmp (version, MHD_HTTP_VERSION_1_0) == 0;
   return check_framing (connection) && read_own_headers (connection);
+}
+
+bool http_check_trailers (struct http_connection *connection) {
+  struct header_survey survey = {
+    .headers = &connection->request.headers,
+    .bytes = connection->request.headers.bytes,
+    .is_before_1_0 = connection->daemon->is_before_1_0 };
+  if (survey.headers->transfer == NULL) {
+    return true;
+  }
+  (void)MHD_get_connection_values (connection->library, MHD_FOOTER_KIND,
+                                   survey_trailer, &survey);
+  return check_lines (connection, &survey);
 }
