@@ -265,11 +265,17 @@ local function propose_in_session(call, body)
     if code == "result_lost" and is_overtaken then
       -- Members say so of every number below 'first', applied or not.
       return failure.results(call, failure.why_unanswered(call))
-    elseif code ~= "session_expired" then
+    end
+    -- A session belongs to the name in a certificate, which may have changed.
+    -- If the client may not write at all, it is denied a new session too.
+    local is_denied = response and code == "denied"
+    if code ~= "session_expired" and not is_denied then
       return results_of(call, response, message, code)
     end
     client.session = client.session ~= session and client.session or nil
-    if call.unresolved > 1 then
+    if is_denied and call.unresolved > 0 then
+      return results_of(call, response)
+    elseif call.unresolved > 1 then
       return failure.results(call, "the session has expired; the command may"
         .. " have been applied before", code)
     end
