@@ -66,5 +66,8 @@ void binding_node_read_http (lua_State *L, int index,
 /* Creates the HTTP page renderer (pages.c) from the settings at 'index'. The
 ** caller must free *pages, even if this function raises an error. */
 void binding_node_pages (lua_State *L, int index, struct real_pages **pages);
+/* core.public_status(status): returns what every caller may see of another
+** member's status, or nil, a message and a code. */
+int binding_node_public_status (lua_State *L);
 
 #endif

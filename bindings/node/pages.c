@@ -10,6 +10,8 @@
 
 #include "bindings/node/node.h"
 #include "bindings/value/value.h"
+#include "replica/privacy.h"
+#include "uv/clock.h"
 
 #define PAGES_MODULE "raft.node.pages"
 
@@ -115,4 +117,23 @@ void binding_node_pages (lua_State *L, int index, struct real_pages **made) {
       || binding_value_encode (L, index, &pages->settings, &why) != RAFT_OK) {
     luaL_error (L, "option pages: %s", why.text);
   }
+}
+
+int binding_node_public_status (lua_State *L) {
+  struct raft_detail why = { "" };
+  struct raft_buffer *whole = binding_buffer_push (L);
+  struct raft_buffer *shown = binding_buffer_push (L);
+  struct port_clock clock;
+  int status = binding_value_encode (L, 1, whole, &why);
+  real_clock_init (&clock);
+  if (status == RAFT_OK) {
+    status = replica_privacy_status (
+      (struct wire_view){ whole->data, whole->size }, clock.wall (&clock),
+      shown);
+  }
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, &why);
+  }
+  push_decoded (L, shown);
+  return 1;
 }

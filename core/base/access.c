@@ -25,6 +25,10 @@ bool raft_access_allows (enum raft_access access, enum raft_right right) {
   return (roles[access].rights & (unsigned)right) != 0;
 }
 
+bool raft_access_is_trusted (enum raft_access access) {
+  return access == RAFT_ACCESS_ADMIN || access == RAFT_ACCESS_OPEN;
+}
+
 const char *raft_access_name (enum raft_access access) {
   return roles[access].name;
 }

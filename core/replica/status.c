@@ -9,6 +9,7 @@
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
+#include "replica/privacy.h"
 #include "replica/replies/replies.h"
 #include "replica/requests/lanes.h"
 #include "replica/requests/requests.h"
@@ -136,7 +137,23 @@ static void map_extras (const struct replica *replica,
   }
 }
 
-int replica_status_encode (struct replica *replica, struct raft_buffer *out,
+static int end_public (struct status_map *map, raft_time wall,
+                       struct raft_buffer *out) {
+  struct raft_buffer whole;
+  int status;
+  raft_buffer_init (&whole, map->values.memory);
+  status = map_end (map, &whole);
+  if (status == RAFT_OK) {
+    status = replica_privacy_status (
+      (struct wire_view){ whole.data, whole.size }, wall, out);
+  }
+  raft_buffer_free (&whole);
+  return status;
+}
+
+int replica_status_encode (struct replica *replica,
+                           const struct replica_caller *caller,
+                           struct raft_buffer *out,
                            const struct replica_state_hash *state) {
   struct port_clock *clock = replica->options.clock;
   struct raft_status raft;
@@ -160,6 +177,9 @@ int replica_status_encode (struct replica *replica, struct raft_buffer *out,
   if (state != NULL) {
     map_hash (&map, "state_hash", state->hash);
     map_number (&map, "state_hash_index", state->index);
+  }
+  if (!caller->is_trusted) {
+    return end_public (&map, clock->wall (clock), out);
   }
   replica_troubles_map (&map, clock->wall (clock));
   return map_end (&map, out);

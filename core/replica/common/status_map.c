@@ -34,8 +34,9 @@ static uint32_t place_of (const struct status_map *map, const char *key,
   return low;
 }
 
-void map_add (struct status_map *map, const char *key, int status) {
-  size_t key_size = strlen (key);
+void map_add_sized (struct status_map *map, struct wire_view name, int status) {
+  const char *key = (const char *)name.data;
+  size_t key_size = name.size;
   uint32_t at;
   if (status != RAFT_OK) {
     map->status = RAFT_ENOMEM;
@@ -53,6 +54,11 @@ void map_add (struct status_map *map, const char *key, int status) {
   map->pairs[at].size = map->values.size - map->started;
   map->count++;
   map->started = map->values.size;
+}
+
+void map_add (struct status_map *map, const char *key, int status) {
+  map_add_sized (map, (struct wire_view){ (const uint8_t *)key, strlen (key) },
+                 status);
 }
 
 void map_number (struct status_map *map, const char *key,

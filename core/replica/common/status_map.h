@@ -10,6 +10,7 @@
 #define RAFT_REPLICA_COMMON_STATUS_MAP_H
 
 #include "base/buffer.h"
+#include "wire/rpc.h"
 
 /* A status with all its optional keys must fit; map_add asserts that. */
 #define STATUS_PAIRS_MAX 256
@@ -33,6 +34,8 @@ void map_init (struct status_map *map, struct raft_memory *memory);
 /* Adds the value just written to map->values under 'key', which must be a
 ** constant string. 'status' is the result of writing the value. */
 void map_add (struct status_map *map, const char *key, int status);
+/* The same for a key whose bytes stay valid until map_end. */
+void map_add_sized (struct status_map *map, struct wire_view name, int status);
 void map_number (struct status_map *map, const char *key, uint64_t number);
 void map_boolean (struct status_map *map, const char *key, bool yes);
 void map_numbers (struct status_map *map, const char *key,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "replica/privacy.h"
 #include "wire/value.h"
 
 #define EVENTS_KEPT 32
@@ -48,11 +49,15 @@ void http_events_add (struct http_events *events, raft_time wall,
   uv_mutex_unlock (&events->mutex);
 }
 
-static int encode_event (struct http_event *event, struct raft_buffer *out) {
+static int encode_event (struct http_event *event, bool is_trusted,
+                         struct raft_buffer *out) {
   struct raft_buffer text;
   int status;
   raft_buffer_init (&text, &raft_memory_plain);
   event->trace.text = event->trace.text != NULL ? event->text.text : NULL;
+  if (!is_trusted) {
+    replica_privacy_trace (&event->trace);
+  }
   status = raft_trace_text (&event->trace, &text);
   status |= wire_value_array (out, 4);
   status |= wire_value_unsigned (out, event->wall);
@@ -63,7 +68,8 @@ static int encode_event (struct http_event *event, struct raft_buffer *out) {
   return status;
 }
 
-int http_events_encode (struct http_events *events, struct raft_buffer *out) {
+int http_events_encode (struct http_events *events, bool is_trusted,
+                        struct raft_buffer *out) {
   struct http_event ring[EVENTS_KEPT];
   uint64_t count;
   uint32_t kept;
@@ -75,7 +81,7 @@ int http_events_encode (struct http_events *events, struct raft_buffer *out) {
   kept = count < EVENTS_KEPT ? (uint32_t)count : EVENTS_KEPT;
   status = wire_value_array (out, kept);
   for (uint32_t i = 1; i <= kept; i++) {
-    status |= encode_event (&ring[(count - i) % EVENTS_KEPT], out);
+    status |= encode_event (&ring[(count - i) % EVENTS_KEPT], is_trusted, out);
   }
   return status == RAFT_OK ? RAFT_OK : RAFT_ENOMEM;
 }

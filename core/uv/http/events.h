@@ -16,8 +16,10 @@ void http_events_free (struct http_events *events);
 void http_events_add (struct http_events *events, raft_time wall,
                       const struct raft_trace *trace);
 /* Appends the records to 'out' as a MessagePack array, the newest first. Each
-** is encoded as [wall time, level, term, text].
+** is encoded as [wall time, level, term, text]. Unless the reader 'is_trusted',
+** the texts leave out what the machine may have written.
 ** Errors: RAFT_ENOMEM. */
-int http_events_encode (struct http_events *events, struct raft_buffer *out);
+int http_events_encode (struct http_events *events, bool is_trusted,
+                        struct raft_buffer *out);
 
 #endif

@@ -33,8 +33,9 @@ struct real_http;
 ** interface. */
 struct real_pages {
   /* Renders the page called 'name'. On entry 'bytes' holds the encoded array
-  ** [status, events]: the member's status and its latest trace records
-  ** (events.h). On return 'bytes' holds the page. The call may block briefly.
+  ** [status, events, is_trusted]: the member's status and its latest trace
+  ** records (events.h), as far as the caller may see them, and whether it may
+  ** see all. On return 'bytes' holds the page. The call may block briefly.
   ** A failure may return any error code, and is explained in *why. */
   int (*render) (struct real_pages *pages, const char *name,
                  struct raft_buffer *bytes, struct raft_detail *why);

@@ -37,6 +37,8 @@ struct real_handler {
   /* Receives the decrypted bytes of a TLS connection. 'data' is valid during
   ** the call. */
   void (*on_bytes) (void *state, const uint8_t *data, size_t size);
+  /* Says that no more such bytes follow. The client may still be reading. */
+  void (*on_last_byte) (void *state);
   /* Receives the MessagePack-RPC response to real_connection_request, possibly
   ** before that function returns. The callback runs inside the member's code,
   ** so it must not call real_connection_request again. */

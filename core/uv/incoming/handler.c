@@ -12,11 +12,19 @@ static void on_http_bytes (struct real_stream *stream, const uint8_t *data,
   }
 }
 
+static void on_half_closed (struct real_stream *stream) {
+  struct real_connection *connection = stream->owner;
+  if (incoming_is_open (connection)) {
+    connection->handler->on_last_byte (connection->state);
+  }
+}
+
 void incoming_start_http (struct real_connection *connection) {
   struct real_server *server = connection->server;
   bool has_tls = connection->stream.tls != NULL;
   connection->handler = server->http_handler;
   connection->stream.on_bytes = on_http_bytes;
+  connection->stream.on_half_closed = on_half_closed;
   if (!has_tls) { /* the handler uses the socket itself */
     connection->stream.is_lent = true;
     (void)real_stream_pause (&connection->stream, true);

@@ -144,6 +144,13 @@ static void decrypt (struct real_stream *stream, size_t size) {
     real_stream_deliver (stream, stream->chunk, size);
   } while (size == REAL_CHUNK_BYTES);
   state = tls_session_state (tls);
+  if (state == TLS_STATE_ENDED && stream->on_half_closed != NULL) {
+    if (real_stream_pause (stream, true) == 0) {
+      stream->on_half_closed (stream);
+    }
+    real_stream_flush (stream); /* the handshake may have just ended */
+    return;
+  }
   if (state == TLS_STATE_ENDED) {
     stream->is_finishing = true; /* the flush below sends close_notify */
   }
@@ -227,5 +234,9 @@ int real_stream_pause (struct real_stream *stream, bool yes) {
   if (stream->is_closing || stream->is_finishing) {
     return UV_EINVAL;
   }
-  return yes ? uv_read_stop (tcp) : uv_read_start (tcp, on_chunk, on_read);
+  if (yes || (stream->tls != NULL
+              && tls_session_state (stream->tls) == TLS_STATE_ENDED)) {
+    return uv_read_stop (tcp);
+  }
+  return uv_read_start (tcp, on_chunk, on_read);
 }

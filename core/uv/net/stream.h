@@ -112,6 +112,9 @@ struct real_stream {
   void (*on_congested) (struct real_stream *stream);
   /* Called when bytes of an incomplete object were received. May be NULL. */
   void (*on_progress) (struct real_stream *stream);
+  /* Called when the peer has sent close_notify, which in TLS 1.3 closes only
+  ** its direction. The stream then reads no more. NULL: the connection ends. */
+  void (*on_half_closed) (struct real_stream *stream);
   /* Called once when the connection ends: UV_EOF, another libuv error, or
   ** UV_EPROTO if the received data is invalid. The owner must then close the
   ** stream. */

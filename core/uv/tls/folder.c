@@ -79,6 +79,11 @@ int tls_folder_identify (const struct tls_folder *folder,
   int status = tls_certificate_identity (certificate, identity, why);
   identity->client.has_any_id
     = status == RAFT_OK && identity->is_marked && folder->accepts_any_id;
+  /* The name in a certificate for any id need not be our id. */
+  if (status == RAFT_OK && identity->client.namesake != RAFT_ID_NONE
+      && identity->client.namesake == folder->facts.identity.client.member) {
+    identity->client.namesake = folder->member;
+  }
   return status;
 }
 

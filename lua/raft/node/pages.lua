@@ -21,6 +21,7 @@ local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 ---@field [1] table the member's status
 ---@field [2] table[] its latest trace records, each an array of wall time,
 --- level, term and text
+---@field [3] boolean whether the caller may see all that a machine writes
 
 ---@class raft.node.pages.Settings
 ---@field tls string? the folder of the member's certificates
@@ -30,7 +31,8 @@ local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 -- Caches the 'client' that requests the status of the other members, and the
 -- 'list' of addresses that the client was made for.
 local peers = {}
-local cached = { expires = 0 }
+-- By whether the caller is trusted.
+local caches = { [true] = { expires = 0 }, [false] = { expires = 0 } }
 
 ---@param status table
 ---@param settings raft.node.pages.Settings
@@ -67,11 +69,13 @@ local function client_of(status, settings)
   return peers.client
 end
 
--- Requests the status of all other members in parallel.
+-- Requests the status of all other members in parallel. They answer this
+-- member's certificate in full, whoever has asked for the page.
 ---@param status table
 ---@param settings raft.node.pages.Settings
+---@param is_trusted boolean
 ---@return table[] rows each with a status or an error
-local function member_rows(status, settings)
+local function member_rows(status, settings, is_trusted)
   local rows, calls = {}, {}
   for i, address in ipairs(addresses_of(status, settings)) do
     local member = status.members[i]
@@ -88,8 +92,10 @@ local function member_rows(status, settings)
       rows[i].error = status.members[i].unreachable or "no answer"
     elseif other.id ~= rows[i].id or other.cluster ~= status.cluster then
       rows[i].error = "another member answers at this address"
-    else
+    elseif is_trusted then
       rows[i].status = other
+    else
+      rows[i].status, rows[i].error = core.public_status(other)
     end
   end
   return rows
@@ -100,7 +106,8 @@ end
 ---@param settings raft.node.pages.Settings
 ---@return string
 function pages.cluster(input, settings)
-  local now = core.now()
+  local now, is_trusted = core.now(), input[3]
+  local cached = caches[is_trusted]
   if now >= cached.expires then
     local status, events = input[1], {}
     -- The events of a waiting host are those of its scratch directory.
@@ -109,7 +116,7 @@ function pages.cluster(input, settings)
         term = event[3], text = event[4] }
     end
     cached.text = json.encode { id = status.id, cluster_name = status.name,
-      clock_us = now, members = member_rows(status, settings),
+      clock_us = now, members = member_rows(status, settings, is_trusted),
       events = events, waiting_for = status.waiting_for } .. "\n"
     cached.expires = core.now() + CACHE_US
   end

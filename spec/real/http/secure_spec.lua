@@ -108,6 +108,13 @@ describe("HTTPS", function ()
       "-H", "Transfer-Encoding: chunked")))
   end)
 
+  it("answers a client that has closed its sending side", function ()
+    for count, size in ipairs { 0, 900000 } do
+      assert.same({ result = count }, web.python("half_close",
+        cluster.addresses[1], tls .. "/client-write", tostring(size)))
+    end
+  end)
+
   it("has the metrics of alerts, dashboard and manual #once #all", function ()
     local text = web.get(leader .. "/metrics", as "read").body .. "\n"
     assert.same({ true, "" }, { web.run { "sh", "-c", "promtool check metrics"
