@@ -286,7 +286,7 @@ function Unit:restart()
   end
 end
 
-local UPGRADE = { machine_options = { "any" } }
+local UPGRADE = { machine_options = { "any" }, variables = { "variables" } }
 
 --- Changes the machine's code, as admin:upgrade does. If that fails, it raises
 --- an error, and the old code goes on. It prints the warnings of a real upgrade

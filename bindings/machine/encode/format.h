@@ -15,7 +15,14 @@
 ** numbered from 1 in the order of their marks. The second form, a "repeat",
 ** stands for the shared table with that number, which has ended before. Even
 ** with each repeat replaced by its table, at most WIRE_VALUE_DEPTH tables are
-** nested. A compact map contains no marks. */
+** nested. A compact map contains no marks.
+**
+** From revision 9 on, 'class' may also be a zero byte followed by the name of a
+** constant, which is the metatable. A state that is no tree, or whose variables
+** have changed, is a "graph": a value with links that is a list of nodes
+** (lua/raft/machine/links/nodes.lua), of which the first is the
+** raft.machine.Contents of whole.lua. There each compact map has the mark
+** LINKS_SHARED_COMPACT, and counts as one level. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ENCODE_FORMAT_H
 #define RAFT_BINDINGS_MACHINE_ENCODE_FORMAT_H
@@ -36,6 +43,7 @@ struct links_mark {
 enum machine_image {
   MACHINE_IMAGE_VALUE = 'v', /* one encoded value, passed to restore() */
   MACHINE_IMAGE_LINKED = 'l', /* the same, with links */
+  MACHINE_IMAGE_GRAPH = 'g',  /* a list of nodes, with links */
   /* the concatenated strings from the iterator that snapshot() returned;
   ** restore() receives a function that reads them */
   MACHINE_IMAGE_PIECES = 'p'

@@ -53,7 +53,7 @@ static void push_plain (lua_State *L, struct lua_machine *self) {
   while (lua_next (L, MACHINE_SLOT_INSTANCE) != 0) {
     struct copy_survey survey;
     if (lua_type (L, -2) == LUA_TSTRING
-        && machine_links_survey (L, self, &survey, NULL) == RAFT_OK) {
+        && machine_links_survey_tree (L, self, &survey, NULL) == RAFT_OK) {
       lua_pushvalue (L, -2);
       lua_pushnumber (L, (lua_Number)survey.steps);
       lua_rawset (L, -5);

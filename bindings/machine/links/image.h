@@ -8,15 +8,17 @@
 
 #include "bindings/machine/inside.h"
 
-/* Pushes the snapshot in self->image in the form that restore() takes, which is
-** either a decoded value or an iterator over the snapshot's bytes. */
-void machine_push_image (lua_State *L, struct lua_machine *self);
-/* Decodes the snapshot in self->image and pushes it as the argument of
-** restore(). The encoding does not say which tables were compact maps. So this
-** function calls snapshot() on the machine's new, empty instance, and uses the
-** result as a pattern. Where the pattern has a compact map, the table at the
-** same path is decoded as one. */
-void machine_compact_push_image (lua_State *L, struct lua_machine *self);
+/* Pushes the snapshot in self->image as the argument of restore() or migrate():
+** a decoded value, an iterator over the snapshot's bytes, or nil for an empty
+** image. machine_image_end must follow that call.
+**
+** The encoding of a tree does not say which tables were compact maps. So with
+** 'keeps_maps' this function calls snapshot() on the machine's new, empty
+** instance, and uses the result as a pattern. Where the pattern has a compact
+** map, the table at the same path is decoded as one. */
+void machine_image_begin (lua_State *L, struct lua_machine *self,
+                          bool keeps_maps);
+void machine_image_end (lua_State *L, struct lua_machine *self);
 /* Passes the snapshot in job->self->image to the machine's restore(). */
 void machine_body_restore (lua_State *L, struct machine_job *job);
 /* Checks the snapshot on top of the stack, which was taken after migrate().

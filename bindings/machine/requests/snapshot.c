@@ -52,6 +52,7 @@ static void restored (struct lua_machine *self,
   if (self->image.size < 1
       || (self->image.data[0] != MACHINE_IMAGE_VALUE
           && self->image.data[0] != MACHINE_IMAGE_LINKED
+          && self->image.data[0] != MACHINE_IMAGE_GRAPH
           && self->image.data[0] != MACHINE_IMAGE_PIECES)) {
     machine_halt (self, RAFT_EMACHINE,
                   "expected a snapshot of a Lua machine, got another");

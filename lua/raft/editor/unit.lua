@@ -36,3 +36,4 @@
 
 ---@class raft.unit.UpgradeOptions
 ---@field machine_options any? the options of the new code; default: unchanged
+---@field variables table<string, "keep"|"reset">? as for admin:upgrade

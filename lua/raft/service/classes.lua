@@ -11,6 +11,9 @@ local classes = {
   is_closed = false, -- an instance has been made
   standard = {}, -- the library's methods 'snapshot' and 'restore'
   is_standard = false, -- the instance has both
+  -- Set by the member: the image that is being restored has each compact map
+  -- where the state had it.
+  is_exact = false,
   -- A restore makes a compact map here, which the next event unpacks again.
   MAY_BE_PLAIN = "state._service.topics.counters",
 }
@@ -36,8 +39,9 @@ local function metatable_of(class)
   return meta
 end
 
---- Names a class, so that the objects which have it as their metatable keep it
---- in snapshots and upgrades. Call it at the top of a file.
+--- Names a class, so that its objects keep it in an upgrade that renames or
+--- moves its variable, and in a service without rollback. Call it at the top of
+--- a file.
 ---@generic T: table
 ---@param name string snapshots store this name, so keep it
 ---@param class T the metatable, or a class of middleclass

@@ -62,8 +62,9 @@ local function add_hashes_with(library, code, hashes)
 end
 
 -- Returns the set of the encoded libraries that the member has, and the number
--- of the latest version that it has not read.
-local function find_libraries(dir, now, ask)
+-- of the latest version that it has not read. 'of_files' gets the hashes that
+-- the versions would have without their choice about variables, by number.
+local function find_libraries(dir, now, ask, of_files)
   local found = { [version.encode(library_of(now.code))] = true }
   for _, name in ipairs(core.file_list(dir) or {}) do
     local hash = name:match "^library%-(%x+)$"
@@ -84,6 +85,7 @@ local function find_libraries(dir, now, ask)
     end
     local stored = player.stored(index, entry.payload)
     found[version.encode(library_of(stored.code))] = true
+    of_files[one.number] = core.machine_hash(version.without_choice(stored.code))
   end
   return found
 end
@@ -115,9 +117,10 @@ end
 ---@return integer? doubtful without a number: the versions up to this one may
 --- have had the file with an unknown library
 function earlier.find(given, code, now, ask)
-  local installed, libraries, unread = library_of(code), {}, nil
-  if next(installed) then
-    libraries, unread = find_libraries(given.dir, now, ask)
+  local installed, of_files = library_of(code), {}
+  local libraries, unread = find_libraries(given.dir, now, ask, of_files)
+  if not next(installed) then
+    libraries, unread = {}, nil
   end
   if given.upgrade then
     for bytes in pairs(libraries) do
@@ -128,6 +131,7 @@ function earlier.find(given, code, now, ask)
   active.sources = nil -- or the file would keep their rule
   for _, in_force in ipairs { {}, { code = version.encode(active) } } do
     local collected = version.collect(given, in_force) or code
+    collected = version.without_choice(collected)
     local decoded = version.decode(collected)
     earlier.hashes_of(decoded, hashes)
     if word_rule.use_first(decoded.sources) then
@@ -137,9 +141,11 @@ function earlier.find(given, code, now, ask)
       add_hashes_with(version.decode(bytes), collected, with_stored)
     end
   end
-  local is_active = with_stored[now.hash] -- only the library differs
+  local is_active = with_stored[core.machine_hash( -- only the library differs
+    version.without_choice(now.code))]
   for _, one in ipairs(now.earlier or {}) do
-    if hashes[one.hash] or with_stored[one.hash] and not is_active then
+    local hash = of_files[one.number] or one.hash
+    if hashes[hash] or with_stored[hash] and not is_active then
       return one.number
     end
   end

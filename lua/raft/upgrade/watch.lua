@@ -77,7 +77,8 @@ local function compare(self, ask, now)
   local text = difference.text(given.machine, code, now)
   if not code then
     return ("%s and does not load: %s"):format(text, message)
-  elseif earlier.hashes_of(version.decode(code), {})[now.hash] then
+  elseif code == now.code or earlier.hashes_of(
+    version.decode(version.without_choice(code)), {})[now.hash] then
     if given.upgrade then
       served.note(given, now)
     end

@@ -65,9 +65,9 @@ describe("the search for constants", function()
     local graph = require "raft.machine.links.graph"
     if jit then jit.off() end
     debug.sethook(function() count = count + 1 end, "", 100)
-    local _, values = graph.of({ sandbox = {},
+    local values = graph.of({ sandbox = {},
       origin = { name = "" }, sources = {},
-      loaded = { ["raft.service.classes"] = {} } }, chain)
+      loaded = { ["raft.service.classes"] = {} } }, chain).values
     debug.sethook()
     return { steps = count, nodes = #values }
   ]]

@@ -32,7 +32,8 @@ end
 ---@param instance table
 ---@param expected table<userdata, true> the maps at the places of init
 ---@param host table
-function maps.unpack_others(instance, expected, host)
+---@param ends table<table, any>? as for walk.tables
+function maps.unpack_others(instance, expected, host, ends)
   local places = {}
   host.call_unlimited(walk.tables, instance, function(place, first)
     if first then
@@ -40,7 +41,7 @@ function maps.unpack_others(instance, expected, host)
     elseif type(place.value) == "userdata" and not expected[place.value] then
       places[place.value] = place
     end
-  end)
+  end, ends)
   for map, place in next, places do
     local plain = {}
     for key, value in compact.next, map do
@@ -48,6 +49,37 @@ function maps.unpack_others(instance, expected, host)
     end
     rawset(place.parent.value, place.key, plain)
   end
+end
+
+--- Gives an image the compact maps that it would have got from the decoder, if
+--- that had followed the pattern.
+---@param image table
+---@param pattern any
+---@param host table
+---@param ends table<table, any> tables in the image that must stay as they are
+function maps.fit(image, pattern, host, ends)
+  local expected = {}
+  local function fit(place)
+    if type(place.value) == "table" then
+      return
+    end
+    local holder = walk.follow(image, walk.keys_to(place.parent))
+    if type(holder) ~= "table" or ends[holder] then
+      return
+    end
+    local value = rawget(holder, place.key)
+    if type(value) == "table" and host.hash_value(value) then
+      value = compact.new(value)
+      rawset(holder, place.key, value)
+    end
+    if compact.is_compact(value) then
+      expected[value] = true
+    end
+  end
+  if type(pattern) == "table" then
+    walk.tables(pattern, fit)
+  end
+  maps.unpack_others(image, expected, host, ends)
 end
 
 return maps

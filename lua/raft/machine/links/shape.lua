@@ -17,6 +17,7 @@ local getmetatable, registry = debug.getmetatable, debug.getregistry()
 local format = string.format
 
 local FACTS_MAX = 100
+local DEPTH_MAX = 64 -- the paths within a long linked list would take hours
 
 ---@class raft.machine.Fact
 ---@field keys (string|integer)[] the place
@@ -57,7 +58,9 @@ function shape.of(state, constants)
   end
   walk.tables(state, function(place, first)
     local name = constants[place.value]
-    if name and not constants[place.parent.value] then
+    if place.depth > DEPTH_MAX then
+      return true
+    elseif name and not constants[place.parent.value] then
       add(name, { keys = walk.keys_to(place), constant = name })
     elseif first then
       local keys, others = walk.keys_to(place), walk.keys_to(first)

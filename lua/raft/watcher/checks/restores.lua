@@ -2,7 +2,7 @@
 --
 -- restores.lua - warns of a state that no snapshot can hold, of one that a
 -- restore would change (bindings/machine/links/change.c), and of a command that
--- changes a constant through the state.
+-- changes a constant through the state, unless snapshots keep such changes.
 --
 -- A large state is examined after some entries only, so the command that a
 -- warning names may then be a later one than the cause. Unlike other checks,
@@ -81,7 +81,10 @@ end
 function restores.new(watcher, first)
   local check, steps, is_unstorable = {}, FIRST_STEPS, false
   local links = debug.getregistry()["raft.links"]
-  local names = links and links.constant_names or {}
+  local names = {}
+  if links and not (links.whole and links.whole.keeps_all) then
+    names = links.constant_names
+  end
   local copies, pair_count = copy_constants(watcher, names)
 
   local function examine(instance)

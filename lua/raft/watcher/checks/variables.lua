@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- variables.lua - looks for state that a machine keeps in the variables of its
--- files. No snapshot has it, so a member loses it at a restart.
+-- files, although its snapshots lack them (machine/links/whole.lua). A member
+-- loses such state at a restart.
 --
 -- A variable that changes may also be a harmless cache. So a change is only
 -- noted as a suspect, which becomes a warning if members come to differ
@@ -204,6 +205,9 @@ end
 ---@return table check
 function variables.new(watcher, first)
   local links = debug.getregistry()["raft.links"]
+  if links and links.whole and links.whole.keeps_all then
+    return {}
+  end
   local constants = links and links.constant_names or {}
   local found, count = find(watcher, first, constants, links and links.loader)
   local credit = FIRST_VALUES

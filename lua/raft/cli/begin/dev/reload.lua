@@ -77,7 +77,8 @@ local function upgrade(session, code)
   -- If the dry run fails, the upgrade says why.
   local has_run, report = rehearsal.run(leader.dir, { commands = COMMANDS,
     machine = session.source.machine, machine_options = session.source.options,
-    repeats_migrate = true, limit_time = TASKS_US })
+    variables = session.source.variables, repeats_migrate = true,
+    limit_time = TASKS_US })
   ---@cast report raft.upgrade.Report
   if session.source:has_changed() then
     return nil -- that was the dry run of other code, which comes next

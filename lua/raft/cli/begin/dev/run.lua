@@ -106,7 +106,8 @@ function cli_dev.run(console, given, context)
     posix.setenv("TMPDIR", dir) -- so that the guard removes all other files too
     local session = Session.new { scratch = dir, terminal = terminal,
       dir = given.keep or dir .. "/data",
-      source = Source.new(machine, options),
+      source = Source.new(machine, options,
+        given.variables and given.variables.value),
       add_rollback = given.add_rollback }
     local ok, code, message = pcall(run, session)
     session:close()

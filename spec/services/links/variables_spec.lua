@@ -1,0 +1,212 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What an upgrade does with changed variables, and with a state that is no
+-- tree. spec/real/upgrade/variables_spec.lua tests real members.
+
+local Rig = require "spec.services.rig"
+local raft = require "raft"
+local steps = require "spec.services.links.steps"
+local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
+
+local SHOP = [[
+  local last_id, cache, SETTINGS = 0, {}, { rate = 1 }
+  local prices
+  function S:init(options)
+    self.settings, prices = SETTINGS, { tea = options and options.tea or 1 }
+  end
+  function S.command:order() last_id = last_id + 1 return last_id end
+  function S.command:fill() cache.x = "old" end
+  function S.command:raise() self.settings.rate = 2 end
+  function S.query:ask()
+    return { last_id, cache.x or false, prices.tea, SETTINGS.rate,
+      self.settings == SETTINGS }
+  end
+]]
+local EDITED = SHOP .. "-- an edit"
+
+-- Returns the hash of the old state, or nil and a message.
+local function upgrade(rig, source, variables, options)
+  local path = workshop.write(Rig.file_of(source))
+  local code = assert(version.collect({ machine = path, variables = variables,
+    machine_options = options }, { code = rig.machine:code() }))
+  os.remove(path)
+  return steps.upgrade(rig, code, true)
+end
+
+local function refusal(...)
+  local hash, message = upgrade(...)
+  assert.is_nil(hash)
+  return message
+end
+
+local function shop(...)
+  local rig = steps.open(SHOP)
+  for _, name in ipairs { ... } do
+    rig:run(name)
+  end
+  return rig
+end
+
+describe("an upgrade", function()
+  it("needs no choice while no variable has changed", function()
+    local rig = shop()
+    assert(upgrade(rig, EDITED, nil, { tea = 5 }))
+    assert.same({ 0, false, 5, 1, true }, rig:ask "ask")
+  end)
+
+  it("names the changed variables, also after a restart", function()
+    local rig = shop("order", "fill")
+    for _ = 1, 2 do
+      assert.matches("changed: cache, last_id; .* %-%-variables NAME=keep",
+        refusal(rig, EDITED))
+      steps.restart(rig)
+    end
+  end)
+
+  it("keeps and resets them as chosen, for good", function()
+    local rig = shop("order", "fill")
+    assert(upgrade(rig, EDITED, { last_id = "keep", ["*"] = "reset" }))
+    steps.restart(rig)
+    assert.same({ 1, false, 1, 1, true }, rig:ask "ask")
+    assert.matches("changed: last_id;", refusal(rig, SHOP))
+  end)
+
+  it("is refused for one that has changed since the choice", function()
+    assert.matches("changed: cache;",
+      refusal(shop("order", "fill"), EDITED, { last_id = "keep" }))
+  end)
+
+  it("is refused for a misspelt name", function()
+    assert.matches("expected a variable .* got lastid",
+      refusal(shop "order", EDITED, { lastid = "keep", ["*"] = "reset" }))
+  end)
+
+  it("is refused if the new code cannot take a kept variable", function()
+    local keep = { last_id = "keep" }
+    assert.matches("lacks the variable last_id",
+      refusal(shop "order", SHOP:gsub("last_id", "serial"), keep))
+    assert.matches("its own snapshot", refusal(shop "order",
+      SHOP .. "function S:snapshot() return self end", keep))
+    assert.matches("expected code with rollback", refusal(shop "order",
+      workshop.NO_ROLLBACK .. SHOP, keep))
+  end)
+
+  it("keeps a changed table in the state, or gives that a copy", function()
+    for fate, after in pairs { keep = { 0, false, 1, 2, true },
+      reset = { 0, false, 1, 1, false } } do
+      local rig = shop "raise"
+      assert(upgrade(rig, EDITED, { SETTINGS = fate }))
+      assert.same(after, rig:ask "ask")
+    end
+  end)
+
+  it("shows the kept variables to migrate", function()
+    local rig = shop "order"
+    assert(upgrade(rig, SHOP .. [[function S:migrate(image)
+      self:restore(image) last_id = last_id + 10 end]], { last_id = "keep" }))
+    steps.restart(rig)
+    assert.equal(12, rig:run "order")
+  end)
+
+  it("never carries those of a version that saves none", function()
+    local rig = steps.open(SHOP, { semantics = 8 })
+    rig:run "order"
+    assert.matches("saves none", refusal(rig, EDITED, { last_id = "keep" }))
+    assert(upgrade(rig, EDITED))
+    assert.equal(1, rig:run "order")
+  end)
+
+  it("makes no other version for a choice alone", function()
+    local path = workshop.write(Rig.file_of(SHOP))
+    local function collect(code, variables)
+      return version.collect({ machine = path, variables = variables },
+        { code = code })
+    end
+    local plain = collect()
+    local chosen = collect(shop().machine:code(), { last_id = "keep" })
+    assert.same({ last_id = "keep" }, version.decode(chosen).variables)
+    assert.equal(chosen, collect(chosen))
+    assert.equal(plain, collect(plain, { last_id = "reset" }))
+    os.remove(path)
+  end)
+
+  it("has the same rule in a unit test", function()
+    local old = workshop.write(Rig.file_of(SHOP))
+    local new = workshop.write(Rig.file_of(EDITED))
+    local unit = raft.unit(old)
+    unit:propose { "order" }
+    assert.error_matches(function() unit:upgrade(new) end, "changed: last_id")
+    unit:upgrade(new, { variables = { last_id = "keep" } })
+    assert.same({ true, 2 }, { unit:propose { "order" } })
+    unit:close()
+    os.remove(old)
+    os.remove(new)
+  end)
+end)
+
+describe("an upgrade of a state that is no tree", function()
+  local USERS = [[
+    local User = {}
+    User.__index = User
+    function User:greeting() return "old" end
+    local function helper() return "old" end
+    function S:init() self.map = service.compact() end
+    function S.command:act()
+      self.user = setmetatable({ f = helper, up = self }, User)
+      self.user.boss, self.map.k = self.user, { n = 1 }
+    end
+    function S.query:ask()
+      return { self.user.boss:greeting(), self.user.f(), self.user.up == self,
+        type(self.map), self.map.k.n }
+    end
+  ]]
+
+  local function users()
+    local rig = steps.open(USERS)
+    rig:run "act"
+    return rig
+  end
+
+  it("gives it the new classes and functions", function()
+    local rig = users()
+    assert(upgrade(rig, (USERS:gsub('"old"', '"new"'))))
+    assert.same({ "new", "new", true, "userdata", 1 }, rig:ask "ask")
+  end)
+
+  it("is refused if the new code lacks one", function()
+    assert.matches("objects of the class User, which",
+      refusal(users(), (USERS:gsub("User", "Person"))))
+    assert.matches("holds helper%(%), which",
+      refusal(users(), (USERS:gsub("helper", "aide"))))
+  end)
+
+  it("gives migrate plain tables for compact maps, as for a tree", function()
+    local rig = users()
+    assert(upgrade(rig, USERS .. [[function S:migrate(image)
+      for _, value in pairs(image.map) do value.n = 2 end
+      self:restore(image) end]]))
+    assert.same({ "old", "old", true, "userdata", 2 }, rig:ask "ask")
+  end)
+
+  it("is refused if migrate keeps a closure", function()
+    assert.matches("a function that a call has made at .*:%d+",
+      refusal(users(), USERS .. [[function S:migrate(image)
+        self:restore(image) self.f = function() return image end end]]))
+  end)
+end)
+
+describe("an upgrade of a machine without a snapshot", function()
+  it("keeps its fields, and adds those of the new init", function()
+    local function text(fields)
+      return "local M = {} M.__index = M function M.new() return setmetatable("
+        .. fields .. [[, M) end function M:query() return self end
+        function M:apply() self.n, self.gone = 2, nil end return M]]
+    end
+    local rig = steps.open_file(text "{ n = 1, gone = 1 }")
+    rig:run()
+    assert(steps.upgrade(rig,
+      steps.open_file(text "{ n = 1, gone = 1, more = 3 }").machine:code()))
+    assert.same({ n = 2, more = 3 }, rig:ask())
+  end)
+end)

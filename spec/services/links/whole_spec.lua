@@ -1,0 +1,261 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What a restart keeps of a machine with rollback, and which commands fail
+-- because nothing could keep what they leave.
+
+local core = require "raft.core"
+local graphs = require "spec.services.links.graphs"
+local steps = require "spec.services.links.steps"
+local stored = require "spec.fixture.links.stored_whole"
+local workshop = require "spec.support.workshop"
+
+local STRAY = "the state could not be saved: .* fill a cache of functions at"
+
+local TOP = [[
+  local Account = {}
+  Account.__index = Account
+  function Account:double() return 2 * self.n end
+  local count, cache, ADMIN = 0, {}, { level = 9 }
+  local function helper() return count end
+]]
+
+local function service(act, ask, init)
+  return steps.open(TOP .. ([[
+    function S:init() self.a, self.map = {}, service.compact() %s end
+    function S.command:act(argument) %s end
+    function S.query:ask() return %s end]]):format(init or "", act, ask))
+end
+
+local function machine(methods)
+  return TOP .. [[
+    local M = {}
+    M.__index = M
+    function M.new() return setmetatable({ a = {} }, M) end
+  ]] .. methods .. " return M"
+end
+
+local function run(rig, ...)
+  assert.same({}, { (select(2, rig:run(...))) })
+end
+
+describe("a restart keeps", function()
+  for _, case in ipairs {
+    { "a cycle", "self.a.me = self.a", "self.a.me == self.a" },
+    { "a reference to the instance", "self.a.up = self", "self.a.up == self" },
+    { "a long chain", "for i = 1, 5000 do self.a = { self.a, i } end",
+      "self.a[1][1][2] == 4998" },
+    { "odd keys", "self.a[1.5], self.a[true], self[ADMIN] = 1, 2, 3",
+      "self.a[1.5] + self.a[true] + self[ADMIN] == 6" },
+    { "a table as a key", "self.k = {} self.a[self.k] = 1",
+      "self.a[self.k] == 1" },
+    { "a class without a name", "self.o = setmetatable({ n = 2 }, Account)",
+      "self.o:double() == 4" },
+    { "a metatable that a command has made",
+      "setmetatable(self.a, { __index = { n = 1 } })", "self.a.n == 1" },
+    { "a function of a file, the library or the sandbox",
+      "self.f = { helper, service.text, math.max, string }",
+      "self.f[1] == helper and self.f[2] == service.text and self.f[3](1) == 1"
+        .. " and self.f[4] == string" },
+    { "a compact map that a command has made", "self.a.m = service.compact()",
+      "type(self.a.m) == 'userdata'" },
+    { "a plain table in place of a compact map", "self.map = {}",
+      "type(self.map) == 'table'" },
+    { "a variable", "count = count + 1", "helper() == 1" },
+    { "a table of the file", "cache.x, ADMIN.level = self.a, nil",
+      "cache.x == self.a and not ADMIN.level" },
+    { "a variable with the instance", "count = self", "count == self" },
+    { "a closure of init, with its variables", "self.next() self.next()",
+      "self.next() == 3", "local n = 0 self.next = function() n = n + 1"
+        .. " return n end" },
+  } do
+    it(case[1], function()
+      local rig = service(case[2], case[3], case[4])
+      run(rig, "act")
+      local hash = rig.machine:digest()
+      steps.restart(rig)
+      assert.same({ true, hash }, { rig:ask "ask", rig.machine:digest() })
+    end)
+  end
+
+  it("a variable of a function that only the library holds", function()
+    local rig = steps.open [[
+      local records = require "raft.records"
+      local seen = 0
+      records.define(S, "rows", { key = "id" })
+      records.task(S, "count", function(self)
+        seen = seen + 1
+        self.last = seen
+      end)
+      function S.command:add(id) self.rows:put { id = id } end
+      function S.command:start() records.start(self, "count", 1, self.rows) end
+      function S.query:last() return self.last end]]
+    for round = 1, 2 do
+      run(rig, "add", 1)
+      run(rig, "start")
+      rig:pass(1000000)
+      assert.equal(round, rig:ask "last")
+      steps.restart(rig)
+    end
+  end)
+
+  it("the fields of a machine without a snapshot", function()
+    local rig = steps.open_file(machine [[
+      function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
+      function M:query() return { self.a == nil, self.b } end]])
+    run(rig)
+    assert.equal("v", steps.restart(rig):sub(1, 1))
+    assert.same({ true, 1 }, rig:ask())
+  end)
+
+  it("a machine that is made of closures", function()
+    local rig = steps.open_file [[
+      return { new = function()
+        local sum = 0
+        return { apply = function(_, call) sum = sum + call[1] return sum end }
+      end }]]
+    rig:run(2)
+    steps.restart(rig)
+    assert.equal(5, rig:run(3))
+  end)
+
+  it("any graph that a machine's own snapshot returns", function()
+    local rig = steps.open_file(machine [[
+      function M:apply() self.a[1.5] = setmetatable({ n = 1, self.a }, Account)
+      end
+      function M:query() return self.a[1.5][1][1.5]:double() end
+      function M:snapshot() return { saved = self.a } end
+      function M:restore(image) self.a = image.saved end]])
+    run(rig)
+    steps.restart(rig)
+    assert.equal(2, rig:ask())
+  end)
+end)
+
+describe("a machine without rollback", function()
+  it("takes no snapshots unless it has the methods", function()
+    local rig = steps.open_file(workshop.NO_ROLLBACK
+      .. machine "function M:apply() end")
+    assert.equal("no_method", select(3, rig.machine:snapshot()))
+  end)
+end)
+
+describe("a snapshot", function()
+  it("has its own tag only if the state is more than a tree", function()
+    for act, tag in pairs { ["self['~nodes'], self.cells = {}, {}"] = "v",
+      ["self.o = setmetatable({}, Account)"] = "l", ["count = 1"] = "g",
+      ["self.a.me = self.a"] = "g" } do
+      local rig = service(act, "1")
+      run(rig, "act")
+      assert.equal(tag, steps.restart(rig):sub(1, 1), act)
+    end
+  end)
+
+  it("gives another hash if only a variable differs", function()
+    local one, other = service("count = argument", "1"),
+      service("count = argument", "1")
+    run(one, "act", 1)
+    run(other, "act", 2)
+    assert.not_equal(one.machine:digest(), other.machine:digest())
+  end)
+
+  local image = stored.image:gsub("%s", ""):gsub("..", function(digits)
+    return string.char(tonumber(digits, 16))
+  end)
+
+  it("of 2.0.0 is restored", function()
+    local rig = graphs.open "plain machine"
+    assert(rig.machine:restore { image })
+    -- Only later versions of Lua tell integers from floats.
+    assert.equal(stored.state, (rig:ask():gsub("%s+", " ")
+      :gsub("integer", ""):gsub("float", "")))
+  end)
+
+  it("that is damaged is refused, or else restores some state", function()
+    local rig, refused = graphs.open "plain machine", 0
+    local code = rig.machine:code()
+    for at = 2, #image, 11 do
+      local other = assert(core.machine_open({ machine = "raft.kv" }, code, 1))
+      local ok, _, why = other:restore { image:sub(1, at - 1)
+        .. string.char((image:byte(at) + at) % 256) .. image:sub(at + 1) }
+      assert(ok or why == "machine", why)
+      refused = refused + (ok and 0 or 1)
+      other:close()
+    end
+    assert.is_true(refused > 0)
+  end)
+
+  it("with malformed nodes is refused", function()
+    for _, list in ipairs { 1, {}, { 7 }, { { 7 } }, { { {}, { state = 9 } } },
+      { { 7, {} } }, { { { state = {} }, {}, { metatable = 2 } }, { 7 } },
+      { { { state = {}, variables = { cells = 1 } } } } } do
+      local _, message = graphs.open("plain machine").machine:restore {
+        "g" .. select(2, core.encode(list)) }
+      assert.matches("its nodes are malformed", message)
+    end
+  end)
+end)
+
+describe("a view of a state that is no tree", function()
+  it("says where the repeated tables are", function()
+    local rig = service("self.a.me, self.a[1.5], count = self.a, helper, 1", "1")
+    run(rig, "act")
+    local _, state = core.decode((rig.machine:view "state"))
+    assert.same({ me = "(state.a)", ["(1.5)"] = "(function)" }, state.a)
+  end)
+end)
+
+describe("a command fails, and is rolled back, if it keeps", function()
+  for name, act in pairs {
+    ["a closure"] = "self.a.f = { { function() return argument end } }",
+    ["a coroutine"] = "self.a.f = coroutine.create(helper)",
+    ["a closure as a key"] = "self.a[function() return argument end] = 1",
+    ["a closure in a variable"] = "count = function() return argument end",
+    ["a closure in a cache"] = "cache[1] = function() return argument end",
+    ["a closure in a metatable"]
+      = "setmetatable(self.a, { __index = function() return argument end })",
+    ["a closure deep down"] = "local t = { function() return argument end }"
+      .. " for _ = 1, 500 do t = { t } end self.a.f = t",
+    ["a closure that a list has moved"]
+      = "self.a[1] = function() return argument end"
+        .. " for _ = 1, argument do table.insert(self.a, 1, 0) end",
+  } do
+    it(name, function()
+      local rig = service(act, "1")
+      local hash = rig.machine:digest()
+      for _, argument in ipairs { 3, 20 } do
+        assert.matches(STRAY, select(2, rig:run("act", argument)))
+      end
+      assert.equal(hash, rig.machine:digest())
+    end)
+  end
+
+  it("an object of the library's own", function()
+    local rig = steps.open [[
+      local records = require "raft.records"
+      records.define(S, "rows", { key = "id" })
+      function S.command:act() self.all = self.rows:range() end]]
+    assert.matches(STRAY, select(2, rig:run "act"))
+  end)
+
+  it("a change only in its copy of a compact map's value", function()
+    local rig = service("self.map.k = { n = {} } self.map.k.n.x = 1", "1")
+    assert.matches("this write would be lost", select(2, rig:run "act"))
+  end)
+
+  it("a value that is too deep for a compact map", function()
+    local rig = service("local t = {} for _ = 2, argument do t = { t } end"
+      .. " self.map.k = t", "self.map.k ~= nil")
+    assert.matches("at most 63 levels", select(2, rig:run("act", 64)))
+    run(rig, "act", 63)
+    steps.restart(rig)
+    assert.is_true(rig:ask "ask")
+  end)
+end)
+
+describe("a command may make closures", function()
+  it("that it drops again, or puts into its argument", function()
+    run(service([[local function f() return argument end
+      self.a.f, count, argument.f = f, f, f
+      self.a.f, count = nil, 0]], "1"), "act", {})
+  end)
+end)
