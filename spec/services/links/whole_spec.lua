@@ -81,7 +81,7 @@ describe("a restart keeps", function()
     local rig = steps.open [[
       local records = require "raft.records"
       local seen = 0
-      records.define(S, "rows", { key = "id" })
+      records.define(S, "rows", { key = { "id" } })
       records.task(S, "count", function(self)
         seen = seen + 1
         self.last = seen
@@ -232,7 +232,7 @@ describe("a command fails, and is rolled back, if it keeps", function()
   it("an object of the library's own", function()
     local rig = steps.open [[
       local records = require "raft.records"
-      records.define(S, "rows", { key = "id" })
+      records.define(S, "rows", { key = { "id" } })
       function S.command:act() self.all = self.rows:range() end]]
     assert.matches(STRAY, select(2, rig:run "act"))
   end)
