@@ -216,6 +216,7 @@ describe("lua_modules", function()
       require "raft.atomic"
       local S, lib = require("raft.service").new(), require "lib"
       function S.command:run() lib "a" end
+      function S:snapshot() return self end -- so it keeps no variables
       return S]])
     local function lint()
       local report = require("raft.lint").run { machine = path, commands = 50,

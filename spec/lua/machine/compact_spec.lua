@@ -60,7 +60,7 @@ describe("a compact map", function()
 
   it("is read, counted and walked like a table", function()
     run [[map.b, map.a, map[2.0], map[-7] = {1}, false, raft.null, "x"
-      map.b[1] = "only a copy"]]
+      local value = map.b value[1] = "only a copy"]]
     assert.same({ { 1 }, false, true, 4, 1, { -7, 2, "a", "b" }, "raft.compact",
       "b", { 1 } }, run [[return { map.b, map.a, map[{}] == map[1.5],
         ordered.count(map), ordered.count(map, "userdata"), ordered.keys(map),
@@ -84,7 +84,14 @@ describe("a compact map", function()
     assert.same({}, run "return map")
   end)
 
+  local function opt_out()
+    machine:close()
+    machine = assert(workshop.open(workshop.NO_ROLLBACK .. MACHINE,
+      { memory = 4 * 2 ^ 20 }))
+  end
+
   it("makes no snapshot that is too deep to be restored", function()
+    opt_out()
     run "map.x = 1 for _ = 1, 62 do map.x = { map.x } end"
     assert.matches("deeper than 64 tables", (select(2, machine:snapshot())))
     run "map.x = map.x[1]"
@@ -92,6 +99,7 @@ describe("a compact map", function()
   end)
 
   it("is saved as it was, without a fork, near the memory limit", function()
+    opt_out() -- an undo log would hold the old values
     run [[for n = 1, 600 do map[2 * n] = ("x"):rep(4000) end
       self.state[2], self.state[1].z = raft.null, ordered.compact { 1 }]]
     local expected = machine:view "state"

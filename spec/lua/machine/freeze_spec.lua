@@ -109,10 +109,10 @@ describe("a snapshot that runs concurrently with commands", function()
   end)
 
   it("fails in the child without harm to the machine", function()
-    local machine = open "function M:snapshot() return { a = { type } } end"
+    local machine = open "function M:snapshot() return { ('a'):gmatch '.' } end"
     assert.error_matches(function()
       take(machine)
-    end, "value.a%[1%]: a function cannot be encoded")
+    end, "it holds a function that a call has made")
     apply(machine, { 1 })
   end)
 end)

@@ -103,7 +103,8 @@ describe("machine: requests", function()
 
   it("hashes digest, else snapshot, in canonical form", function()
     local function digest_of(methods)
-      local machine = assert(workshop.open("return { new = function() return {"
+      local machine = assert(workshop.open(workshop.NO_ROLLBACK
+        .. "return { new = function() return {"
         .. " apply = function() end, " .. methods .. " } end }"))
       local hash, message, code = machine:digest()
       machine:close()

@@ -181,7 +181,7 @@ describe("the garbage collector of a forked machine", function()
   end)
 
   it("uses only a part of the free memory for waiting", function()
-    local machine, usual = settled { memory = 6 * MIB }
+    local machine, usual = settled({ memory = 6 * MIB }, workshop.NO_ROLLBACK)
     fork(machine)
     assert.near(0.2, (cycle(machine) - usual) / (6 * MIB - usual), 0.15)
   end)

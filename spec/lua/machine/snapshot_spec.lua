@@ -113,11 +113,11 @@ for name, source in pairs { value = BY_VALUE, pieces = BY_PIECES } do
 end
 
 describe("machine: a snapshot", function()
-  it("is refused without snapshot methods, and the machine continues",
+  it("is refused without its methods or rollback, and the machine continues",
       function()
     for _, more in ipairs { "", "function List:snapshot() return 1 end",
       "function List:restore() end" } do
-      local machine = opened(list_machine(more))
+      local machine = opened(workshop.NO_ROLLBACK .. list_machine(more))
       local _, message, code = machine:snapshot()
       assert.equal("no_method", code)
       assert.truthy(message:find("'snapshot' and 'restore'", 1, true))
@@ -129,7 +129,7 @@ describe("machine: a snapshot", function()
   it("that raises or cannot be encoded fails without harm", function()
     for more, expected in pairs {
       ["error('not now')"] = "not now",
-      ["return { print }"] = "function cannot be encoded",
+      ["return { function() return self end }"] = "that a call has made at",
     } do
       local machine = opened(list_machine(
         "function List:restore() end function List:snapshot() " .. more

@@ -144,7 +144,7 @@ describe("a version", function()
   end)
 
   it("gets the fields of a machine without snapshots", function()
-    local machine = running "M.snapshot = nil"
+    local machine = running(workshop.NO_ROLLBACK .. "M.snapshot = nil")
     assert.matches("expected a method 'migrate'",
       (select(2, upgrade(machine, code_of ""))))
     assert(upgrade(machine,
@@ -160,7 +160,7 @@ describe("a version", function()
     { "apply_failed", "^new.lua:8: typo, when the new code saves and restores",
       "M.migrate = M.restore function M.restore() error 'typo' end" },
     { "apply_failed", "new state cannot be encoded",
-      "function M.snapshot() return { type } end" },
+      "function M.snapshot() return { ('a'):gmatch '.' } end" },
     { "no_memory", "its limit", "function M.migrate() ('x'):rep(2^24) end" },
     { "machine", "stack", "function M:migrate() return 1 + M:migrate() end" },
   } do

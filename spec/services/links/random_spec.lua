@@ -9,6 +9,7 @@ local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local random = require "raft.support.random"
 local steps = require "spec.services.links.steps"
+local version = require "raft.upgrade.version"
 
 local SEEDS = tonumber(os.getenv "LINKS_SEEDS") or helper.full and 30 or 2
 local STEPS = 150
@@ -46,9 +47,10 @@ end
 
 local function code_of(text)
   local rig = steps.open_file(text, GIVEN)
-  local code = rig.machine:code()
+  local code = version.decode(rig.machine:code())
   rig.machine:close()
-  return code
+  code.variables = { TALLY = "keep" }
+  return version.encode(code)
 end
 
 -- members[1] never restarts.

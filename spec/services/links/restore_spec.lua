@@ -106,8 +106,9 @@ describe("a record under two keys", function()
     end
   end)
 
-  it("is split if the service has its own snapshot", function()
-    local rig = steps.open(USERS .. "function S:snapshot() return self end")
+  it("is split by a service's own snapshot under semantics 8", function()
+    local rig = steps.open(USERS .. "function S:snapshot() return self end",
+      { semantics = 8 })
     rig:run("signup", 1, "ann")
     assert.equal(steps.save(ann(OLD)), steps.restart(rig))
   end)
@@ -190,7 +191,7 @@ describe("service.class", function()
   end
 end)
 
-describe("members whose links differ", function()
+describe("members whose links differ under semantics 8", function()
   -- The variable is no part of the state, so a restart makes a second table.
   local CACHING = [[
     local cached
@@ -201,7 +202,8 @@ describe("members whose links differ", function()
     end
   ]]
   local function hashes(migrate)
-    local one, other = steps.open(CACHING), steps.open(CACHING)
+    local one = steps.open(CACHING, { semantics = 8 })
+    local other = steps.open(CACHING, { semantics = 8 })
     local code = steps.code_of(CACHING .. migrate)
     for _ = 1, 2 do
       steps.restart(other)
@@ -286,15 +288,15 @@ describe("a state with 2^50 paths", function()
   end)
 
   it("has the path of a value that cannot be stored named", function()
-    local rig = ladder()
+    local rig = ladder { semantics = 8 }
     rig:run "spoil"
     assert.matches("value.z: a function", select(2, rig.machine:snapshot()))
   end)
 
-  it("may have 64 levels on every path, and no more", function()
+  it("may have 64 levels on every path under semantics 8", function()
     local source = LADDER .. "function S.command:keep() self.%s = self.top end"
     for _, name in ipairs { "a", "b", "c", "x", "y", "z" } do
-      local rig = steps.open(source:format(name))
+      local rig = steps.open(source:format(name), { semantics = 8 })
       for _ = 1, 62 do
         rig:run("grow", 1)
         rig:run "keep"

@@ -92,7 +92,9 @@ describe("a restart keeps", function()
     for round = 1, 2 do
       run(rig, "add", 1)
       run(rig, "start")
-      rig:pass(1000000)
+      for _ = 1, 3 do
+        rig:pass(1000000)
+      end
       assert.equal(round, rig:ask "last")
       steps.restart(rig)
     end

@@ -4,6 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
+local workshop = require "spec.support.workshop"
 local null = require("raft").null
 
 describe("an upgrade", function()
@@ -193,7 +194,9 @@ describe("a schema that is taken for a wider one", function()
   end
 
   it("accepts each record of the old one as it is #slow", function()
-    local rig, random = assert(Rig.new(SOURCE)), helper.random()
+    -- The command gives the library new schemas, which hold closures.
+    local rig = assert(Rig.new(workshop.NO_ROLLBACK .. SOURCE))
+    local random = helper.random()
     local wider = 0
     for round = 1, helper.full and 40000 or 1200 do
       local old = { kind = "object", fields = { a = new_plan(random, 1) } }
