@@ -147,9 +147,9 @@ describe("luaraft members", function ()
         assert.is_nil(sent)
       end)
 
-    it("makes the change with --force, as raft.admin does", function ()
+    it("makes the change with --force, or await_majority = false", function ()
       assert.equal(0, (keeping("1,3", "--force")))
-      assert(raft.admin "d":set { voters = "1,3" })
+      assert(raft.admin "d":set { voters = "1,3", await_majority = false })
     end)
 
     it("makes a change that leaves a majority", function ()

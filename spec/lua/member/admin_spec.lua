@@ -17,9 +17,14 @@ describe("admin:set", function ()
         { id = 3, voter = true }, { id = 4, learner = true },
         { id = 5, outgoing = true },
       } }
+    for _, member in ipairs(now.members) do
+      member.match, member.heard_age_us = 7, 0
+    end
     core.ask = function (_, method, params) -- luacheck: ignore 122
       if method == "members" then
         return now
+      elseif method == "status" then
+        return { id = 2 }
       end
       sent = select(2, assert(core.decode(params)))[1]
       return { index = 8 }
@@ -49,6 +54,17 @@ describe("admin:set", function ()
     assert.is_nil(sent.remove_several)
   end)
 
+  it("does not leave a majority of the voters to silent members", function ()
+    local admin = raft.admin "d"
+    now.members[2].heard_age_us = 3600e6
+    local _, message, code = admin:set { voters = { 1, 2 }, timeout = "1ms" }
+    assert.same({ "no majority of the new voters answers (silent: 2), so the"
+      .. " change would stop the cluster; nothing was changed", "timeout" },
+      { message, code })
+    assert.is_nil(sent)
+    assert(admin:set { voters = { 1, 2 }, await_majority = false })
+  end)
+
   it("leaves to the member what that refuses, or has accepted", function ()
     local admin = raft.admin "d"
     for key, value in pairs { role = "follower", changing = true } do
@@ -64,6 +80,7 @@ describe("admin:set", function ()
   it("takes the texts of luaraft members as well as tables", function ()
     local admin = raft.admin "d"
     local function sends(given)
+      given.await_majority = false
       assert(admin:set(given))
       return sent
     end

@@ -40,6 +40,7 @@ describe("a request through a follower #once", function ()
   end
 
   local function set(given)
+    given.await_majority = false
     local ok, _, code = admin:set(given)
     return ok or code
   end
