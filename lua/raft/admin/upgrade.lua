@@ -10,27 +10,34 @@ local version = require "raft.upgrade.version"
 
 local upgrade = {}
 
+local NOT_SAVED = "nothing was upgraded, because the state could not be saved"
+  .. " first: %s. Try again, give --backup-dir, or risk the state with"
+  .. " --no-backup"
+
 -- All requests of a backup go to one member, even if the leader changes.
 ---@param member raft.Admin
 ---@param copy raft.upgrade.Keep
 ---@param now raft.upgrade.InForce
 ---@param code string
+---@return true?
+---@return string? message
+---@return string? error_code
 local function save(member, copy, now, code)
-  local made, message
-  if not member.dir then
-    made, message = request.find(member)
-  end
-  copy:save(function(...)
-    if made then
-      return made:ask(...)
-    elseif member.dir then
+  if member.dir then
+    return copy:save(function(...)
       return request.at(member.dir, nil, ...)
-    end
-    return nil, message
-  end, now, code)
-  if made then
-    made:close()
+    end, now, code)
   end
+  local made, message, why = request.find(member)
+  if not made then
+    return nil, message, why
+  end
+  local ok
+  ok, message, why = copy:save(function(...)
+    return made:ask(...)
+  end, now, code)
+  made:close()
+  return ok, message, why
 end
 
 ---@param member raft.Admin
@@ -47,13 +54,15 @@ function upgrade.run(member, given)
   end
   local codes
   local function before(now, code)
-    codes = now.code and { old = now.code, new = code }
-    if given.backup ~= false then
-      save(member, copy, now, code)
+    codes = { old = now.code, new = code }
+    if given.backup == false then
+      return true
     end
-  end
-  if given.backup ~= false then -- stays if 'before' is never called
-    copy.problem = "the member had not applied the version that was replaced"
+    local ok, message, why = save(member, copy, now, code)
+    if not ok then
+      return nil, NOT_SAVED:format(message), why
+    end
+    return true
   end
   given.forward = member.dir ~= nil
   local ok, result, code, detail = version.upgrade(ask, given, before)

@@ -90,20 +90,21 @@ describe("an operator outside the cluster's network", function ()
     end)
   end
 
-  it("learns of an upgrade that a stale follower left without a backup",
+  it("does not upgrade through a follower that lacks the active version",
     function ()
       local routed, admin = core.ask, open "tunnel:2"
       local active = result(request.send(admin, "version", {}, 60e6)).number
       core.ask = function (at, method, ...)
         local answer, message, code, detail = routed(at, method, ...)
         if method == "version" then
-          answer.number = active + 1
+          answer.number = active - 1
         end
         return answer, message, code, detail
       end
-      local upgraded = result(admin:upgrade { machine = "raft.kv",
-        replaces = active, limits = { sessions = 99 } })
-      assert.matches("had not applied", upgraded.backup_error)
+      local _, message, code = admin:upgrade { machine = "raft.kv",
+        replaces = active, limits = { sessions = 99 } }
+      assert.equal("conflict", code)
+      assert.matches("is active on this member", message)
     end)
 
   it("does not upgrade through a witness, which has no backup", function ()

@@ -167,7 +167,7 @@ describe("a mistaken upgrade #once", function ()
     assert.matches("was not saved: the machine takes no snapshots", err)
   end)
 
-  it("saves no backup on a disk that is nearly full", function ()
+  it("is refused if a nearly full disk prevents the backup", function ()
     start(JOBS:format("", "jobs"), 1)
     local finish = shell.finish
     finally(function () shell.finish = finish end)
@@ -177,10 +177,13 @@ describe("a mistaken upgrade #once", function ()
       end
       return finish(format, ...)
     end
-    local _, result = assert(raft.admin(dir):upgrade {
-      backup_dir = cluster.dir .. "/kept",
-      machine = machine("wrong", JOBS:format("", "tasks")) })
-    assert.matches("free bytes in .*, got 1024", result.backup_error)
+    local wanted = { backup_dir = cluster.dir .. "/kept",
+      machine = machine("wrong", JOBS:format("", "tasks")) }
+    local _, message, code = raft.admin(dir):upgrade(wanted)
+    assert.equal("io", code)
+    assert.matches("free bytes in .*, got 1024.*%-%-no%-backup", message)
+    wanted.backup, wanted.backup_dir = false, nil
+    assert.equal(2, select(2, assert(raft.admin(dir):upgrade(wanted))).number)
     assert.same({ 0, "" }, { Cluster.sh(("find %s/kept -type f -o -perm /077")
       :format(cluster.dir)) })
   end)
