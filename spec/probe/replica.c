@@ -80,7 +80,7 @@ static int cluster_make (lua_State *L) {
     = field_number (&options, "replace_after_us", 0, RAFT_TIME_MAX);
   cluster->swap_after_us
     = field_number (&options, "swap_after_us", 0, RAFT_TIME_MAX);
-  cluster->abandoned = (unsigned)field_number (&options, "abandoned", 0, 2);
+  cluster->abandoned = (unsigned)field_number (&options, "abandoned", 0, 1);
   if (field_boolean (&options, "traces")) {
     cluster->tracer.levels = RAFT_TRACE_ALL & ~(unsigned)RAFT_TRACE_WIRE;
   }

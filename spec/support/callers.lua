@@ -8,7 +8,7 @@ local core = require "raft.core"
 local harness = require "spec.support.harness"
 
 local STEP_US = 10000 -- the time of one call
-local ABANDONED = { last = 0, keep = 1, drop = 2 } -- enum replica_abandoned
+local ABANDONED = { drop = 0, keep = 1 } -- enum replica_abandoned
 
 local Callers = {}
 Callers.__index = Callers

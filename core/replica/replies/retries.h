@@ -30,10 +30,8 @@ struct replica_command {
   uint64_t sequence;
   raft_index index; /* the first entry with this command */
   struct replica_retry *retries; /* NULL: none */
-  /* For requests/lanes.c: the latest attempt was cancelled. Its client cannot
-  ** cancel an earlier attempt, whose connection has closed. */
-  bool is_cancelled;
-  uint64_t cancelled_up_to; /* "cancel_keys" came after this arrival */
+  /* For requests/lanes.c: "cancel_keys" came after this arrival. */
+  uint64_t cancelled_up_to;
 };
 
 struct replica_commands {

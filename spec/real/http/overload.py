@@ -161,15 +161,35 @@ def later_one_passes() -> dict:
         until(lambda: any(["overloaded" in outcome(stream) for stream in [
             command("impatient", "300ms") for _ in range(10)]]))
         open(f"{directory}/no_sweeps", "w").close()
-        left = [command("left") for _ in range(5)]
+        half, *left = [command("left") for _ in range(5)]
         status()
+        half.shutdown(socket.SHUT_WR)
         for stream in left:
             stream.close()
         patient.append(command("later"))
         status()  # all of that has arrived now
     assert {outcome(stream) for stream in patient} == {"200"}
+    if not context:  # with TLS, an end of file closes the connection
+        assert outcome(half).startswith("503 overloaded")
     outcome(command("last"))
     return receive(send("/query", ["applied"]))[1]["result"]
+
+
+def order_is_kept() -> list[str]:
+    """Returns what is applied after a command of another size, which has room
+    in the log while two earlier ones wait."""
+    patient = [command("stop")]
+    with open(f"{directory}/gate", "w"):
+        patient += [command("patient") for _ in range(24)]
+        with command("left"):
+            assert outcome(command("timed out", "100ms")) == "504 timeout"
+        patient.append(send("/propose?timeout=1min", ["do", "later", "x" * 99]))
+        status()
+    assert {outcome(stream) for stream in patient} == {"200"}
+    outcome(command("last"))
+    order = receive(send("/query", ["order"]))[1]["result"]
+    return [name for name in order[order.index("later") + 1:]
+            if name != "patient"]
 
 
 def send_batch(link: HTTPConnection, commands: list[list[str]],
@@ -350,6 +370,6 @@ print(json.dumps({"commands": hold_commands, "queries": hold_queries,
                   "leave": callers_leave, "unread": nobody_reads,
                   "burst": burst, "query_burst": query_burst,
                   "batch": batch_times_out, "late": late_answers,
-                  "cancel": callers_cancel,
+                  "cancel": callers_cancel, "orderly": order_is_kept,
                   "huge_batch": lambda: batch([["huge"]] * 16, "1min"),
                   "reverse": read_in_reverse}[story]()))

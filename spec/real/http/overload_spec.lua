@@ -8,7 +8,7 @@ local web = require "spec.real.http.web"
 -- The command "stop" waits until the writer of a named pipe has closed it.
 local MACHINE = [[
 local GATE = %q
-local Machine, runs = {}, 0
+local Machine, runs, order = {}, 0, {}
 Machine.__index = Machine
 function Machine.new()
   return setmetatable({ applied = { stop = 0 } }, Machine)
@@ -23,12 +23,15 @@ function Machine:apply(command)
     return self:query(command)
   end
   self.applied[name] = (self.applied[name] or 0) + 1
+  order[#order + 1] = name
 end
 function Machine:query(query)
   if query[1] == "huge" then
     return ("\1"):rep(900000) -- six times as much in JSON
   elseif query[1] == "stop" then
     return io.lines(GATE)()
+  elseif query[1] == "order" then
+    return order
   elseif query[1] == "runs" then
     return runs
   end
@@ -40,7 +43,7 @@ function Machine:restore(applied) self.applied = applied end
 return Machine
 ]]
 
-local RULE_OF_STORY = { passed = "drop" }
+local RULE_OF_STORY = { leave = "keep" }
 
 -- The last two arguments are those of Cluster:preload.
 local function play(story, has_tls, limits, library, variables)
@@ -66,7 +69,7 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
   local has_tls = protocol == "HTTPS"
 
   describe(protocol .. " #slow", function ()
-    it("drops a command only under overload, at its timeout", function ()
+    it("with keep, drops only timed-out commands in an overload", function ()
       assert.same({
         before = "504 timeout", dropped = "503 overloaded, overloaded",
         logged = "504 timeout", retry = "504 unknown, overloaded",
@@ -80,9 +83,13 @@ for _, protocol in ipairs { "HTTP", "HTTPS" } do
       assert.same({ "504 unknown, overloaded" }, play("cancel", has_tls))
     end)
 
-    it("drops a passed command with abandoned = drop #all", function ()
+    it("drops a passed command whose caller has left #all", function ()
       assert.same({ stop = 1, patient = 24, later = 1, last = 1 },
         play("passed", has_tls, nil, "held_http", "SPEC_MIB=2000"))
+    end)
+
+    it("applies no abandoned command late without overload", function ()
+      assert.same({ "last" }, play("orderly", has_tls))
     end)
 
     it("limits unread answers, and fails no client that reads", function ()

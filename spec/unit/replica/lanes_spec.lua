@@ -3,13 +3,16 @@
 -- Tests the commands that wait outside the log while the machine is behind.
 -- With a backlog of 1 us, the log takes one command of each class at a time.
 
+local Forwarding = require "spec.support.forwarding"
 local harness = require "spec.support.harness"
 
 local LONG = ("x"):rep(100) -- of another class than a short command
+local KEEP = 1 -- enum replica_abandoned
 
-local function behind(limits, members)
+local function behind(limits, members, abandoned)
   limits.backlog_us = 1
-  local made = harness.new { limits = limits, members = members }
+  local made = harness.new { limits = limits, members = members,
+    abandoned = abandoned }
   local leader = harness.leader(made, members)
   made:hold_machine(leader, true)
   return made, harness.client(made, leader, 1), harness.client(made, leader, 2)
@@ -56,15 +59,64 @@ describe("replica: commands that wait for the machine", function ()
       a:send("close_session", { session })
       made:hang_up(1, 1)
       send(a, LONG) -- a new connection with the same number
-      assert.same({ "a1", LONG, "a2", "a3" }, catch_up(made))
+      assert.same({ "a1", "a2", "a3", LONG }, catch_up(made))
     end)
 
+  it("enter the log in their order once their callers have left", function ()
+    local made, a, b = behind {}
+    send(a, "a1", "a2", "a3")
+    send(b, "b1", "b2")
+    send(a, "a4")
+    made:end_of_file(1, b.connection)
+    made:hang_up(1, a.connection)
+    assert.same({ "a1", "a2", "a3", "b1", "b2", "a4" }, catch_up(made))
+  end)
+
+  it("are dropped if they were passed before their caller left", function ()
+    local made, a, b = behind {}
+    send(a, "a1", "a2")
+    send(b, LONG)
+    made:end_of_file(1, a.connection)
+    assert.same({ "a1", LONG }, catch_up(made))
+    assert.same({ "ok", "ok", "overloaded" }, codes(made))
+  end)
+
+  it("delay others for only a second once their caller has left", function ()
+    local made, a, b = behind {}
+    send(a, "a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8")
+    made:hang_up(1, a.connection)
+    send(b, "b")
+    made:run(1e6)
+    local applied = catch_up(made)
+    assert.equal("b", applied[#applied])
+    assert.is_true(#applied <= 3, #applied)
+  end)
+
+  it("are dropped if they were cancelled and then passed", function ()
+    local made, a, b = behind {}
+    send(a, "a1")
+    Forwarding.notify(a, "cancel", { (a:propose "a2") })
+    send(b, LONG)
+    assert.same({ "a1", LONG }, catch_up(made))
+  end)
+
+  it("pass no other with abandoned = keep", function ()
+    local made, a, b = behind({}, 1, KEEP)
+    send(a, "a1", "a2", "a3")
+    made:run(2e6)
+    send(b, LONG, "b1")
+    send(a, "a4")
+    made:hang_up(1, a.connection)
+    assert.same({ "a1", "a2", "a3", LONG, "b1", "a4" }, catch_up(made))
+  end)
+
   it("are not applied again when the key of a retry has expired", function ()
-    local made, a, b = behind { key_expire_us = 1e6 }
+    local made, a, b = behind({ key_expire_us = 1e6 }, 1, KEEP)
     send(a, "a1", "a2")
     a:send("propose", { LONG, { key = "k" } })
-    made:hang_up(1, 1)
+    Forwarding.notify(b, "pass", { b.request + 1 })
     b:send("propose", { LONG, { key = "k" } })
+    made:hang_up(1, 1)
     made:run(2e6)
     assert.same({ "a1", LONG, "a2" }, catch_up(made))
   end)

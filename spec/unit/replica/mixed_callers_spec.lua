@@ -15,7 +15,9 @@ local function add_device(callers, kind, device)
   device.answered = {}
   function device.params()
     device.sent = device.sent + 1
-    return { ("%d=%d"):format(number, device.sent) }
+    -- Commands of different sizes have shares of their own.
+    local padding = (" "):rep(device.sent % 3 == 0 and 100 or 0)
+    return { ("%d=%d%s"):format(number, device.sent, padding) }
   end
   function device.on_answer()
     table.insert(device.answered, device.sent)
@@ -74,7 +76,6 @@ local function judge(devices)
 end
 
 local HARMS = {
-  last = { ["impatient dropped"] = true, ["departing overwritten"] = true },
   keep = { ["impatient dropped"] = true },
   drop = { ["impatient dropped"] = true, ["departing dropped"] = true },
 }
@@ -94,7 +95,7 @@ local function play(callers, rule, seed)
   assert(rule == "keep" or good > 900, good)
 end
 
-for _, rule in ipairs { "last", "keep", "drop" } do
+for _, rule in ipairs { "drop", "keep" } do
   describe("replica: mixed callers with abandoned = " .. rule, function ()
     it("suffer only what that rule says", function ()
       for seed in helper.seeds(helper.full and 5 or 1) do
