@@ -4,7 +4,7 @@
 **
 **   results     the record of replica/past.h
 **   replay-N/   the snapshots and the log whose replay differed at entry N
-**   diverged    luaraft serve writes it; it goes once the state is replaced
+**   diverged    raft.node writes it; it goes once the state is replaced
 **
 ** The disk's thread does the work, between the requests of the member. No
 ** failure stops the member. */

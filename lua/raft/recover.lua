@@ -13,6 +13,7 @@ local bounds = require "raft.node.limits"
 local checks = require "raft.recover.checks"
 local configuration = require "raft.support.member.configuration"
 local core = require "raft.core"
+local diverged = require "raft.node.diverged"
 local gitignore = require "raft.support.member.gitignore"
 local list = require "raft.support.list"
 local missing_dir = require "raft.support.member.missing_dir"
@@ -148,7 +149,7 @@ local function read_survivor(dir, found)
   local last = found.members[#found.members]
   found.used = found.used or last.id
   found.configuration = nil
-  if core.file_look(dir .. "/diverged") then -- cli/member/serve/diverged.lua
+  if core.file_look(diverged.path(dir)) then
     found.wrong_state = "diverged"
   end
   return found

@@ -15,6 +15,9 @@ function ending.reason(self)
   if self.handle and not self.failure then
     local _, message, code = self.handle:phase()
     self.failure = message and { message = message, code = code }
+    if code == "diverged" then
+      self.diverged:record(message)
+    end
   end
   local failure, o = self.failure or {}, self.options
   if failure.code == "removed" and o.peers then

@@ -7,6 +7,7 @@ local bug = require "raft.support.bug"
 local callbacks = require "raft.node.callbacks"
 local configuration = require "raft.support.member.configuration"
 local core = require "raft.core"
+local diverged = require "raft.node.diverged"
 local gitignore = require "raft.support.member.gitignore"
 local http = require "raft.node.http"
 local join = require "raft.node.membership.join"
@@ -39,6 +40,11 @@ function opening.open(node)
   local list, problem = tasks.list(o)
   if not http_options or not list then
     return nil, why or problem, "invalid"
+  end
+  local past = diverged.new(opening.absolute(o.dir), o)
+  local refusal = past:refusal()
+  if refusal then
+    return nil, refusal, "diverged"
   end
   bug.set(o.bug)
   local handle, message, code = core.node_start(bounds.copy_timings(o, {
@@ -75,8 +81,14 @@ function opening.open(node)
   elseif not handle then
     return nil, message, code
   end
+  refusal = past:refusal(handle)
+  if refusal then
+    handle:close()
+    return nil, refusal, "diverged"
+  end
+  past:forget()
   gitignore.hide_member(o.dir)
-  node.handle, node.tasks = handle, list
+  node.handle, node.tasks, node.diverged = handle, list, past
   if o.admit and (not o.tls or o.tls_allow_plain) then
     callbacks.warn(node, "member.admit", ("without TLS, anyone who reaches %s"
       .. " can add and remove members"):format(handle:address()))

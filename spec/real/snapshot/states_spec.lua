@@ -128,7 +128,8 @@ describe("real: states of members", function()
       assert.matches("the state differs from that of a majority", err)
       return code
     end
-    assert.equal(1, serve()) -- without further commands, it stops again
+    assert.equal("diverged", select(3, require "raft".node {
+      dir = cluster:dir_of(wrong), machine = MACHINE }))
     assert.equal(7, serve "")
     local edited = cluster:dir_of(wrong) .. ".lua" -- the log has the code
     assert.equal(0, (Cluster.sh(("sed 1d %s > %s"):format(MACHINE, edited))))
@@ -136,7 +137,7 @@ describe("real: states of members", function()
     assert.equal(7, serve())
     assert.not_matches("listening", err)
     assert.equal(0, (Cluster.sh(assert(err:match "\n  (rm [^\n]*)"))))
-    assert.equal(1, serve())
+    assert.equal(1, serve()) -- without further commands, it stops again
 
     local command = assert(err:match "\n  luaraft (serve [^\n]*)")
     local _, pid = Cluster.sh(("timeout 120 %s %s > /dev/null 2>&1 & echo $!")
