@@ -320,7 +320,7 @@ static void copy_text (lua_State *L, int index, const char *name, char *text,
 static int probe_greeting_encode (lua_State *L) {
   struct field_table table = field_open (
     L, 1, "greeting", "role protocol features cluster group member "
-    "incarnation machine_hash vm bulk start release ");
+    "incarnation machine_hash vm bulk start release semantics ");
   struct raft_buffer *out = binding_buffer_push (L);
   struct wire_greeting greeting;
   memset (&greeting, 0, sizeof greeting);
@@ -331,6 +331,7 @@ static int probe_greeting_encode (lua_State *L) {
 #undef X
   greeting.bulk = field_boolean (&table, "bulk");
   greeting.start = field_number (&table, "start", 0, 1000);
+  greeting.semantics = field_number (&table, "semantics", 0, 1000);
   copy_text (L, 1, "vm", greeting.vm, sizeof greeting.vm);
   copy_text (L, 1, "release", greeting.release, sizeof greeting.release);
   return push_encoded (L, wire_greeting_encode (out, &greeting), out, NULL);

@@ -520,10 +520,15 @@ static int cluster_l_greeting (lua_State *L) {
   return 1;
 }
 
-/* cluster:replacement_code (id, member) returns the name of that code. */
-static int cluster_l_replacement_code (lua_State *L) {
-  lua_pushstring (L, raft_error_name (replica_replacement_code (
-    cluster_member_at (L, 2)->replica, cluster_member_at (L, 3)->id)));
+/* cluster:judge_rival (id, member, ago_us) returns "unknown", "suspect" or
+** "clone", for a link that has sent its greeting that long ago. */
+static int cluster_l_judge_rival (lua_State *L) {
+  static const char *const names[] = { "unknown", "suspect", "clone" };
+  const struct cluster_member *member = cluster_member_at (L, 2);
+  raft_time ago_us = (raft_time)luaL_checknumber (L, 4);
+  lua_pushstring (L, names[replica_judge_rival (
+    member->replica, cluster_member_at (L, 3)->id,
+    member->cluster->now - ago_us)]);
   return 1;
 }
 
@@ -542,7 +547,7 @@ static const luaL_Reg cluster_methods[] = {
   { "state", cluster_l_state },
   { "hear", cluster_l_greet },
   { "greeting", cluster_l_greeting },
-  { "replacement_code", cluster_l_replacement_code },
+  { "judge_rival", cluster_l_judge_rival },
   { "send", cluster_l_send },
   { "administer", cluster_l_administer },
   { "propose", cluster_l_propose },

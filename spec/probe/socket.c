@@ -41,10 +41,11 @@ static int socket_connect (lua_State *L) {
 ** Connections to it succeed, but nothing answers them. */
 static int socket_listen (lua_State *L) {
   struct sockaddr_in where;
-  int descriptor = socket (AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  int descriptor = socket (AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), yes = 1;
   memset (&where, 0, sizeof where);
   where.sin_family = AF_INET;
   where.sin_port = htons ((uint16_t)luaL_checkinteger (L, 2));
+  (void)setsockopt (descriptor, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
   if (inet_pton (AF_INET, luaL_checkstring (L, 1), &where.sin_addr) != 1
       || bind (descriptor, (struct sockaddr *)&where, sizeof where) != 0
       || listen (descriptor, 16) != 0) {

@@ -110,6 +110,11 @@ void real_link_note_plain (struct real_server *server, raft_id member) {
   }
 }
 
+raft_time real_link_greeted_at (struct real_server *server, raft_id member) {
+  const struct real_link *link = find (server, member, false);
+  return link != NULL && link->state == LINK_UP ? link->greeted_at : 0;
+}
+
 bool real_link_reset (struct real_server *server, raft_id member) {
   struct real_link *link = find (server, member, false);
   struct real_link *bulk = find (server, member, true);

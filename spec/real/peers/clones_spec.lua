@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
 local core = require "raft.core"
+local probe = require "raft.probe"
 
 describe("a second host of the same name #all", function ()
   local site
@@ -82,6 +83,44 @@ describe("a second host of the same name #all", function ()
       site:stop(5)
       assert_all_serve()
     end)
+
+  -- The spec plays the dead process, whose connections seem to be open.
+  it("is not mistaken for a clone after a late greeting", function ()
+    site:found()
+    local old = site:status(2)
+    local greeting = probe.greeting_encode { role = "member", member = 2,
+      protocol = 1, features = old.features, start = 7, cluster = old.cluster,
+      incarnation = old.incarnation_id, group = 0, machine_hash = 0,
+      semantics = 99, vm = old.vm }
+    local function count(n, text)
+      return select(2, site.logs[n]:gsub(text, ""))
+    end
+    site:stop(3)
+    site:stop(2)
+    local ups = count(1, "link_up peer=2")
+    local sockets = { assert(probe.socket_listen(site.host, 7102)) }
+    finally(function ()
+      for _, socket in ipairs(sockets) do
+        probe.socket_close(socket)
+      end
+    end)
+    site:wait("the link to the dead process", function ()
+      local socket = probe.socket_accept(sockets[1], 0)
+      if socket then
+        table.insert(sockets, socket)
+        probe.socket_send(socket, greeting)
+      end
+      return count(1, "link_up peer=2") > ups
+    end)
+    site.logs[2] = ""
+    assert(site:run(2, { listen = site:at(4), advertise = site:at(2) }))
+    logs(2, "link_up peer=1")
+    table.insert(sockets, (assert(probe.socket_connect(site.host, 7101))))
+    assert(probe.socket_send(sockets[#sockets], greeting))
+    logs(2, "refused_by peer=1")
+    assert.matches("refused_by peer=1 code=exists", site.logs[2])
+    assert.is_true((site.nodes[2]:step()))
+  end)
 
   it("removes no successor that is down", function ()
     site:found()

@@ -37,24 +37,35 @@ describe("replica: a clone", function ()
       group = 0, machine_hash = 0, vm = "C" }, dialled))
   end
 
-  local function code_after(answered, greeted)
-    greet(1, answered, 2)
-    greet(1, greeted)
-    return made:replacement_code(1, 2)
+  -- CLONE connects between two greetings of ORIGINAL. Our link has sent its own
+  -- greeting 'ago_us' before the last one.
+  local function judge(ago_us)
+    greet(1, ORIGINAL, 2)
+    greet(1, CLONE)
+    assert.equal("unknown", made:judge_rival(1, 2, 0), "of the original")
+    made:run(10)
+    greet(1, ORIGINAL)
+    return made:judge_rival(1, 2, ago_us)
   end
 
-  it("is named as one only when the original has connected", function ()
+  it("is named once the original has answered after it appeared", function ()
     start(true)
-    assert.equal("exists", code_after(ORIGINAL, CLONE))
-    assert.equal("rolled_back", code_after(ORIGINAL, ORIGINAL))
-    assert.equal("exists", code_after(0, 0), "without start numbers")
+    assert.equal("clone", judge(5))
     made:link_down(1, 2, "ended")
-    assert.equal("exists", code_after(ORIGINAL, ORIGINAL), "a late greeting")
+    assert.equal("unknown", made:judge_rival(1, 2, 5))
+  end)
+
+  it("is not named for a late greeting of a dead process", function ()
+    start(true)
+    assert.equal("suspect", judge(20))
+    greet(1, CLONE, 2) -- the new link leads to the restarted process
+    greet(1, ORIGINAL)
+    assert.equal("unknown", made:judge_rival(1, 2, 0))
   end)
 
   it("is not named without the option peers", function ()
     start(false)
-    assert.equal("exists", code_after(ORIGINAL, ORIGINAL))
+    assert.equal("unknown", judge(5))
   end)
 
   -- Each argument is a greeting: on our link to member 2, or else incoming.
