@@ -47,6 +47,12 @@ enum fs_operation {
   FS_SYNC_DIRECTORY,
 };
 
+/* Returns whether the operation needs a free file descriptor, even once the
+** directory is locked. */
+static inline bool fs_needs_descriptor (enum fs_operation operation) {
+  return operation == FS_LIST || operation == FS_OPEN || operation == FS_CREATE;
+}
+
 struct fs_request {
   enum fs_operation operation;
   int64_t file;       /* file handle, returned by OPEN and CREATE */
@@ -62,8 +68,11 @@ struct fs_request {
   /* FS_READ, FS_LIST: receives the data; its allocator must be
   ** raft_memory_plain (malloc). */
   struct raft_buffer *bytes;
+  /* The submitter handles RAFT_EOVERLOADED (replica/log/descriptors.h). */
+  bool never_waits;
   /* Result: 0 or an error such as RAFT_EIO, RAFT_EDISK_FULL, RAFT_ENOT_FOUND,
-  ** RAFT_EEXISTS, RAFT_EDENIED or RAFT_ENOMEM. */
+  ** RAFT_EEXISTS, RAFT_EDENIED or RAFT_ENOMEM. RAFT_EOVERLOADED says that no
+  ** file descriptor was free, and that nothing has changed. */
   int status;
   void (*done) (struct fs_request *request);
   void *owner; /* the submitter's context, for use in 'done' */

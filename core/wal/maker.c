@@ -48,6 +48,7 @@ static void submit (struct wal_maker *maker, enum wal_maker_step step) {
   request->name = WAL_NAME_NEW;
   request->target = maker->name;
   request->size = maker->head.size;
+  request->never_waits = true;
   request->done = on_done;
   request->owner = maker;
   if (step == WAL_MAKER_HEAD) {
@@ -117,7 +118,8 @@ static void on_done (struct fs_request *request) {
   struct wal_maker *maker = request->owner;
   if (maker->step >= WAL_MAKER_CLOSE) {
     on_given_up (maker);
-  } else if (request->status == RAFT_EDISK_FULL) {
+  } else if (request->status == RAFT_EDISK_FULL
+             || request->status == RAFT_EOVERLOADED) {
     give_up (maker, request->status);
   } else if (request->status != RAFT_OK) {
     finish (maker, request->status);

@@ -44,9 +44,9 @@ struct wal_maker {
   struct raft_slice sector_slice;
   char name[WAL_NAME_BYTES];
   struct fs_request request;
-  /* Called with 0 or an error. After RAFT_EDISK_FULL the maker has removed the
-  ** incomplete file, and can be started again. After any other error the caller
-  ** must treat the disk as failed. */
+  /* Called with 0 or an error. After RAFT_EDISK_FULL or RAFT_EOVERLOADED the
+  ** maker has removed the incomplete file, and can be started again. After any
+  ** other error the caller must treat the disk as failed. */
   void (*done) (struct wal_maker *maker, int status);
   void *owner;
 };

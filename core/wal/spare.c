@@ -8,7 +8,8 @@
 **
 ** If there is no space for another segment, the log reports the disk as full,
 ** even if most of the current segment is still free. The member then refuses
-** new entries, so that the remaining space is left for terms and votes. */
+** new entries, so that the remaining space is left for terms and votes. The
+** same holds while there is no file descriptor for that segment. */
 
 #include <string.h>
 
@@ -130,12 +131,13 @@ static void use_created (struct wal *wal) {
 static void on_made (struct wal_maker *maker, int status) {
   struct wal *wal = maker->owner;
   wal->is_making = false;
+  wal->lacks_descriptor = status == RAFT_EOVERLOADED;
   if (status == RAFT_OK) {
     use_created (wal);
     if (!wal->is_delayed) {
       wal_spare_set_full (wal, false);
     }
-  } else if (status == RAFT_EDISK_FULL) {
+  } else if (status == RAFT_EDISK_FULL || wal->lacks_descriptor) {
     uint64_t fields[2] = { (uint64_t)(int64_t)status, 0 };
     if (!wal->is_full) { /* trace only the first failed attempt */
       wal_trace (wal, RAFT_TRACE_DISK, fields, 2);

@@ -158,6 +158,10 @@ bool wal_is_full (const struct wal *wal) {
   return wal->is_full;
 }
 
+bool wal_lacks_space (const struct wal *wal) {
+  return wal->is_full && (wal->is_delayed || !wal->lacks_descriptor);
+}
+
 struct wal_syncs wal_get_syncs (const struct wal *wal) {
   bool is_syncing = wal->writing != NULL && !wal->is_delayed;
   return (struct wal_syncs){ .count = wal->status.syncs,

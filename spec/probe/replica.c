@@ -418,15 +418,17 @@ static int cluster_l_cut (lua_State *L) {
 
 /* cluster:fail_disk (id, "write" | "sync" | "any", after): lets 'after'
 ** requests of this kind succeed, and fails the next one. Without 'after', none
-** fails. Returns how many requests have failed so far. */
+** fails. With the kind "open", all further ones find no free descriptor.
+** Returns how many requests have failed so far. */
 static int cluster_l_fail_disk (lua_State *L) {
-  static const char *const words[] = { "write", "sync", "any", NULL };
+  static const char *const words[] = { "write", "sync", "any", "open", NULL };
   struct cluster_member *member = cluster_member_at (L, 2);
   int kind = SIM_DISK_WRITE + luaL_checkoption (L, 3, NULL, words);
+  int status = kind == SIM_DISK_OPEN ? RAFT_EOVERLOADED : RAFT_EIO;
   struct sim_disk_counts counts;
   sim_disk_fail (member->disk, (enum sim_disk_fault)kind,
                  (uint64_t)luaL_optnumber (L, 4, 0),
-                 lua_isnoneornil (L, 4) ? RAFT_OK : RAFT_EIO);
+                 lua_isnoneornil (L, 4) ? RAFT_OK : status);
   sim_disk_get_counts (member->disk, &counts);
   lua_pushinteger (L, (lua_Integer)counts.failed);
   return 1;

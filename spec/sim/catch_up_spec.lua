@@ -151,7 +151,7 @@ describe("sim: a snapshot in flight", function()
 end)
 
 describe("sim: a new voter that needs one snapshot after another", function()
-  it("ends the change with the name of the limit #long", function()
+  it("ends the change with that reason #long", function()
     local cluster = sim.new { members = 3, spares = 1,
       limits = { snapshot_bytes = 64 * 1024, retained_entries = 1,
         catch_up = 4000 * MS } }
@@ -177,7 +177,7 @@ describe("sim: a new voter that needs one snapshot after another", function()
     cluster:close()
     assert.equal("timeout", status.order_code, status.order_text)
     assert.matches("^member 4 does not catch up: .* one snapshot after "
-      .. "another, so raise the limit retained_entries$", status.order_text)
+      .. "another, because it is slower than the load", status.order_text)
   end)
 end)
 

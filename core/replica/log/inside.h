@@ -13,6 +13,7 @@
 #define RAFT_REPLICA_LOG_INSIDE_H
 
 #include "replica/log/cache.h"
+#include "replica/log/descriptors.h"
 #include "replica/log/log.h"
 #include "replica/replica.h"
 
@@ -64,6 +65,7 @@ struct replica_log {
   uint32_t load_end;
 
   /* Large fields come last, so that the others share few cache lines. */
+  struct replica_descriptors descriptors;
   struct wal_recovered recovered; /* the log's state when opened */
   uint64_t others[REPLICA_PEERS_MAX + 1]; /* one per peer, and one reset */
   struct replica_load loads[REPLICA_LOADS];

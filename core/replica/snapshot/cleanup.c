@@ -12,6 +12,11 @@ static void on_swept (struct fs_request *request) {
   struct replica *replica = request->owner;
   replica_enter (replica);
   replica->snapshots->take.is_busy = false;
+  if (request->operation == FS_SYNC_DIRECTORY && request->status != RAFT_OK) {
+    /* That may have lost any new name, also that of a log segment. */
+    replica_stop (replica, request->status, "the sync of the directory after "
+                  "the removal of a snapshot has failed");
+  }
   replica_leave (replica);
 }
 
@@ -59,6 +64,14 @@ void replica_cleanup_next (struct replica *replica) {
       replica->options.fs->submit (replica->options.fs, &take->cleanup);
       return;
     }
+  }
+  /* A file system may reuse the space only once the removal is durable. */
+  if (take->cleanup.operation == FS_REMOVE
+      && replica_retention_is_tight (replica)) {
+    take->cleanup.operation = FS_SYNC_DIRECTORY;
+    take->is_busy = true;
+    replica->options.fs->submit (replica->options.fs, &take->cleanup);
+    return;
   }
   raft_buffer_free (&take->names);
   take->state = TAKE_IDLE;

@@ -21,8 +21,9 @@ struct replica_history {
 bool replica_history_adopt (struct replica *replica, raft_index index);
 /* Returns whether to keep this snapshot, because a repair can start there. */
 bool replica_history_is_good (const struct replica *replica, raft_index index);
-/* Called when disk space is short. Returns whether a snapshot will go. */
-bool replica_history_give_up (struct replica *replica);
+/* Called when a snapshot has found the disk full. Returns whether any files
+** will go. */
+bool replica_history_make_room (struct replica *replica);
 /* Frees the space, if that is due. Called while no snapshot is being taken. */
 void replica_process_history (struct replica *replica);
 

@@ -84,13 +84,3 @@ raft_time replica_interim_rest_us (const struct replica *replica) {
   /* After a halt, each further attempt would cost a longer rebuild. */
   return take->request.state.has_halted ? NEVER_US : most;
 }
-
-/* The engine knows no entries before the snapshot that the member started from,
-** so it may not see that there is anything to remove. */
-void replica_interim_compact (struct replica *replica) {
-  const struct replica_snapshots *snapshots = replica->snapshots;
-  uint64_t retained = replica->options.limits.retained_entries;
-  if (snapshots->opening.head.log_bytes > 0 && snapshots->index > retained) {
-    replica_history_compact (replica, snapshots->index - retained);
-  }
-}

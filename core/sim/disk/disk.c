@@ -312,7 +312,9 @@ static int plan_due (struct sim_disk *disk, enum sim_disk_fault fault) {
     plan->after--;
     return RAFT_OK;
   }
-  plan->status = RAFT_OK;
+  if (fault != SIM_DISK_OPEN) {
+    plan->status = RAFT_OK;
+  }
   return status;
 }
 
@@ -325,6 +327,8 @@ static int fault_of (struct sim_disk *disk, enum fs_operation operation) {
   } else if (operation == FS_SYNC || operation == FS_SYNC_DIRECTORY) {
     disk->counts.syncs++;
     status = plan_due (disk, SIM_DISK_SYNC);
+  } else if (fs_needs_descriptor (operation)) {
+    status = plan_due (disk, SIM_DISK_OPEN);
   }
   other = operation == FS_CLOSE ? RAFT_OK : plan_due (disk, SIM_DISK_ANY);
   return status != RAFT_OK ? status : other;

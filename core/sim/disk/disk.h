@@ -52,6 +52,8 @@ enum sim_disk_fault {
   SIM_DISK_WRITE = 1, /* FS_WRITE and FS_ALLOCATE */
   SIM_DISK_SYNC,      /* FS_SYNC and FS_SYNC_DIRECTORY */
   SIM_DISK_ANY,       /* every request except FS_CLOSE */
+  /* Requests that need a descriptor. This failure lasts until cancelled. */
+  SIM_DISK_OPEN,
   SIM_DISK_FAULTS
 };
 

@@ -10,7 +10,7 @@
 #define VARIED_LIMITS(X)                                                       \
   X(sessions) X(session_bytes) X(session_expire_us) X(key_bytes)               \
   X(key_expire_us) X(apply_entries) X(apply_bytes) X(cached_bytes)             \
-  X(snapshot_bytes) X(retained_entries)
+  X(snapshot_bytes) X(retained_entries) X(retained_bytes)
 
 struct raft_limits sim_member_limits (const struct sim_member *member) {
   const struct sim_options *options = &member->sim->options;

@@ -171,6 +171,8 @@ local function wide(generator)
   draw_some(generator, WIDE_LIMITS, options.limits)
   if generator:number(2) == 1 then
     options.limits.retained_entries = pick(generator, { 0, 1 })
+  else
+    options.limits.retained_bytes = pick(generator, { 0, 8192, 32768 })
   end
   return options
 end
