@@ -120,6 +120,7 @@ local HINTS = {
   results_close_sessions = "sessions", limits_of_options = "sessions",
   snapshot_ahead_of_index = "sessions",
   age_ignored = "outages", jump_expires_keys = "outages",
+  outage_expires_keys = "outages",
   expire_by_clock = "tight", priority_ignores_log = "priorities",
   retry_sync = "disks", accept_short_segment = "disks",
   accept_gap = "disks",

@@ -36,6 +36,7 @@ static void copy_and_compare (const struct session_table *table,
   struct wire_view bytes;
   replica_meta_writer_init (&writer, table->memory);
   writer.sessions.is_format_2 = (choice & 1) != 0;
+  writer.sessions.has_clock = (choice & 2) != 0;
   raft_assert (replica_session_encode (table, &writer) == RAFT_OK);
   while (!replica_session_is_encoded (&writer)) {
     raft_assert (replica_session_encode_more (&writer) == RAFT_OK);

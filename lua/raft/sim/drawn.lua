@@ -238,6 +238,9 @@ local function outages(generator)
     limits = { key_expire_us = 2000 * MS, segment_bytes = 16384,
       batch_bytes = 4096, snapshot_bytes = spread(generator, 2048, 65535) } }
   draw_some(generator, OUTAGE_FAULTS, options)
+  if options.varied_limits ~= 0 then
+    options.sourceless = 1000 -- they may restart before they agree on a version
+  end
   return options
 end
 
