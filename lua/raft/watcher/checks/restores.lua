@@ -106,7 +106,7 @@ function restores.new(watcher, first)
       is_unstorable = true
       warn(watcher, "unstorable", match(why, "[^:]*$"),
         "no snapshot can be taken: " .. gsub(why, "^value", "state")
-          .. "; to save such a state, see docs/libraries.md")
+          .. "; see docs/reference/services.md#what-a-state-can-hold")
     elseif change then
       warn(watcher, "restore_changes", match(change, "%S+ %S+$"),
         "a restore would change the state: " .. change)
