@@ -6,6 +6,7 @@ local sim_command = require "spec.support.sim_command"
 
 -- The first command raises a Lua error, on which the bug depends.
 local SUM = [[
+require "raft.no_rollback"
 local M, seen = {}, 0
 M.__index = M
 function M.new() return setmetatable({ sum = 0 }, M) end

@@ -12,6 +12,9 @@ local function open(release, name)
   finally(function() command:close() end)
   command:shell(("cp %s/spec/fixture/runs_%s/* . && mv %s.txt run.lua")
     :format(command.root, release, name))
+  if name:find "^tickets" then -- with rollback, a restart keeps its variable
+    command:shell [[sed -i '1s/^/require "raft.no_rollback" /' tickets.lua]]
+  end
   return command
 end
 

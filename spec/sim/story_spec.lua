@@ -4,6 +4,7 @@
 
 local json = require "raft.support.json"
 local sim_command = require "spec.support.sim_command"
+local workshop = require "spec.support.workshop"
 
 local COUNTER = [[
 local service = require "raft.service"
@@ -60,8 +61,9 @@ describe("the story of a failure #slow", function()
   end)
 
   it("ends with the entry that a lagging member applies otherwise", function()
-    command:write("m.lua", "local calls = 0\n" .. COUNTER:format(99)
-      :gsub("return self.n end", "calls = calls + 1; return calls end"))
+    command:write("m.lua", workshop.NO_ROLLBACK .. "local calls = 0\n"
+      .. COUNTER:format(99):gsub("return self.n end",
+        "calls = calls + 1; return calls end"))
     command:write("s.lua", SCENARIO:format [[
       cluster:restart(2); cluster:sleep "1s"
       cluster:snapshot(2); cluster:sleep "1s"; cluster:crash(2)

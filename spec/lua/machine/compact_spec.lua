@@ -169,7 +169,7 @@ describe("a compact map", function()
     local source = file:read "*a":match "## Compact maps.-```lua\n(.-)```"
     file:close()
     machine:close()
-    machine = assert(workshop.open(source, { sandbox = false }))
+    machine = assert(workshop.open(source))
     local outside = (rawget(_G, "loadstring") or load)(source)().new()
     for visits = 1, 2 do
       assert.same({ visits, visits }, { run "ann", outside:apply "ann" })

@@ -22,8 +22,10 @@ describe("the sandbox", function()
           recorded[line:match "^(.-) => "] = line
         end
       end
-      for step = 1, math.min(number, 7) do -- 8 has the results of 7
-        read(("%d/%s"):format(step, LUA))
+      for step = 1, number do
+        if step ~= 8 then -- which has the results of 7
+          read(("%d/%s"):format(step, LUA))
+        end
       end
       if LUA == "jit" and rawget(_G, "jit").arch == "arm64" then
         read "1/jit-arm64" -- see docs/install.md

@@ -5,6 +5,7 @@
 local date = require "raft.unit.date"
 local files = require "spec.lua.unit.files"
 local raft = require "raft"
+local workshop = require "spec.support.workshop"
 
 local CLOCK = [[
 function S:init() self.rung = 0 end
@@ -140,10 +141,11 @@ describe("unit:restart", function()
   end)
 
   it("takes a snapshot once an upgrade has added that method", function()
-    local adder = raft.unit(files.machine(FORGETFUL:format ""))
+    local adder = raft.unit(files.machine(workshop.NO_ROLLBACK
+      .. FORGETFUL:format ""))
     adder:upgrade(files.machine(FORGETFUL:format [[
       function M:migrate() end
-      function M:snapshot() return { self.sum > 0 and self.apply } end
+      function M:snapshot() return { self.sum > 0 and function() end } end
       function M:restore() end]]))
     assert(adder:propose(5))
     assert.error_matches(function() adder:restart() end, "cannot be encoded")
@@ -151,7 +153,7 @@ describe("unit:restart", function()
 
   it("raises an error if the snapshot fails", function()
     local adder = raft.unit(files.machine(FORGETFUL:format [[
-      function M:snapshot() return { self.apply } end
+      function M:snapshot() return { function() return self end } end
       function M:restore() end]]))
     assert.error_matches(function() adder:restart() end,
       "^unit:restart: .*cannot be encoded")

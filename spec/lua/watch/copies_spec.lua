@@ -152,12 +152,13 @@ describe("the search for lost writes", function ()
     local rig = Rig.new(BANK)
     rig.machine:watch()
     rig:upgrade('require "raft.compact_migrate" ' .. BANK
-      .. "function S:migrate(image) image.map.a.n = 2 self:restore(image) end")
+      .. "function S:migrate(image) find(image).n = 2 self:restore(image) end")
     assert.matches("^migrate got a copy", losses(rig.machine)[1].text)
   end)
 
   it("leaves a long loop its memory and instructions #slow", function ()
-    local source = source_of "for _ = 1, 40000 do find(self).n = 2 end"
+    local source = source_of("for _ = 1, 40000 do find(self).n = 2 end",
+      workshop.NO_ROLLBACK) -- an undo log would hold the copies
     local options = { memory = 8 * 1024 * 1024, instructions = 10000000 }
     local machine = watched.open(source, options)
     local unwatched = Rig.of(assert(workshop.open(source, options)))

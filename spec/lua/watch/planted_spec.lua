@@ -13,6 +13,7 @@ local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 local trial = require "raft.upgrade.trial"
 local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
 
 local OPENING = { { "join", "ann", "child" }, { "join", "bob", "adult" },
   { "buy", "emma" }, { "borrow", 1, "emma" } }
@@ -87,6 +88,9 @@ describe("a lending library", function()
   -- Returns what lint says about the planted line.
   local function said(mistake, seed)
     local text = planted.edit(mistake.text or planted.LIBRARY, mistake)
+    if mistake.opts_out then
+      text = workshop.NO_ROLLBACK .. text
+    end
     local report, texts = linted(text, mistake.is_rare, seed), {}
     for _, warning in ipairs(report.warnings) do
       if warning.kind == mistake.kind and warning.line == mistake.line then
@@ -124,7 +128,8 @@ describe("a lending library", function()
 
   it("has sim name the variable if members differ #long", function()
     local result = drive.scenario { machine = file_of(planted.edit(
-      planted.LIBRARY, { "local MOST_FINES", "local ids = {} local MOST_FINES",
+      workshop.NO_ROLLBACK .. planted.LIBRARY, {
+        "local MOST_FINES", "local ids = {} local MOST_FINES",
         "id = self.last_loan", "id = #ids + 1 ids[id] = true" })) }
       :run { seed = 1 }
     assert.equal("state_machine_safety", result.violation.name)

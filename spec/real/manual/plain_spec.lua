@@ -45,7 +45,6 @@ describe("the manual #once #all", function()
 
     for _, mistake in ipairs {
       { "[^\n]*not enough left[^\n]*", "", finds = "never negative" },
-      { "self.n = image.n", "", finds = "restore" },
       { 'left", 0', 'left"', finds = "Lua error" },
     } do
       it("warns of a mistake: " .. mistake.finds, function()

@@ -11,9 +11,8 @@ describe("the program of docs/libraries.md #once", function()
   local page = whole_file.read "docs/libraries.md"
   local block = page:match "\n## Port a program.*":gmatch "```lua\n(.-)```"
   local original, top, host = block(), block(), block()
-  local rooms, saving = block(), block()
+  local rooms = block()
   local lobby = original:gsub("^.-\n", top) .. "return Lobby\n"
-  local saved_rooms = rooms:gsub("return Rooms\n", saving .. "%0")
   local folder, file
 
   before_each(function()
@@ -21,7 +20,7 @@ describe("the program of docs/libraries.md #once", function()
     folder = sim_command.open()
     folder:write("lobby.lua", lobby)
     folder:write("host.lua", host)
-    file = folder:write("rooms.lua", saved_rooms)
+    file = folder:write("rooms.lua", rooms)
   end)
   after_each(function() folder:close() end)
 
@@ -46,7 +45,6 @@ describe("the program of docs/libraries.md #once", function()
       typed = typed .. line
     end
     folder:write("typed", typed)
-    folder:write("rooms.lua", rooms)
     local code, out, err = folder:shell "luaraft dev rooms.lua < typed"
     assert.equal(0, code, out .. err)
     assert.matches(shown:gsub("%p", "%%%0"):gsub("…", ".-") .. "$", out)
@@ -71,7 +69,6 @@ describe("the program of docs/libraries.md #once", function()
   end)
 
   for _, mistake in ipairs {
-    { "current = nil", "", finds = "current [^\n]*host.lua[^\n]*set it back" },
     { "function host.os.time", "function host.os.unused",
       finds = "lobby.lua:%d+: Lua error[^\n]*self:time%(%)" },
     { "function host.assert", "host.assert = assert function host.unused",

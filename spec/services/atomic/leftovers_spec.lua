@@ -90,7 +90,7 @@ describe("an atomic machine", function()
     finally(function() os.remove(path) end)
     local machine = assert(core.machine_open { machine = path, memory = 16e6 })
     assert.is_nil(machine:apply { { command = 1 } })
-    workshop.write(workshop.around [[
+    workshop.write(workshop.NO_ROLLBACK .. workshop.around [[
       rawset(self.held, #self.held + 1, #("x"):rep(800))
       return assert(command[1]) and self.held]], path)
     local rig = Rig.of(assert(machine:reopen()))

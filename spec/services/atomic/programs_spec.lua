@@ -98,7 +98,8 @@ local ALIKE = {
 describe("raft.atomic keeps the meaning of", function()
   local plain, atomic
   local function open(options)
-    plain = Rig.of(assert(workshop.open(RUNNER, options)))
+    plain = Rig.of(assert(workshop.open(
+      (options and "" or workshop.NO_ROLLBACK) .. RUNNER, options)))
     atomic = Rig.of(assert(workshop.open('require "raft.atomic"' .. RUNNER,
       options)))
   end

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A handler that leaves a state which no snapshot can store is rolled back.
+-- Under semantics 7 and 8, a handler that leaves a state which their snapshots
+-- cannot store is rolled back.
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
@@ -13,6 +14,7 @@ local BAD_KEY = "the state could not be saved: expected a string or an integer"
 local TOO_DEEP = "the state could not be saved: expected at most 64 nested"
   .. " tables, got more"
 local BEFORE = { semantics = semantics.SINCE.savable_state - 1 }
+local LAST = { semantics = semantics.SINCE.whole_state - 1 }
 
 local TOP = [[
 require "raft.atomic"
@@ -29,7 +31,7 @@ end
 local rigs
 
 local function open_file(text, options)
-  local rig = Rig.of(assert(workshop.open(text, options)))
+  local rig = Rig.of(assert(workshop.open(text, options or LAST)))
   table.insert(rigs, rig)
   return rig
 end
@@ -120,7 +122,7 @@ describe("an atomic service", function()
       local fresh, restored = open({}, rest), open({}, rest)
       local migrated = open {}
       assert(restored:restore(fresh))
-      migrated:upgrade(TOP .. rest, nil, semantics.NEWEST)
+      migrated:upgrade(TOP .. rest, nil, LAST.semantics)
       for _, rig in ipairs { fresh, restored, migrated } do
         assert(rig:run "count")
         assert_refused(rig, BAD_KEY, "store")

@@ -81,10 +81,13 @@ describe("the watcher of an atomic machine #slow", function()
   it("finds a cache behind a large table and a metatable", function()
     local top = "local big, memo = {}, {} for i = 1, 10000 do big[i] = i end"
       .. " setmetatable(big, { __call = function() memo.a = true end }) "
+    assert.equal("", (warned(top, "command", "big()")))
+    top = top .. "function S:snapshot() return self end "
     local kinds, text = warned(ATOMIC .. top, "command", "big()")
     assert.equal("cache 1", kinds)
     assert.matches("^memo.a has changed", text)
-    assert.equal("", (warned("local memo = {} ", "command", "memo.a = true")))
+    assert.equal("", (warned(workshop.NO_ROLLBACK .. "local memo = {} ",
+      "command", "memo.a = true")))
   end)
 end)
 

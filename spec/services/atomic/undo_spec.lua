@@ -20,6 +20,7 @@ function M.new()
   return setmetatable({ t = { a = 1 }, list = { 5, 3, 4, 1 }, empty = {},
     marked = raft.map {}, map = ordered.compact { a = { 1 }, 7 } }, M)
 end
+function M.snapshot() end -- so that a command may keep a closure
 local function write(self) WRITE end
 local function show(self)
   return { self, type(count) == "number" and count, ordered.keys(cache), behind,
@@ -68,7 +69,8 @@ describe("raft.atomic undoes", function()
     it(write, function()
       local source = MACHINE:gsub("WRITE", write)
       local machine = assert(workshop.open(source))
-      local plain = assert(workshop.open((source:gsub("^[^\n]*", ""))))
+      local plain = assert(workshop.open((source:gsub("^[^\n]*",
+        workshop.NO_ROLLBACK))))
       local rig, before = Rig.of(machine), { machine:query() }
       assert.same({}, { Rig.of(plain):apply { command = "keep" } })
       local after = { plain:query() }

@@ -12,23 +12,27 @@ local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local CHANGE = "a restore would change the state: "
-local UNSTORABLE = "no snapshot can be taken: %s; to save such a state, see"
-  .. " docs/libraries.md"
+local UNSTORABLE = "no snapshot can be taken: %s; see"
+  .. " docs/reference/services.md#what-a-state-can-hold"
 local SHARE = "local r = {} self.a.x, self.b.y = r, r"
 local SPLIT = "state.a.x and state.b.y are one table, and become two"
 local OBJECT = "self.a[17] = setmetatable({}, Class)"
 local UNNAMED = "state.a[17] loses its metatable"
 
 -- A service whose command "act", in line 6, runs 'body'.
-local function service(body, more)
+local function keeping_service(body, more)
   return Rig.file_of([[local Class, ADMIN = {}, { level = 1 }
     function S:init() self.a, self.b, self.map = {}, {}, service.compact() end
     function S.command:idle() self.a.n = 1 end
     function S.command:act() ]] .. body .. " end\n" .. (more or ""))
 end
 
+local function service(body, more)
+  return workshop.NO_ROLLBACK .. keeping_service(body, more)
+end
+
 -- The same as a plain machine, whose restore ends with 'mend'.
-local function machine(body, mend)
+local function own_machine(body, mend)
   return [[local M, Class = {}, {}
     M.__index = M
     function M.new() return setmetatable({ a = {}, b = {} }, M) end
@@ -37,6 +41,10 @@ local function machine(body, mend)
       self.a, self.b = image.a, image.b ]] .. (mend or "") .. [[ end
     function M:apply(command)
       if command[1] == "act" then ]] .. body .. " end end return M"
+end
+
+local function machine(body, mend)
+  return workshop.NO_ROLLBACK .. own_machine(body, mend)
 end
 
 local function warnings_of(text, given)
@@ -64,9 +72,13 @@ describe("a watched machine", function()
     { service "self.a.role = ADMIN self.a.role.level = 2", "state.a.role is the"
       .. " constant ADMIN, and has been changed; a restart or an upgrade may"
       .. " reset ADMIN, so store a copy of it" },
-    { service(SHARE), CHANGE .. SPLIT, { semantics = 3 } },
+    { keeping_service(SHARE), CHANGE .. SPLIT, { semantics = 3 } },
     { machine(SHARE), CHANGE .. SPLIT },
     { machine(OBJECT), CHANGE .. UNNAMED },
+    { own_machine "self.a[17] = setmetatable({}, {})", CHANGE .. UNNAMED },
+    { own_machine(OBJECT, "self.a[17] = self.a[17] and {}"), CHANGE .. UNNAMED },
+    { own_machine "self.a.f = coroutine.create(print)",
+      UNSTORABLE:format "it holds a coroutine" },
     { service "self.a.user = { orders = { self.a } }",
       UNSTORABLE:format(
         "state.a.user.orders[1]: a table that contains itself") },
@@ -99,6 +111,9 @@ describe("a watched machine", function()
       machine(SHARE, "self.b.y = self.a.x"),
       machine(OBJECT, "setmetatable(self.a[17], Class)"),
       machine "self.parent, self.f = self, print",
+      own_machine(SHARE .. " self.a.me = self.a " .. OBJECT),
+      keeping_service("self.a.me, self.map, ADMIN.level = self.a, {}, 2 "
+        .. OBJECT),
     } do
       assert.equal("", warnings_of(text), i)
     end
@@ -183,7 +198,7 @@ describe("the shape of a state", function()
     assert.same({}, lost(service(SHARE), service(SHARE)))
     assert.same({}, lost(ROLE, ROLE))
     assert.same({ { text = SPLIT, count = 1 } },
-      lost(service(SHARE), service(SHARE), { semantics = 3 }))
+      lost(keeping_service(SHARE), service(SHARE), { semantics = 3 }))
     assert.same({ { count = 2, text = "state.a.role is the constant ADMIN, and"
       .. " becomes a copy of it" } },
       lost(ROLE, (ROLE:gsub("level = 1", "level = 2"))))

@@ -20,7 +20,7 @@ local SNAPSHOT_GROWTH = 8 -- when it is restored
 local SECONDS_MAX = 0.5 -- of CPU time
 local TOO_COSTLY = {}
 local UNSTORABLE = "the state cannot be saved: %s\n(backups and upgrades now"
-  .. " fail: fix the file as docs/libraries.md shows, and type :reset)"
+  .. " fail: fix the file, and type :reset)"
 
 -- Raises TOO_COSTLY beyond BYTES_MAX, or after the CPU time 'ends'.
 local function limit(bytes, ends)
