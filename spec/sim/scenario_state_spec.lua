@@ -61,7 +61,12 @@ describe("cluster:state", function()
 
   it("raises an error for a machine without snapshots", function()
     assert.matches("scenario_state_spec.lua:%d+: cluster:state: member %d: "
-      .. ".*expected a machine with the method 'snapshot'", (after_five ""))
+      .. ".*expected a machine with the method 'snapshot'",
+      (after_five 'require "raft.no_rollback"'))
+  end)
+
+  it("returns the fields that luaraft saves for a machine", function()
+    assert.same({ "ok", { sum = 5 } }, { after_five "" })
   end)
 
   it("is not applicable to the simulator's own machine", function()

@@ -2,6 +2,8 @@
 --
 -- bare.lua - a machine that takes no snapshots.
 
+require "raft.no_rollback" -- or luaraft would save its fields
+
 local Bare = {}
 Bare.__index = Bare
 
