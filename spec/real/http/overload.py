@@ -2,6 +2,7 @@
 """overload.py STORY ADDRESS DIR - plays a story with callers that leave or do
 not read, and prints what they saw. Uses TLS if DIR has a directory "tls"."""
 
+import contextlib
 import json
 import os
 import select
@@ -336,6 +337,29 @@ def run_without_http() -> TextIO:
         return open(f"{directory}/gate", "w")
 
 
+def flood() -> bool:
+    """Clients come and go while the HTTP thread stands still. Returns whether
+    a quarter of the member's 128 descriptors is free then."""
+    status()
+    os.mkfifo(f"{directory}/pause")
+    first = send("/health")
+    with first, open(f"{directory}/pause", "w"):
+        os.remove(f"{directory}/pause")
+        for _ in range(150):
+            with contextlib.suppress(OSError):
+                send("/health").close()
+        with open(f"{directory}/pid") as pid:
+            used = len(os.listdir(f"/proc/{pid.read()}/fd"))
+
+    def is_served() -> bool:
+        with contextlib.suppress(OSError):
+            return outcome(send("/health")) == "200"
+        return False
+
+    until(is_served)
+    return used <= 96
+
+
 def query_burst() -> dict:
     streams = commit([["do", "stop"]])
     for body in [["large"]] * 120 + [["stop"]]:
@@ -368,7 +392,7 @@ def repeat_in_crowd() -> list[str]:
 print(json.dumps({"commands": hold_commands, "queries": hold_queries,
                   "crowd": repeat_in_crowd, "passed": later_one_passes,
                   "leave": callers_leave, "unread": nobody_reads,
-                  "burst": burst, "query_burst": query_burst,
+                  "burst": burst, "query_burst": query_burst, "flood": flood,
                   "batch": batch_times_out, "late": late_answers,
                   "cancel": callers_cancel, "orderly": order_is_kept,
                   "huge_batch": lambda: batch([["huge"]] * 16, "1min"),

@@ -60,7 +60,11 @@ local function play(story, has_tls, limits, library, variables)
   if library then
     cluster:preload(library, variables .. " SPEC_DIR=" .. cluster.dir)
   end
+  if story == "flood" then
+    cluster.environment = "ulimit -n 128; " .. cluster.environment
+  end
   cluster:start_all()
+  web.write(cluster.dir .. "/pid", cluster.pids[1])
   cluster:ready()
   return web.python("overload", story, cluster.addresses[1], cluster.dir)
 end
@@ -120,6 +124,10 @@ end
 describe("HTTP #all", function ()
   it("drops the calls of a batch at its timeout, under overload", function ()
     assert.same({ stop = 1, patient = 24, last = 1 }, play("batch", false))
+  end)
+
+  it("counts its descriptors until its thread has closed them", function ()
+    assert.is_true(play("flood", true, nil, "held_http", "SPEC_MIB=2000"))
   end)
 
   it("gives a batch no answer of one that has timed out", function ()
