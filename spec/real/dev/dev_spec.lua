@@ -10,7 +10,7 @@ local core = require "raft.core"
 local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
--- It loads much faster than the project's service, which raft.atomic rewrites.
+-- It loads faster than the project's service.
 local SMALL = [[
 local Seats = require("raft.service").new()
 function Seats:init() self.owners = {} end
@@ -142,7 +142,7 @@ describe("luaraft dev #long", function ()
   end)
 
   it("names the line of an endless loop, and the way out", function ()
-    Runner.save(seats, SMALL) -- raft.atomic would end the loop
+    Runner.save(seats, 'require "raft.no_rollback" ' .. SMALL)
     add "function Seats.command:spin() while true do end end"
     local dev = start { "--keep", "data" }
     dev:type "book A3 ann"

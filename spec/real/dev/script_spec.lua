@@ -80,7 +80,7 @@ describe("luaraft dev #long", function ()
   end)
 
   it("says once that the state cannot be saved, and why", function ()
-    Runner.edit(file, "return S", [[
+    Runner.edit(file, "return S", [[require "raft.no_rollback"
       function S.command:loop() self.a = {} self.a.b = self.a end
       function S.command:keep() self.a = { f = print } end
       function S.command:clear() self.a = nil end
@@ -95,7 +95,7 @@ describe("luaraft dev #long", function ()
   end)
 
   it("tries to save a large state only once no line waits", function ()
-    Runner.edit(file, "return S", [[
+    Runner.edit(file, "return S", [[require "raft.no_rollback"
       function S.command:fill()
         self.list = { print }
         for i = 2, 300000 do self.list[i] = i end
@@ -133,7 +133,7 @@ describe("luaraft dev #long", function ()
   end)
 
   it("checks invariants on one copy of the machine, until a reset", function ()
-    Runner.edit(file, "return S", [[
+    Runner.edit(file, "return S", [[require "raft.no_rollback"
       local checks = 0
       function S:init() self.n = 0 end
       function S.command:add() self.n = self.n + 1 end

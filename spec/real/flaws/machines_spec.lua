@@ -104,7 +104,8 @@ describe("luaraft chaos on a user's service #slow", function()
   end)
 
   it("compares the answers across a restore", function()
-    local own = [[function S:snapshot() return {} end
+    local own = [[require "raft.no_rollback"
+      function S:snapshot() return {} end
       function S:restore() self.n = 0 end
       function S.question:asked()
         self.count = (self.count or 0) + 1 return self.count
@@ -117,7 +118,7 @@ describe("luaraft chaos on a user's service #slow", function()
   end)
 
   it("compares each member, while timers fire", function()
-    local ticking = [[local count = 0
+    local ticking = [[require "raft.no_rollback" local count = 0
       function S.timer:beat()
         self.beats = (self.beats or 0) + 1 self:after("20ms", "beat", 1)
       end
@@ -132,7 +133,8 @@ describe("luaraft chaos on a user's service #slow", function()
   end)
 
   it("only warns of a query that fills a cache", function()
-    service("none", "function S.question:memo() self.cache = self.n end")
+    service("none", 'require "raft.no_rollback" '
+      .. "function S.question:memo() self.cache = self.n end")
     scenario(RESTART .. 'client:query { "memo" }')
     expect(0, "t.lua", "changed self.cache")
   end)

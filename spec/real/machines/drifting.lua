@@ -4,6 +4,8 @@
 -- Only the command "value" reveals the corruption. Restoring a snapshot drops
 -- the field 'deleted', which the command "delete" sets.
 
+require "raft.no_rollback" -- or the query would leave no trace
+
 local Drifting = {}
 Drifting.__index = Drifting
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A service whose calls can run away. They damage a cache and the state first.
-
+require "raft.no_rollback" -- or the step limit would end them
 local S = require("raft.service").new()
 
 local cache = "whole"

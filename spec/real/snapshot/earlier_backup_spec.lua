@@ -165,7 +165,7 @@ describe("a backup over an earlier file", function ()
         set(again, 5 * life) -- so that no index reveals the new log
         saved[life] = save(again)
         upgraded[life] = select(2, assert(raft.admin(again:dir_of(1)):upgrade {
-          machine = machine, backup_dir = folder }))
+          machine = machine, backup_dir = folder, add_rollback = true }))
       end)
       again:close()
       assert(ok, problem)

@@ -183,12 +183,13 @@ describe("luaraft state", function ()
   end)
 
   it("lists changes across repetitions, errors and upgrades", function ()
-    serve { machine = write("sums.lua", SUMS, 1) }
+    local sums = 'require "raft.no_rollback" ' .. SUMS -- errors leave changes
+    serve { machine = write("sums.lua", sums, 1) }
     propose({ "a", 2 }, { key = "once" })
     propose({ "a", 2 }, { key = "once" })
     propose { "b", 5 }
     assert.is_nil(client:propose { "a", -1 })
-    upgrade { machine = write("sums.lua", SUMS, 2) }
+    upgrade { machine = write("sums.lua", sums, 2) }
     propose { "a", 0 }
     propose { "a", 7 }
     local list, rows = changes { path = "a" }, {}

@@ -56,9 +56,9 @@ describe("a cluster of the previous release #full #once", function()
   end
 
   local function upgrade()
-    assert(raft.admin(cluster:dir_of(cluster:leader())):upgrade {
-      machine = SHOP, set_options = { currency = "EUR" }, backup = false })
-    write_until_all_follow()
+    return raft.admin(cluster:dir_of(cluster:leader())):upgrade {
+      machine = SHOP, set_options = { currency = "EUR" }, backup = false,
+      add_rollback = true }
   end
 
   before_each(function()
@@ -81,15 +81,21 @@ describe("a cluster of the previous release #full #once", function()
   it("goes to this build under writes, and then upgrades", function()
     replace_all(function(id) cluster:start(id) end)
     check_state()
-    upgrade()
+    assert(upgrade())
+    write_until_all_follow()
     check_state()
   end)
 
-  it("goes back after --hold-features, even after an upgrade", function()
+  it("goes back after --hold-features, even after its own upgrade", function()
     replace_all(function(id)
       cluster:start(id, nil, { hold_features = true })
     end)
-    upgrade()
+    assert.matches("needs semantics 9", (select(2, upgrade())))
+    local code, printed = Cluster.sh(("%s upgrade %s --dir %s --set-options %s")
+      :format(old.command, SHOP, cluster:dir_of(cluster:leader()),
+        [['{"currency":"EUR"}']]))
+    assert.equal(0, code, printed)
+    write_until_all_follow()
     replace_all(function(id) old:start(cluster, id) end)
     check_state()
   end)

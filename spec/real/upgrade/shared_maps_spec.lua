@@ -53,23 +53,29 @@ describe("members of two releases #full #once", function ()
           cluster.dir .. "/ledger.lua")
       end
       local member, starts = { machine = write(1, "") }, { 0 }
-      old:start(cluster, old_id, member)
-      cluster:start(3 - old_id, nil, member)
-      cluster:start(3, nil, member)
+      for id = 1, 3 do
+        old:start(cluster, id, member)
+      end
       ledger.await(cluster, 1)
+      for _, id in ipairs { 3 - old_id, 3 } do
+        cluster:kill(id)
+        cluster:start(id)
+      end
       cluster:wait("member 1 to lead", function ()
         raft.admin(cluster:dir_of((cluster:ready()))):transfer(1)
         return cluster:ready() == 1
       end)
       local load = ledger.load(cluster)
+      -- Only the previous release makes versions that its members can run.
       local function upgrade(more, closes_first)
         load:advance(200)
-        local ok, result = ledger.upgrade(cluster, { close_first = closes_first,
-          machine = write(#starts + 1, more), backup = false })
-        if ok then
-          starts[#starts + 1] = result.index
+        local code, printed = Cluster.sh(("%s upgrade %s --dir %s %s"):format(
+          old.command, write(#starts + 1, more), cluster:dir_of(1),
+          closes_first and "--no-backup --close-first" or "--no-backup"))
+        if code == 0 then
+          starts[#starts + 1] = cluster:status(1).machine_version_index
         end
-        return ok, result
+        return code == 0, printed
       end
       assert(upgrade "")
       assert(upgrade(MIGRATE:format ""))
