@@ -68,6 +68,18 @@ describe("a timer that fails", function()
     rig = Rig.new(SOURCE)
   end)
 
+  it("is kept without the lines of its error, from semantics 9 on", function()
+    for semantics, stored in pairs { [8] = "^[^:]+:%d+: m.lua:7: late$",
+                                     [9] = "^[^:]+: m.lua: late$" } do
+      rig = Rig.of(assert(workshop.open(Rig.file_of [[
+        function S.command:set() self:after("1s", "ring") end
+        function S.timer:ring() error "m.lua:7: late" end]],
+        { semantics = semantics })))
+      assert.matches(":%d+: m.lua:7: late$", select(2, fail(rig, "a")))
+      assert.matches(stored, rig:ask("timers.failed").timers[1].error)
+    end
+  end)
+
   it("is kept with its error, and does not run again by itself", function()
     assert.same({ nil, "broken" }, { fail(rig, "a") })
     assert.same({ timers = { { kind = "ring", key = "a", error = "broken",

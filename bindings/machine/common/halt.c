@@ -42,10 +42,12 @@ bool machine_lacks_memory (lua_State *L, int index) {
 
 void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
                              int index) {
-  if (machine_lacks_memory (L, index)) {
-    machine_halt_memory (self);
-  } else {
+  bool is_imitation = self->imitates_lack && self->refused_size == 0;
+  self->imitates_lack = false;
+  if (!machine_lacks_memory (L, index)) {
     machine_halt (self, RAFT_EMACHINE, MACHINE_STACK_FULL);
+  } else if (!is_imitation) {
+    machine_halt_memory (self);
   }
 }
 

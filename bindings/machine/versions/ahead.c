@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "bindings/machine/chunks.h"
+#include "bindings/machine/common/since.h"
 #include "uv/thread/worker.h"
 #include "wire/machine_version.h"
 
@@ -20,6 +21,7 @@ static struct {
 } ahead;
 
 static void rewrite_version (const char *package_path, struct wire_view bytes) {
+  static const char library[] = "raft.";
   struct wire_cursor sources = wire_library_of (bytes).sources;
   struct wire_view name, text;
   struct wire_code code;
@@ -28,7 +30,12 @@ static void rewrite_version (const char *package_path, struct wire_view bytes) {
   }
   while (wire_cursor_string (&sources, &name) == RAFT_OK
          && wire_cursor_string (&sources, &text) == RAFT_OK) {
-    machine_cache_rewritten (text, package_path, code.semantics);
+    uint64_t revision = code.semantics;
+    if (revision > LIBRARY_REWRITTEN_AS && name.size > sizeof library - 1
+        && memcmp (name.data, library, sizeof library - 1) == 0) {
+      revision = LIBRARY_REWRITTEN_AS;
+    }
+    machine_cache_rewritten (text, package_path, revision);
   }
 }
 

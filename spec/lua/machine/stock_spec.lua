@@ -8,7 +8,7 @@ local modules = require "spec.support.modules"
 local rewrite = require "raft.machine.atomic.rewrite"
 local shell = require "raft.support.shell"
 local workshop = require "spec.support.workshop"
-local NEWEST = require("raft.machine.semantics").NEWEST
+local NEWEST = require("raft.machine.semantics").LIBRARY_REWRITTEN_AS
 
 local STOCK = "lua/raft/machine/atomic/stock.lua"
 local SOURCE = input.read "lua/raft/service/room.lua"

@@ -166,16 +166,76 @@ describe("sandbox: an error that only resembles exhaustion #slow", function()
   }
 
   for _, body in ipairs(OWN) do
-    -- Since 5.4, Lua treats error("not enough memory", 0) as a real
-    -- out-of-memory error.
-    local taken = _VERSION >= "Lua 5.4"
-      and body:find("error('not enough memory', 0)", 1, true)
     it("is a result: " .. body, function()
-      assert.equal(taken and "halted" or "apply_failed", (try(body)))
-      assert.equal(taken and "halted" or "ok",
-        (try("pcall(function() " .. body .. " end)")))
+      assert.equal("apply_failed", (try(body)))
+      assert.equal("ok", (try("pcall(function() " .. body .. " end)")))
     end)
   end
+
+  -- In each, raise() raises the client's text.
+  local WAYS = {
+    "raise()",
+    "assert(false, command)",
+    "error(select(2, pcall(raise)), 0)",
+    "assert(pcall(raise))",
+    "error(select(2, xpcall(raise, function(text) return text end)), 0)",
+    "xpcall(error, raise)",
+    "coroutine.wrap(raise)()",
+    "assert(coroutine.resume(coroutine.create(raise)))",
+    "coroutine.wrap(function() assert(pcall(raise)) end)()",
+    "tostring(setmetatable({}, { __tostring = raise }))",
+    "('%s'):format(setmetatable({}, { __tostring = raise }))",
+    "error(setmetatable({}, { __tostring = raise }))",
+    "return setmetatable({}, { __index = raise }).field",
+    "string.gsub('a', 'a', raise)",
+    "string.gsub('a', 'a', setmetatable({}, { __index = raise }))",
+    "table.sort({ 1, 2 }, raise)",
+    "assert(load(raise))",
+    "require(command)",
+    "return { [command] = raise }",
+    "local t = {} t[command][command] = 1",
+    "return os.date('%' .. command) + {}",
+    "return string.format('%' .. command) + {}",
+  }
+
+  for _, semantics in ipairs { 1, 4, 8, 9 } do
+    it("is a result on any way, under semantics " .. semantics, function()
+      local lines = { "local function raise() error(command, 0) end" }
+      for at, way in ipairs(WAYS) do
+        lines[at + 1] = ("if entry.index == %d then %s end"):format(at, way)
+      end
+      local source, halts = workshop.around(table.concat(lines, "\n")), {}
+      local machine = assert(workshop.open(source, { semantics = semantics }))
+      for _, text in ipairs { "not enough memory", "stack overflow",
+        "C stack overflow", "not enough memory for buffer allocation",
+        "error in error handling" } do
+        for at, way in ipairs(WAYS) do
+          local results = machine:apply { { index = at, command = text } }
+          if not results then
+            table.insert(halts, text .. ": " .. way)
+            machine:close()
+            machine = assert(workshop.open(source, { semantics = semantics }))
+          else
+            assert.equal("apply_failed", results[1].status, way)
+          end
+        end
+      end
+      machine:close()
+      assert.same({}, halts)
+    end)
+  end
+
+  it("does not hide a real lack of memory that follows it", function()
+    local status, _, code = try([[
+      local function raise() error("not enough memory", 0) end
+      pcall(raise)
+      coroutine.resume(coroutine.create(raise))
+      pcall(function()
+        local all = {}
+        while true do all[#all + 1] = ("x"):rep(100000) .. #all end
+      end)]], { memory = 8 * 1024 * 1024 })
+    assert.same({ "halted", "no_memory" }, { status, code })
+  end)
 
   it("is a result: a pattern of many items, on every VM", function()
     local status, message = try("return ('a'):rep(1000):find(('a?'):rep(1e5))")

@@ -6,6 +6,7 @@
 local added = require "spec.fixture.semantics.6.steps"
 local added_in_7 = require "spec.fixture.semantics.7.steps"
 local added_in_8 = require "spec.fixture.semantics.8.steps"
+local added_in_9 = require "spec.fixture.semantics.9.steps"
 local recorded = require "spec.fixture.semantics.5.steps"
 local workshop = require "spec.support.workshop"
 
@@ -64,9 +65,10 @@ local function most_for(body, fails, message)
   return fits
 end
 
-for semantics = 5, 8 do
+for semantics = 5, 9 do
   describe("raft.atomic under semantics " .. semantics, function()
-    local changed = semantics >= 8 and added_in_8.changed
+    local changed = semantics >= 9 and added_in_9.changed
+      or semantics >= 8 and added_in_8.changed
       or semantics >= 7 and added_in_7.changed
 
     before_each(function()
@@ -127,6 +129,36 @@ for semantics = 5, 8 do
     if semantics >= 8 then
       it("has the steps that 8 adds", function()
         check(added_in_8.steps, result_of)
+      end)
+    end
+
+    if semantics >= 9 then
+      it("has the steps that 9 adds", function()
+        check(added_in_9.steps, result_of)
+      end)
+
+      it("ends a loop that reads a long string", function()
+        for _, use in ipairs { "x = a == b", "x = a <= b", "x = t[b]",
+          "table.sort(list)", "for _ = 1, a do end" } do
+          assert.matches("^more than %d+ steps", result_of(
+            "local a = (' '):rep(1e5) .. 1 local b = (a .. ' '):sub(1, -2)"
+            .. " t[a], list = 1, { a, b } atomic.limit(1e5)"
+            .. " for _ = 1, 100 do " .. use .. " end"))
+        end
+      end)
+
+      it("keeps the meaning of what it wraps", function()
+        assert.is_number(result_of [[
+          local function two() return "a", "b" end
+          local k, same = "a", { __eq = function() return true end }
+          assert(t[two()] == 1 and t[k .. "" or s] == 1 and two() == k)
+          assert(k .. k == k .. k == true and not (k < k) and (k) <= two())
+          assert(setmetatable({}, same) == setmetatable({}, same))
+          assert(t[k == k and k] == 1 and ({ [k] = t })[k][k] == t[k])
+          t[k], t[t[k] ] = 2, 3
+          for i = t[k], t[1], t[k] do x = i end
+          assert(x == 2)]])
+        assert.matches(":1: attempt to compare", result_of "x = s < t")
       end)
     end
   end)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Follows "Keep the line numbers" of docs/reference/upgrades.md. The state has
--- the error of a timer, which only member 3 has in a snapshot.
+-- the text of an error, which only member 3 has in a snapshot.
 
 local Cluster = require "spec.real.cluster"
 local ledger = require "spec.real.upgrade.ledger"
@@ -13,11 +13,14 @@ local S = require("raft.service").new { defaults = "1.9" }
 function S:init() self.orders = {} end%s
 function S.command:remind(id) self:after("10ms", "reminder", id) end
 function S.timer:reminder(id) self.orders[id].is_late = true end
+function S.command:note(id)
+  self.note = select(2, pcall(S.timer.reminder, self, id))
+end
 return S
 ]]
 local SAME_LINE, NEW_LINE = " local _ = 'corrected'", "\nlocal _ = 'corrected'"
 
-describe("a repair after a timer has failed #once", function ()
+describe("a repair after an error was stored #once", function ()
   local cluster
 
   local function shop(name, correction)
@@ -42,7 +45,7 @@ describe("a repair after a timer has failed #once", function ()
     ledger.await(cluster, 2)
   end
 
-  before_each(function ()
+  local function start(has_note)
     cluster = Cluster.new {}
     local path = shop("first", "")
     for id = 1, 3 do
@@ -51,6 +54,9 @@ describe("a repair after a timer has failed #once", function ()
     cluster:ready()
     local client = cluster:client()
     assert(client:propose { "remind", 7 })
+    if has_note then
+      assert(client:propose { "note", 7 })
+    end
     cluster:wait("the timer to fail", function ()
       local ok, failed = client:query { "timers.failed" }
       return ok and failed.timers[1]
@@ -58,17 +64,25 @@ describe("a repair after a timer has failed #once", function ()
     client:close()
     cluster:settle()
     assert(raft.admin(cluster:dir_of(3)):snapshot())
-  end)
+  end
 
   after_each(function () cluster:close() end)
 
+  it("may move the line of a failed timer", function ()
+    start(false)
+    local rows = repair(shop("fixed", NEW_LINE))
+    assert.equal(rows[1].state_hash, rows[3].state_hash)
+  end)
+
   it("keeps the states equal if no line moves", function ()
+    start(true)
     local rows = repair(shop("fixed", SAME_LINE))
     assert.equal(rows[1].state_hash, rows[3].state_hash)
     assert_upgrades(shop("tidy", NEW_LINE))
   end)
 
   it("needs one state for all members if a line has moved", function ()
+    start(true)
     local path = shop("fixed", NEW_LINE)
     local rows = repair(path)
     assert.not_equal(rows[1].state_hash, rows[3].state_hash)
