@@ -81,6 +81,10 @@ struct client {
   raft_time return_at;    /* when 'reader' may become the first one again */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
+  /* The name under which the latest command with a key was sent (port_dial),
+  ** and when that last changed. */
+  uint64_t own_name;
+  raft_time renamed_at;
   /* The request that opens the session. Its 'place' is CLIENT_FREE while no
   ** session is being opened. */
   struct client_call open;

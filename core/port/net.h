@@ -77,6 +77,9 @@ struct port_dial {
   ** present one. Returns false if its host has only one. NULL in a runtime
   ** without host names. */
   bool (*skip_address) (struct port_dial *dial, unsigned endpoint);
+  /* Returns a hash of the name in our certificate on the endpoint's connection,
+  ** or 0 without one. NULL in a runtime whose names never change. */
+  uint64_t (*own_name) (struct port_dial *dial, unsigned endpoint);
 };
 
 #endif

@@ -21,6 +21,9 @@ const LINGERING_MAX = 8; // such requests of one client
 // After these, a command may succeed without the keys that it has carried.
 const NOT_CARRIED = [400, 403, 413, 431];
 
+const RENAMED = { error: "key_expired", message: "the certificate's name has "
+  + "changed since the first attempt, whose outcome is unknown" };
+
 /** The lingering requests of all clients. At an exit, the kernel would close
  *  their connections without a reset. @type {Set<Exchange>} */
 const allLingering = new Set();
@@ -141,6 +144,13 @@ export class Exchange {
       return;
     }
     if (this.isLingering) return this.writeNothing();
+    if (call.path === "/propose"
+        && this.members.isRenamed(call, request.socket)) {
+      // After this status, the calls of a batch go alone.
+      this.settle({ status: 400, answer: RENAMED });
+      call.onConnected?.();
+      return this.close();
+    }
     this.sent = now();
     if (call.path === "/propose") request.path += stateAge(call);
     if (call.sent === undefined || !call.key) call.sent = this.sent;

@@ -46,6 +46,10 @@ const idleSeries = [];
 export class Members {
   isClosed = false;
   watchers = 0;
+  /** The name under which the latest command was sent, and its last change.
+   *  @type {string | undefined} */
+  ownName;
+  renamedAt = -Infinity;
   /** @type {Map<Stop, Promise<unknown>>} */
   running = new Map();
   /** @type {Map<string, Pool>} */
@@ -322,6 +326,15 @@ export class Members {
       return this.ask(address, call, timeout, wait, stop, connect);
     }
     return this.repeat(address, call, timeout, wait, stop, connect);
+  }
+
+  /** Each name has its own keys. Returns whether an earlier attempt may have
+   *  been applied under another name than that of the connection.
+   *  @param {Call} call @param {any} socket */
+  isRenamed(call, { ownName }) {
+    if (this.ownName && this.ownName !== ownName) this.renamedAt = now();
+    this.ownName = ownName;
+    return firstSent(call) < this.renamedAt;
   }
 
   /** Sends a repetition again if a member has refused its age.

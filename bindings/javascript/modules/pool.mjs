@@ -34,7 +34,8 @@ export function resetOnClose(socket) {
 
 /** The connections to one HOST:PORT, whose host may have several addresses. */
 export class Pool extends http.Agent {
-  /** @param {string} address @param {() => tls.ConnectionOptions} [secure] */
+  /** @param {string} address
+   *  @param {() => tls.ConnectionOptions & {ownName?: string}} [secure] */
   constructor(address, secure) {
     super({ keepAlive: true });
     const colon = address.lastIndexOf(":");
@@ -76,8 +77,9 @@ export class Pool extends http.Agent {
     const to = { host: this.host, port: this.port, lookup,
       servername: this.nextName };
     try {
-      if (this.secure) socket = tls.connect({ ...to, ...this.secure() });
-      else socket = net.connect(to);
+      const options = this.secure?.();
+      socket = options ? tls.connect({ ...to, ...options }) : net.connect(to);
+      socket.ownName = options?.ownName;
     } catch (error) {
       socket = new net.Socket(); // the request does not listen to it yet
       setImmediate(() => socket.destroy(error));

@@ -143,7 +143,8 @@ function asAnchor(authority) {
     + digits.replace(/.{1,64}/g, "$&\n") + "-----END TRUSTED CERTIFICATE-----";
 }
 
-/** @param {ReturnType<readTls>} files @returns {tls.ConnectionOptions} */
+/** @param {ReturnType<readTls>} files
+ *  @returns {tls.ConnectionOptions & {ownName?: string}} */
 export function tlsOptions({ cert, key, ca, crl }) {
   const [own, authorities] = [cert, ca].map((text) =>
     blocks(text, "CERTIFICATE").map((der) => new X509Certificate(der)));
@@ -155,7 +156,7 @@ export function tlsOptions({ cert, key, ca, crl }) {
   if (authorities.length === 0 || crl !== undefined && lists.length === 0) {
     throw new Error("expected ca.crt and revoked.crl in PEM format");
   }
-  const [cluster] = identity(own[0]);
+  const [cluster, , ownName] = identity(own[0]);
   /** @param {string} _ the host, which does not count @param {any} peer */
   function checkServerIdentity(_, peer) {
     const [name, role, id] = identity(new X509Certificate(peer.raw));
@@ -180,7 +181,7 @@ export function tlsOptions({ cert, key, ca, crl }) {
       }
     }
   }
-  return { checkServerIdentity, rejectUnauthorized: true,
+  return { checkServerIdentity, rejectUnauthorized: true, ownName,
     secureContext: tls.createSecureContext({ cert, key, minVersion: "TLSv1.3",
       ca: authorities.map(asAnchor) }) };
 }

@@ -82,16 +82,26 @@ def _note_chain(link: Any, direction: str, _version: int, content: int,
             at = end + 2 + int.from_bytes(data[end:end + 2], "big")
 
 
+def _name_in(der: bytes) -> str:
+    """Returns the last part of the URI urn:luaraft:CLUSTER:ROLE:NAME."""
+    head = re.search(rb"(?s)\x86(?:\x82(..)|\x81?(.))(?=urn:luaraft:)", der)
+    if not head:
+        return ""
+    uri = der[head.end():][:int.from_bytes(head[1] or head[2], "big")]
+    return unquote(uri.decode("latin1").rpartition(":")[2])
+
+
 class _Tls:
     """The files of a TLS folder. OpenSSL would demand a current revocation list
     of every issuer. luaraft does not, so this class looks into the lists."""
 
     def __init__(self, path: Path, own: bytes, ca: bytes, crl: bytes) -> None:
-        cluster = re.search(rb"urn:luaraft:[!-9;-~]+:",
-                            b"".join(_blocks(own, b"CERTIFICATE")[:1]))
+        der = b"".join(_blocks(own, b"CERTIFICATE")[:1])
+        cluster = re.search(rb"urn:luaraft:[!-9;-~]+:", der)
         if not cluster:
             raise ValueError(f"{path}: expected a URI urn:luaraft:CLUSTER:...")
         self.path, self.prefix = path, unquote(cluster[0].decode()) + "member:"
+        self.own_name = _name_in(der)
         self.context = self.new_context(ssl.PROTOCOL_TLS_CLIENT)
         self.has_wrong_list = bool(crl) and self.has_forged_list()
         self.authorities = [_Signed(der) for der in _blocks(ca, b"CERTIFICATE")]

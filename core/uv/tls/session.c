@@ -24,6 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/checksum.h"
 #include "uv/tls/certificate.h"
 
 #define RECORD_BYTES ((size_t)SSL3_RT_MAX_PLAIN_LENGTH)
@@ -35,6 +36,7 @@ struct tls_session {
   BIO *out;
   enum tls_state state;
   raft_id expected; /* as a client: the member to expect; 0: any */
+  uint64_t own_name; /* as a client: see tls_session_own_name */
   bool has_peer;    /* the peer has proven that it has the key for 'peer' */
   bool has_read;    /* plain bytes have been read */
   bool is_stranger; /* see tls_session_is_stranger */
@@ -335,6 +337,8 @@ struct tls_session *tls_session_connect (struct tls_folder *folder,
                                          raft_id member, const char *host) {
   struct tls_session *session = session_new (folder);
   if (session != NULL) {
+    const char *name = tls_folder_facts (folder)->identity.client.name;
+    session->own_name = raft_checksum (name, strlen (name), 0) | 1;
     if (host != NULL) {
       (void)SSL_set_tlsext_host_name (session->ssl, host);
     }
@@ -359,4 +363,8 @@ enum tls_state tls_session_state (const struct tls_session *session) {
 const struct tls_identity *tls_session_peer (
   const struct tls_session *session) {
   return session->has_peer ? &session->peer : NULL;
+}
+
+uint64_t tls_session_own_name (const struct tls_session *session) {
+  return session->own_name;
 }

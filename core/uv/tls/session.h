@@ -68,6 +68,10 @@ bool tls_session_is_stranger (const struct tls_session *session);
 /* Returns the peer's identity, or NULL if the handshake is not complete or the
 ** peer has no certificate. */
 const struct tls_identity *tls_session_peer (const struct tls_session *session);
+
+/* For a session of tls_session_connect: returns a hash of the name in our own
+** certificate, which the files may no longer have. It is never 0. */
+uint64_t tls_session_own_name (const struct tls_session *session);
 /* Checks the peer's certificate again, against the current time and the most
 ** recently loaded authorities and revocation lists.
 ** Errors: RAFT_EDENIED. */

@@ -21,6 +21,9 @@ local request = {}
 ---@field client raft.plain.Client the task's sender
 ---@field is_command boolean?
 ---@field lane "urgent"|"wait"|nil an urgent command helps even if late
+---@field has_key boolean?
+---@field is_repeated boolean? an earlier call with its key may be applied
+---@field first_sent number? since when its key may have been applied
 ---@field may_resend boolean whether a second attempt is always safe
 ---@field role string? see raft.plain.Members
 ---@field kind string? "write", or the kind of read
@@ -290,14 +293,15 @@ end
 -- 'age' is the time since an earlier call that may have been applied.
 local function propose_with_key(call, body, key, age)
   local now = call.client.sockets.now
-  local first_sent = age and now() - age
+  call.has_key, call.is_repeated = true, age ~= nil
+  call.first_sent = age and now() - age
   local age_ms, is_age_refused = nil, false
   local function params_of()
     age_ms = nil
     if age or call.unresolved > 1 then -- this attempt counts already
-      age_ms = math.floor(math.max(0, now() - first_sent) / 1000) + 1
+      age_ms = math.floor(math.max(0, now() - call.first_sent) / 1000) + 1
     else
-      first_sent = now()
+      call.first_sent = now()
     end
     if is_age_refused and (age_ms or 0) <= UNSTATED_AGE_MS then
       age_ms = nil
