@@ -63,7 +63,8 @@ export class Lease extends Hold {
     set(key: string, value: any): Promise<number>;
 }
 
-/** A callback's return finishes it, and an error gives it back. */
+/** A callback's return finishes it, and an error gives it back. If it was lost,
+ *  the callback may have left its work undone, and Lost is thrown. */
 export class Job extends Hold {
     protected constructor();
     id: number;

@@ -89,7 +89,7 @@ describe("HTTP", function ()
       return request("GET /health?live", "localhost", lines)
     end
     expect {
-      [with "A: a|B:|C: c\nD: d|"] = "200",
+      [with "A: a|B:|C: c |"] = "200",
       [with "A: a~x|B: b|"] = "400",
       [with "A: a~|B: b|"] = "400",
       [with "A: a~x\nB: b|"] = "400",
