@@ -3,15 +3,15 @@
 
 from __future__ import annotations
 
+import typing
 from collections import OrderedDict
-from typing import NamedTuple
 
 from .threads import _guard
 
 _DOUBTS_MAX = 65536  # beyond it, the oldest is forgotten
 
 
-class _Doubt(NamedTuple):
+class _Doubt(typing.NamedTuple):
     since: float
     attempt: int  # of a command that waits, the latest that may have run
 
