@@ -175,7 +175,7 @@ static lua_Integer run_pass (struct replacing *self, struct checkpoint *done,
 }
 
 /* Returns the most matches to replace. */
-static lua_Integer read_arguments (lua_State *L, struct replacing *self) {
+static lua_Integer read_operands (lua_State *L, struct replacing *self) {
   lua_Integer most;
   machine_pattern_read (L, &self->search);
   machine_pattern_begin (&self->search, 0, true);
@@ -199,7 +199,7 @@ static lua_Integer read_arguments (lua_State *L, struct replacing *self) {
 
 int machine_atomic_gsub (lua_State *L) {
   struct replacing self;
-  lua_Integer most = read_arguments (L, &self), count;
+  lua_Integer most = read_operands (L, &self), count;
   struct machine_steps *steps = self.search.dialect->steps;
   struct checkpoint done = { .from = self.search.subject };
   uint64_t size = (uint64_t)(self.search.end - self.search.subject);
