@@ -2,7 +2,7 @@
 **
 ** abandoned.h - what a leader does with a waiting command whose caller has
 ** closed its connection without cancelling it (requests/lanes.c). Both rules
-** keep the order. One pays for that with commands, the other with throughput. */
+** keep the order. One pays with commands, the other with throughput. */
 
 #ifndef RAFT_REPLICA_ABANDONED_H
 #define RAFT_REPLICA_ABANDONED_H
