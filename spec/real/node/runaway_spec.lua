@@ -71,7 +71,8 @@ describe("a real member", function ()
     local path, dir = cluster.dir .. "/runaway.lua", cluster:dir_of(1)
     web.write(path, (web.read(MACHINE):gsub("count %+ 1", "count + 10")))
     Cluster.sh("mkdir " .. dir .. "/snapshot-new") -- no snapshot succeeds
-    assert.equal(0, (cluster:luaraft("upgrade %s --dir %s", path, dir)))
+    assert.equal(0,
+      (cluster:luaraft("upgrade %s --dir %s --no-backup", path, dir)))
     assert.same({ true, 11 }, { client:propose { "add" } })
     failure { "ask", "block" }
     assert.same({ true, 21 }, { client:propose { "add" } })
