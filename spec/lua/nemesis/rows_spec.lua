@@ -50,6 +50,18 @@ describe("a fault that is on or off", function()
     end }:run().violation)
   end)
 
+  it("fills the memory until heal_all", function()
+    assert.is_nil(raft.scenario { members = 1, run = function(cluster)
+      local client = cluster:client()
+      client:propose { "set", "x", 1 }
+      cluster:machine(1, { full = true })
+      assert(select(3, client:try("propose", { "set", "y", 2 })) == "full")
+      client:propose { "delete", "x" }
+      cluster:heal_all()
+      client:propose { "set", "y", 3 }
+    end }:run().violation)
+  end)
+
   for _, part in ipairs { "disk", "machine" } do
     it("ends with heal_all before the " .. part .. " has failed", function()
       assert.is_nil(raft.scenario { members = 1, run = function(cluster)

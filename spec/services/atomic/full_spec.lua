@@ -194,6 +194,40 @@ describe("an entry that is marked as full", function()
     assert.is_true(rig:ask("get", "archive", 7))
   end)
 
+  it("postpones a task that adds, and runs one that deletes", function()
+    local rig = open(Rig.file_of [[
+      local records = require "raft.records"
+      records.define(S, "notes", {})
+      records.define(S, "drafts", {})
+      records.task(S, "grow", function(self, note)
+        self.notes:update(note.id, { text = note.text .. " and more" })
+      end)
+      records.task(S, "purge", records.delete)
+      function S:init()
+        for _ = 1, 3 do
+          self.notes:put { text = "a" }
+          self.drafts:put { text = "b" }
+        end
+      end
+      function S.command:start(kind, name)
+        records.start(self, kind, nil, self[name])
+        return true
+      end
+      function S.question:look()
+        return { self.notes:get(3).text, self.drafts:count() }
+      end]])
+    assert(marked(rig, "start", "grow", "notes"))
+    pass_full(rig, SECOND)
+    assert(marked(rig, "start", "purge", "drafts"))
+    pass_full(rig, SECOND)
+    pass_full(rig, SECOND)
+    assert.same({ "a", 0 }, rig:ask "look")
+    assert.same({}, rig:ask("timers.failed").timers)
+    rig:pass(SECOND)
+    rig:pass(SECOND)
+    assert.same({ "a and more", 0 }, rig:ask "look")
+  end)
+
   it("holds for the commands and ticks of a plain machine", function()
     local rig = open [[
       require "raft.ticks"
