@@ -100,6 +100,32 @@ describe("a restart keeps", function()
     end
   end)
 
+  it("the variables of such functions that one line has made", function()
+    local rig = steps.open [[
+      local records = require "raft.records"
+      records.define(S, "rows", { key = { "id" } })
+      for kind in ("abcdef"):gmatch "." do
+        local seen = ""
+        records.task(S, kind, function(self)
+          seen = seen .. kind
+          self.last = seen
+        end)
+      end
+      function S.command:start(kind)
+        self.rows:put { id = 1 }
+        records.start(self, kind, 1, self.rows)
+      end
+      function S.query:last() return self.last end]]
+    for _, expected in ipairs { "b", "e", "bb", "ee" } do
+      run(rig, "start", expected:sub(1, 1))
+      for _ = 1, 3 do
+        rig:pass(1000000)
+      end
+      assert.equal(expected, rig:ask "last")
+      steps.restart(rig)
+    end
+  end)
+
   it("the fields of a machine without a snapshot", function()
     local rig = steps.open_file(machine [[
       function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
