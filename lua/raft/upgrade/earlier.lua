@@ -85,7 +85,8 @@ local function find_libraries(dir, now, ask, of_files)
     end
     local stored = player.stored(index, entry.payload)
     found[version.encode(library_of(stored.code))] = true
-    of_files[one.number] = core.machine_hash(version.without_choice(stored.code))
+    of_files[one.number]
+      = core.machine_hash(version.without_choice(stored.code))
   end
   return found
 end

@@ -25,8 +25,11 @@ unshared.FACTS_MAX = 100 -- a shape with so many facts may lack some
 local function is_at_risk(codes)
   for _, bytes in pairs(codes) do
     local code = version.decode(bytes)
-    if not code.sandbox or not code.sources["raft.service.classes"]
-       or code.semantics < semantics.SINCE.links then
+    local is_whole = code.atomic
+      and code.semantics >= semantics.SINCE.whole_state
+    local is_service = code.sandbox and code.sources["raft.service.classes"]
+      and code.semantics >= semantics.SINCE.links
+    if not (is_whole or is_service) then
       return false
     end
   end

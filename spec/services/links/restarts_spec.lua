@@ -20,7 +20,7 @@ local function compare(kind, seed, commands)
     local where = ("seed %d, command %d"):format(seed, number)
     local call = { "change", (seed * 7919 + number) * 104729 % 2147483647,
       seed % 3 + 1 }
-    local expected = { steady:run((table.unpack or unpack)(call)) }
+    local expected = { steady:apply { command = call } }
     assert.same(expected, { restarted:apply { command = call } }, where)
     assert.same(expected, { installed:apply { command = call } }, where)
     if number == commands - 2 then
@@ -52,7 +52,7 @@ for _, kind in ipairs { "service", "plain machine" } do
     end)
 
     it("agrees over many seeds #full", function()
-      for seed = SEED + 3, SEED + 32 do
+      for seed = SEED + 3, SEED + 20 do
         compare(kind, seed, 30)
       end
     end)

@@ -197,16 +197,33 @@ describe("an upgrade of a state that is no tree", function()
 end)
 
 describe("an upgrade of a machine without a snapshot", function()
+  local OWN = [[function M:snapshot() return { n = self.n } end
+    function M:restore(image) self.n = image.n end ]]
+
+  local function open(fields, methods)
+    return steps.open_file("local M = {} M.__index = M " .. (methods or "")
+      .. " function M.new() return setmetatable(" .. fields .. [[, M) end
+      function M:query() return self end
+      function M:apply() self.n, self.gone = 2, nil end return M]])
+  end
+
   it("keeps its fields, and adds those of the new init", function()
-    local function text(fields)
-      return "local M = {} M.__index = M function M.new() return setmetatable("
-        .. fields .. [[, M) end function M:query() return self end
-        function M:apply() self.n, self.gone = 2, nil end return M]]
-    end
-    local rig = steps.open_file(text "{ n = 1, gone = 1 }")
+    local rig = open "{ n = 1, gone = 1 }"
     rig:run()
     assert(steps.upgrade(rig,
-      steps.open_file(text "{ n = 1, gone = 1, more = 3 }").machine:code()))
+      open("{ n = 1, gone = 1, more = 3 }").machine:code()))
     assert.same({ n = 2, more = 3 }, rig:ask())
+  end)
+
+  it("needs migrate if it adds or removes that method", function()
+    for old, new in pairs { [""] = OWN, [OWN] = "" } do
+      local rig = open("{}", old)
+      rig:run()
+      assert.matches("expected a method 'migrate', because only one",
+        select(2, steps.upgrade(rig, open("{}", new).machine:code())))
+      assert(steps.upgrade(rig, open("{}", new
+        .. "function M:migrate(image) self:restore(image) end").machine:code()))
+      assert.same({ n = 2 }, rig:ask())
+    end
   end)
 end)

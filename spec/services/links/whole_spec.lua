@@ -159,6 +159,45 @@ describe("a restart keeps", function()
   end)
 end)
 
+describe("a machine with its own snapshot", function()
+  local REFILLS = [[
+    function M:query() return cache.list.n end
+    function M:snapshot() return { saved = cache } end
+    function M:restore(image)
+      cache.list = nil
+      cache.list = image.saved.list
+    end]]
+
+  it("gets copies of the tables of its file", function()
+    for _, list in ipairs { "{ n = 1 }", "{ n = 1, cache }" } do
+      local rig = steps.open_file(machine(REFILLS
+        .. " function M:apply() cache.list = " .. list .. " end"))
+      run(rig)
+      steps.restart(rig)
+      assert.equal(1, rig:ask())
+    end
+  end)
+
+  it("cannot save such a table as a key", function()
+    local rig = steps.open_file(machine(REFILLS
+      .. " function M:apply() cache[ADMIN] = 1 end"))
+    run(rig)
+    assert.matches("a table of its files as a key",
+      select(2, rig.machine:snapshot()))
+  end)
+
+  it("may set a protected metatable in its restore", function()
+    local rig = steps.open_file(machine [[Account.__metatable = false
+      function M:apply() self.a = setmetatable({ n = 1 }, Account) end
+      function M:query() return self.a:double() end
+      function M:snapshot() return { self.a } end
+      function M:restore(image) self.a = setmetatable(image[1], Account) end]])
+    run(rig)
+    steps.restart(rig)
+    assert.equal(2, rig:ask())
+  end)
+end)
+
 describe("a machine without rollback", function()
   it("takes no snapshots unless it has the methods", function()
     local rig = steps.open_file(workshop.NO_ROLLBACK
@@ -225,10 +264,13 @@ end)
 
 describe("a view of a state that is no tree", function()
   it("says where the repeated tables are", function()
-    local rig = service("self.a.me, self.a[1.5], count = self.a, helper, 1", "1")
+    local rig = service("self.a.me, self.a[1.5], count = self.a, helper, 1",
+      "1")
     run(rig, "act")
-    local _, state = core.decode((rig.machine:view "state"))
-    assert.same({ me = "(state.a)", ["(1.5)"] = "(function)" }, state.a)
+    for _, view in ipairs { "state", "fields" } do
+      local _, state = core.decode((rig.machine:view(view)))
+      assert.same({ me = "(state.a)", ["(1.5)"] = "(function)" }, state.a)
+    end
   end)
 end)
 
