@@ -54,7 +54,8 @@ describe("a request with several commands", function()
   end)
 
   it("passes the entry to every apply that can see it", function()
-    assert.same({ 0, 2, 3, 4 }, (apply(with_apply [[function(self)
+    assert.same({ 0, 2, 3, 4 }, (apply(workshop.NO_ROLLBACK .. with_apply [[
+      function(self)
       function self.apply(...)
         function self.apply(_, _, entry)
           self.apply = setmetatable({}, { __call = function(_, _, _, last)

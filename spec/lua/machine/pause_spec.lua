@@ -196,7 +196,7 @@ describe("the garbage collector of a forked machine", function()
   end)
 
   it("does not wait if a third of the limit is in use #once", function()
-    local machine, usual = settled { memory = 3.5 * MIB }
+    local machine, usual = settled({ memory = 3.5 * MIB }, workshop.NO_ROLLBACK)
     fork(machine)
     assert.is_true(cycle(machine) < 1.1 * usual)
   end)

@@ -37,6 +37,27 @@ describe("--hold-features #once", function ()
     assert.equal(9, select(2, cluster:ready()).machine_semantics)
   end)
 
+  it("keeps a new cluster from starting, which says why", function ()
+    local cluster = new_cluster { count = 2, steady = true }
+    local client = cluster:client()
+    local function await_refusal(pattern)
+      cluster:wait(pattern, function ()
+        local ok, message = client:propose({ "set", "a", 1 },
+          { timeout = "200ms" })
+        assert.is_nil(ok)
+        return message:find(pattern)
+      end)
+    end
+    -- Different code delays version 1 until member 2 is past its first start.
+    cluster:start(1, nil, { machine = "raft.kv" })
+    cluster:start(2, nil, { machine = "raft.kv", machine_options = 1 })
+    await_refusal "other options"
+    cluster:kill(2)
+    cluster:start(2, nil, { machine = "raft.kv", hold_features = true })
+    await_refusal "member 2 holds back semantics 9"
+    client:close()
+  end)
+
   it("holds neither format 2 nor version 1", function ()
     local cluster = new_cluster { count = 1, member = { machine = "raft.kv" } }
     old_logs.install(cluster, "nulls")

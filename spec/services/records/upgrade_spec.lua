@@ -139,7 +139,7 @@ describe("an upgrade of a collection", function()
   end)
 
   it("sets a field with the state at 40% of the memory #slow", function()
-    local memory = 4 * 1024 * 1024
+    local memory = 8 * 1024 * 1024 -- well above what the code needs
     local rig = Rig.of(assert(workshop.open(Rig.file_of(shop.source(BY_N, [[
       function S.command:fill(bytes)
         while self.items.bytes < bytes do
