@@ -111,7 +111,7 @@ describe("with TLS, what a machine writes", function()
     end)
     for _, who in ipairs { "read", "write", "token", "nobody" } do
       local text = all_for(who, id)
-      assert.is_nil(text:match ".?.?.?.?.?.?.?.?.?.?MARK%a*", who)
+      assert.is_nil(text:match "MARK%a*", who)
       assert.matches(troubles, text)
     end
   end
