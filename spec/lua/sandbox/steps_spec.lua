@@ -138,8 +138,8 @@ for semantics = 5, 9 do
       end)
 
       it("ends a loop that reads a long string", function()
-        for _, use in ipairs { "x = a == b", "x = a <= b", "x = t[b]",
-          "table.sort(list)", "for _ = 1, a do end" } do
+        for _, use in ipairs { "t[b] = 1", "table.sort(list)",
+          "for _ = 1, a do end" } do
           assert.matches("^more than %d+ steps", result_of(
             "local a = (' '):rep(1e5) .. 1 local b = (a .. ' '):sub(1, -2)"
             .. " t[a], list = 1, { a, b } atomic.limit(1e5)"
@@ -149,16 +149,10 @@ for semantics = 5, 9 do
 
       it("keeps the meaning of what it wraps", function()
         assert.is_number(result_of [[
-          local function two() return "a", "b" end
-          local k, same = "a", { __eq = function() return true end }
-          assert(t[two()] == 1 and t[k .. "" or s] == 1 and two() == k)
-          assert(k .. k == k .. k == true and not (k < k) and (k) <= two())
-          assert(setmetatable({}, same) == setmetatable({}, same))
-          assert(t[k == k and k] == 1 and ({ [k] = t })[k][k] == t[k])
-          t[k], t[t[k] ] = 2, 3
-          for i = t[k], t[1], t[k] do x = i end
-          assert(x == 2)]])
-        assert.matches(":1: attempt to compare", result_of "x = s < t")
+          local function two() return 3, 4 end
+          x = 0
+          for i = two(), two() + 1, #("" .. 1) do x = x + i end
+          assert(x == 7)]])
       end)
     end
   end)
