@@ -103,13 +103,17 @@ describe("real: a witness #long #all", function ()
 
   it("forwards an upgrade, which needs both servers", function ()
     begin "spec/real/machines/drifting.lua"
-    local function upgrade(comment, id)
+    local function upgrade(comment, id, flags)
       local path = whole_file.write(trio.dir .. "/drifting.lua",
         whole_file.read(trio.machine) .. comment)
-      return trio:luaraft("upgrade %s --dir %s", path, trio:dir_of(id))
+      return trio:luaraft("upgrade %s --dir %s %s", path, trio:dir_of(id),
+        flags or "")
     end
     trio:call("propose", "count")
     local code, _, err = upgrade("-- 2", 3)
+    assert.equal(1, code)
+    assert.matches("could not be saved first: this member is a witness", err)
+    code, _, err = upgrade("-- 2", 3, "--no-backup")
     assert.equal(0, code, err)
     trio:stop(2)
     trio:call("propose", "count")
