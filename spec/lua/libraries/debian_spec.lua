@@ -14,13 +14,12 @@ USES.pl = [[
 local List, Set = require "pl.List", require "pl.Set"
 local class, pretty = require "pl.class", require "pl.pretty"
 local stringx, tablex = require "pl.stringx", require "pl.tablex"
-pretty.write {} -- fills a cache
 local Sum = class()
 function Sum:_init() self.total = 0 end
 function Sum:add(n) self.total = self.total + n return self.total end
 local Twice = class(Sum)
 function Twice:add(n) return Sum.add(self, 2 * n) end
-return { classes = { List = List, Twice = Twice }, run = function(state, item)
+return { run = function(state, item)
   state.words, state.sum = state.words or List(), state.sum or Twice()
   state.words:extend(stringx.split(stringx.strip(item.text))):sort()
   return { tostring(state.words:map(string.upper):slice(1, 9)),
@@ -54,9 +53,7 @@ return { run = function(state, item)
 end }]]
 
 local SERVICE = [[
-require "raft.atomic"
 local service, use = require "raft.service", require "use"
-for name, class in pairs(use.classes or {}) do service.class(name, class) end
 local S = service.new()
 function S:init() self.held = {} end
 function S.command:run(item, fails)
@@ -133,3 +130,24 @@ do
     end)
   end)
 end
+
+describe("a string lambda of Penlight #slow", function()
+  it("fails its command, unless the file has filled the cache", function()
+    if Project.LUA == "5.5" then
+      return -- which cannot compile this Penlight
+    end
+    local project = Project.new()
+    finally(function() project:remove() end)
+    project:install "pl"
+    local unit = raft.unit(project:put("main.lua", [[
+      local S, List = require("raft.service").new(), require "pl.List"
+      List {}:map "|x| x + 1"
+      function S.command:map(lambda) return List { 1 }:map(lambda)[1] end
+      return S]]), { allow = { "error" } })
+    assert.matches("fill a cache of functions at load",
+      (select(2, unit:propose { "map", "|x| x + 2" })))
+    unit:restart()
+    assert.same({ true, 2 }, { unit:propose { "map", "|x| x + 1" } })
+    unit:close()
+  end)
+end)

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests what counts as a change of a constant.
+-- Tests what counts as a change of a constant, where no snapshot keeps that.
 
 local watched = require "spec.lua.watch.watched"
 
 local function warnings_of(constant, kept)
   local machine = watched.open(watched.service(([[
+    require "raft.no_rollback"
     local Class = service.class("Class", {})
     local C = %s
     function S.command:keep() self.kept = %s end]]):format(constant, kept)))

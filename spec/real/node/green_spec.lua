@@ -98,6 +98,7 @@ describe("a member in trouble #once", function ()
 
   it("shows a state that blocks snapshots, and can be repaired", function ()
     local source = [[
+      require "raft.no_rollback"
       local Set = {}
       Set.__index = Set
       function Set.new() return setmetatable({ keys = {} }, Set) end

@@ -77,8 +77,10 @@ describe("an upgrade", function ()
       rig:upgrade(BOOK)
       assert.is_near(5 * MIB, rig.machine:status().bytes, MIB)
     end
-    rig:run("fill", 1, 10000, 0)
-    assert.is_true(rig.machine:status().bytes < 2 * MIB)
+    for first = 1, 10000, 100 do -- the undo log holds the old values
+      rig:run("fill", first, first + 99, 0)
+    end
+    assert.is_true(rig.machine:status().bytes < 3 * MIB)
   end)
 
   it("frees the heap of maps that only the other version had", function ()

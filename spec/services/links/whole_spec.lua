@@ -56,6 +56,7 @@ describe("a restart keeps", function()
       "self.f = { helper, service.text, math.max, string }",
       "self.f[1] == helper and self.f[2] == service.text and self.f[3](1) == 1"
         .. " and self.f[4] == string" },
+    { "the iterator of ipairs", "count = ipairs {}", "count == ipairs {}" },
     { "a compact map that a command has made", "self.a.m = service.compact()",
       "type(self.a.m) == 'userdata'" },
     { "a plain table in place of a compact map", "self.map = {}",
