@@ -24,9 +24,9 @@ local CALLERS = {
 
 -- The payment is applied, and its answer is lost. Returns the result or the
 -- code that the caller gets after 'fault'.
-local function outcome(caller, members, fault)
+local function outcome(caller, fault)
   local got, paid
-  local result = raft.scenario { members = members, machine = "raft.kv",
+  local result = raft.scenario { members = 3, machine = "raft.kv",
     timeout = "1h", run = function(cluster)
       local all = cluster:members()
       local client = cluster:client(cluster:await_leader())
@@ -49,7 +49,7 @@ end
 for name, caller in pairs(CALLERS) do
   describe(name .. " with a key", function()
     it("gets its result after an outage of eleven minutes", function()
-      assert.equal(100, outcome(caller, 3, function(cluster, all)
+      assert.equal(100, outcome(caller, function(cluster, all)
         cluster:crash(all)
         cluster:sleep "11min"
         cluster:heal()
@@ -58,18 +58,9 @@ for name, caller in pairs(CALLERS) do
     end)
 
     it("has an unknown outcome if it was cut off for as long", function()
-      assert.equal("unknown", outcome(caller, 3, function(cluster)
+      assert.equal("unknown", outcome(caller, function(cluster)
         cluster:sleep "11min"
         cluster:heal()
-      end))
-    end)
-
-    it("has an unknown outcome if a paused member has held it", function()
-      assert.equal("unknown", outcome(caller, 1, function(cluster)
-        cluster:pause(1)
-        cluster:heal()
-        cluster:sleep "11min"
-        cluster:resume(1)
       end))
     end)
   end)
@@ -86,5 +77,26 @@ describe("a command that has waited for longer than key_expire", function()
     local _, job = assert(call:wait())
     assert.equal(job, (select(2, assert(unit:propose(put, options)))))
     assert.equal(1, select(2, unit:query { "counts", "orders" }).free)
+  end)
+end)
+
+describe("a simulated member that resumes", function()
+  it("drops its clients' requests after a long pause, as a real one", function()
+    local paid = {}
+    local result = raft.scenario { members = 1, machine = "raft.kv",
+      timeout = "1h", run = function(cluster)
+        local client = cluster:client(cluster:await_leader())
+        for i, pause in ipairs { "4min", "6min" } do
+          client:propose({ "set", "paid", 0 }, { timeout = "30s" })
+          cluster:pause(1)
+          client:try("propose", PAY, { key = pause, timeout = "100ms" })
+          cluster:sleep(pause)
+          cluster:resume(1)
+          cluster:sleep "1s"
+          paid[i] = client:query({ "get", "paid" }, { timeout = "30s" })
+        end
+      end }:run { seed = 1 }
+    assert.same({ 100, 0 }, paid)
+    assert.is_true(result.ok)
   end)
 end)

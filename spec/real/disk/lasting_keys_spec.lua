@@ -2,8 +2,8 @@
 --
 -- Tests the keys' clock and late repetitions in data directories and backups.
 --
--- Never change the archive. Version 2.0 wrote it, and its keys last because it has
--- had no leader since. The machine answers with its count of commands:
+-- Never change the archive. Version 2.0 wrote it, and its keys last because it
+-- has had no leader since. The machine answers with its count of commands:
 --
 --   a  second attempt of b  snapshot  c  late repetition of d
 
