@@ -23,6 +23,7 @@ import { encode } from "./values.mjs";
 /** @typedef {import("./calls.mjs").Reply} Reply */
 
 const BATCH_BODY_MAX = 4096; // characters of each call in a batch
+const AGE_SPAN = 5000; // by which the ages in a batch may differ
 const CANCEL_MAX = 256; // keys in one request to /cancel
 const CARRIED_MAX = 4096; // characters of such keys in the header of a command
 const CANCEL_AGE = 60000; // /cancel is not repeated for an older command
@@ -285,11 +286,12 @@ export class Members {
   }
 
   /** Returns the batch of this turn of the event loop for such attempts. It
-   *  states one age, so its commands were first sent in the same second.
+   *  states one age, so its commands must be about equally old.
    *  @param {string} address @param {Call} call @param {number} timeout */
   batch(address, call, timeout, connect = Infinity) {
+    const age = Math.max(0, now() - firstSent(call));
     const name = `${address} ${call.parameters} ${connect < timeout} `
-      + `${Math.round(timeout / PAUSE)} ${Math.floor(firstSent(call) / 1000)}`;
+      + `${Math.round(timeout / PAUSE)} ${Math.floor(age / AGE_SPAN)}`;
     const open = this.batches.get(name);
     if (open && !open.stop.aborted) return open;
     const batch = new Batch();

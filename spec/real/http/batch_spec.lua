@@ -80,10 +80,10 @@ describe("a batch over HTTP #once #all", function ()
   end)
 
   it("has one age for all its keys", function ()
-    assert.same({ 1 }, (send(leader .. "/propose", { add("aged", "g1") })))
+    assert.same({ 1 }, (send(leader .. "/propose", { add("aged", "aged1") })))
     assert.same({ 1, "410 key_expired", 2 },
       (send(leader .. "/propose?timeout=1min&age_ms=301000",
-        { add("aged", "g1"), add("aged", "g2"), add "aged" })))
+        { add("aged", "aged1"), add("aged", "aged2"), add "aged" })))
   end)
 
   it("refuses only the line that is wrong", function ()
