@@ -28,7 +28,7 @@ background.UNFINISHED = { visits = "after ten visits for each record",
 ---@field outcome "finished"|"failed"|"visits"|"time"|"halted"|nil see
 --- docs/reference/json.md#dry-run-of-an-upgrade
 ---@field duration_us integer how long members need at least for what was tried
----@field batch_steps integer the most steps of one batch, under raft.atomic
+---@field batch_steps integer the most steps of one batch, with rollback
 ---@field error string? the first failure of one of its tasks
 ---@field record string? the record that has caused that failure
 ---@field fails_anyway boolean? the old code fails at the same records

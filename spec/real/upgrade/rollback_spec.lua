@@ -50,7 +50,7 @@ describe("an upgrade that adds rollback #once", function ()
 
   it("needs its flag once, and a dry run says so", function ()
     local code, out, err = upgrade ""
-    assert.equal(1, code)
+    assert.equal(1, code, out)
     assert.matches(REFUSED, err)
     assert.equal("invalid",
       select(3, ledger.upgrade(cluster, { machine = path })))
