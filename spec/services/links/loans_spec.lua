@@ -4,6 +4,7 @@
 -- compact maps (bindings/machine/encode/loans.h).
 
 local Rig = require "spec.services.rig"
+local helper = require "spec.support.helper"
 local probe = require "raft.probe"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
@@ -214,7 +215,8 @@ describe("a failed allocation in an upgrade #slow", function ()
           return after, count
         end
         local right, count = attempt(0)
-        for nth = 2, count do -- the first one is that of the handle
+        -- The first allocation is that of the handle.
+        for nth = 2, count, helper.full and 1 or 3 do
           assert.equal(assert(right), attempt(nth) or right)
         end
         assert.is_true(failures > 10)
