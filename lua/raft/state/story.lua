@@ -26,6 +26,7 @@ local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
 ---@field bytes string? the encoded command, query or code
 ---@field client string?
 ---@field elapsed integer? of a tick
+---@field full true? it must not add to the state
 ---@field number integer? of an upgrade's version
 ---@field is_trial boolean? that upgrade has not taken effect
 ---@field title string? of that upgrade; default: its number

@@ -7,7 +7,7 @@
 local workshop = require "spec.support.workshop"
 
 local MIB = 1024 * 1024
-local SOURCE = [[
+local SOURCE = workshop.NO_ROLLBACK .. [[
   local ordered = require "raft.ordered"
   local M = {} M.__index = M
   function M.new()

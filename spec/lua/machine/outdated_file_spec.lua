@@ -7,12 +7,13 @@ local core = require "raft.core"
 local version = require "raft.upgrade.version"
 local watch = require "raft.upgrade.watch"
 local workshop = require "spec.support.workshop"
+local NEWEST = require("raft.machine.semantics").NEWEST
 
 -- Returns what a member with the file 'text' logs. An earlier library has
 -- stored the versions, of which the last is active.
 local function warning_of(text, versions)
   local path, warning = os.tmpname(), nil
-  local now = { index = 9, earlier = {} }
+  local now = { index = 9, earlier = {}, semantics = NEWEST }
   for number, one in ipairs(versions) do
     if now.hash then
       table.insert(now.earlier, { number = now.number, hash = now.hash,
