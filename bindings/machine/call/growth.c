@@ -39,6 +39,12 @@ struct scale {
   int old, counts;
 };
 
+/* The notes can outgrow the room that a full state has left, and must not stop
+** the very command that frees some. So the limit on memory grows with them. */
+struct exemption {
+  uint64_t limit, bytes; /* before */
+};
+
 /* ---- young tables ------------------------------------------------------ */
 
 static void forget_young (struct machine_growth *growth) {
@@ -64,6 +70,7 @@ static void forget_notes (struct lua_machine *self) {
 void machine_growth_end (struct lua_machine *self) {
   if (self->growth.is_marked) {
     self->growth.is_marked = false;
+    self->limit = self->options.memory_bytes;
     forget_young (&self->growth);
     forget_notes (self);
   }
@@ -193,10 +200,24 @@ void machine_growth_enter (struct lua_machine *self) {
   self->growth.has_extras = false;
 }
 
+static struct exemption begin_exemption (lua_State *L,
+                                         struct lua_machine *self) {
+  struct exemption before = { self->limit, self->bytes };
+  luaL_checkstack (L, 2 * LUA_MINSTACK, "too many results");
+  self->limit = UINT64_MAX;
+  return before;
+}
+
+static void end_exemption (struct lua_machine *self, struct exemption before) {
+  self->limit = before.limit;
+  if (self->bytes > before.bytes && before.limit != UINT64_MAX) {
+    self->limit += self->bytes - before.bytes;
+  }
+}
+
 /* Pushes the notes and their fields. */
 static struct scale push_scale (lua_State *L, struct machine_growth *growth) {
   int notes = lua_gettop (L) + 1;
-  luaL_checkstack (L, 2 * LUA_MINSTACK, "too many results");
   if (growth->notes == 0) {
     lua_pushboolean (L, false);
     growth->notes = luaL_ref (L, LUA_REGISTRYINDEX);
@@ -282,6 +303,7 @@ static bool is_library_writing (lua_State *L) {
 void machine_growth_note (lua_State *L, struct lua_machine *self) {
   int top = lua_gettop (L), first = top - JOURNAL_RECORD_VALUES + 1;
   bool is_shift = lua_type (L, first) == LUA_TNUMBER;
+  struct exemption exemption;
   struct scale scale;
   /* An upvalue may be a local variable of a running function. */
   if (lua_isfunction (L, first) || lua_isnil (L, first + 1)
@@ -289,23 +311,27 @@ void machine_growth_note (lua_State *L, struct lua_machine *self) {
       || is_library_writing (L)) {
     return;
   }
+  exemption = begin_exemption (L, self);
   scale = push_scale (L, &self->growth);
   if (is_shift) {
     note_shift (L, &scale, first);
   } else {
     note_old (L, &scale, first);
   }
+  end_exemption (self, exemption);
   lua_settop (L, top);
 }
 
 void machine_growth_note_variable (lua_State *L, struct lua_machine *self,
                                    int number) {
   int function = lua_gettop (L);
+  struct exemption exemption = begin_exemption (L, self);
   struct scale scale;
   lua_pushinteger (L, number);
   (void)lua_getupvalue (L, function, number);
   scale = push_scale (L, &self->growth);
   note_old (L, &scale, function);
+  end_exemption (self, exemption);
   lua_settop (L, function);
 }
 
@@ -360,6 +386,12 @@ static void add_part (lua_State *L, const struct scale *scale,
   count_value (L, scale, at, 1);
 }
 
+/* If nothing else reaches a key that is a table, a restart empties that key and
+** drops its value (raft/machine/links/nodes.lua). So neither may be weighed. */
+static bool may_be_emptied (lua_State *L, int key) {
+  return is_container (L, key);
+}
+
 /* Returns whether a table is, or directly holds, one that the unit has changed.
 ** Such a table is probably still in the state. */
 static bool is_near_change (lua_State *L, const struct scale *scale, int at) {
@@ -369,7 +401,8 @@ static bool is_near_change (lua_State *L, const struct scale *scale, int at) {
     return false;
   }
   for (lua_pushnil (L); lua_next (L, at) != 0; lua_pop (L, 1)) {
-    if (lua_istable (L, -1) && has (L, scale->old, lua_gettop (L))) {
+    if (lua_istable (L, -1) && !may_be_emptied (L, lua_gettop (L) - 1)
+        && has (L, scale->old, lua_gettop (L))) {
       lua_pop (L, 2);
       return true;
     }
@@ -406,8 +439,12 @@ static void weigh_containers (lua_State *L, const struct scale *scale,
     lua_pushnil (L);
     while ((sign > 0 || *bytes >= 0) && lua_next (L, table) != 0) {
       *bytes += sign * FIELD_BYTES;
-      for (int at = key; at <= key + 1; at++) {
-        (sign > 0 ? add_part : free_part) (L, scale, &pending, at);
+      if (sign > 0) {
+        add_part (L, scale, &pending, key);
+        add_part (L, scale, &pending, key + 1);
+      } else if (!may_be_emptied (L, key)) {
+        free_part (L, scale, &pending, key);
+        free_part (L, scale, &pending, key + 1);
       }
       lua_pop (L, 1);
     }
@@ -423,10 +460,12 @@ static int refuse (lua_State *L) {
 void machine_growth_check (lua_State *L, struct lua_machine *self) {
   struct machine_growth *growth = &self->growth;
   int top = lua_gettop (L), holder;
+  struct exemption exemption;
   struct scale scale;
   if (self->journal.units != 1) {
     return;
   }
+  exemption = begin_exemption (L, self);
   scale = push_scale (L, growth);
   holder = lua_gettop (L) + 1;
   for (lua_pushnil (L); lua_next (L, scale.old) != 0; lua_pop (L, 1)) {
@@ -438,10 +477,15 @@ void machine_growth_check (lua_State *L, struct lua_machine *self) {
   }
   weigh_containers (L, &scale, 1);
   weigh_containers (L, &scale, -1);
+  lua_settop (L, top);
+  forget_notes (self);
+  if (self->bytes > self->options.memory_bytes) {
+    machine_collect (L, self); /* Lua 5.1 and LuaJIT would not */
+  }
+  end_exemption (self, exemption);
   if (growth->bytes > 0 || (growth->bytes == 0 && growth->has_extras)) {
     (void)refuse (L);
   }
-  lua_settop (L, top);
   forget_young (growth);
 }
 

@@ -171,6 +171,31 @@ describe("an entry that is marked as full", function()
     end
   end)
 
+  it("weighs nothing that a restart drops with an unreachable key", function()
+    local bodies = { "self.archive[{}] = x", "self.archive, self.note = {}, x",
+      "self.archive[{}] = self.list"
+        .. " self.box, self.archive = { self.archive }, {}",
+      "self.list[1], self.box, self.note = 1, nil, x" }
+    for first, size in pairs { 500, [3] = 200 } do
+      local steady, restarted = open_service(bodies), open_service(bodies)
+      assert(steady:run("c" .. first, LONG))
+      assert(restarted:restore(steady))
+      assert.same({ marked(steady, "c" .. first + 1, LONG:sub(1, size)) },
+        { marked(restarted, "c" .. first + 1, LONG:sub(1, size)) })
+    end
+  end)
+
+  it("needs no more memory than another entry", function()
+    local rig = open_service({
+      "for i = x, x + 999 do self.archive[i] = { true } end",
+      "for i = 1, x do self.archive[i][1] = nil end",
+    }, { memory = 6 * 1024 * 1024 })
+    for first = 1, 20000, 1000 do
+      assert(rig:run("c1", first))
+    end
+    assert.is_true(marked(rig, "c2", 20000))
+  end)
+
   it("changes nothing under older semantics", function()
     local rig = open(Rig.file_of [[
       require "raft.atomic"
