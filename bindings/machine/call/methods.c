@@ -23,8 +23,20 @@ static bool is_data (lua_State *L, enum machine_method method) {
   return !is_callable;
 }
 
+void machine_push_saving (lua_State *L, int instance,
+                          enum machine_method method) {
+  lua_getfield (L, LUA_REGISTRYINDEX, "raft.supplied"); /* links/whole.lua */
+  lua_getfield (L, lua_isnil (L, -1) ? instance : -1,
+                machine_method_name (method));
+  lua_remove (L, -2);
+}
+
 bool machine_push_method (lua_State *L, enum machine_method method) {
-  lua_getfield (L, MACHINE_SLOT_INSTANCE, machine_method_name (method));
+  if (method == METHOD_SNAPSHOT || method == METHOD_RESTORE) {
+    machine_push_saving (L, MACHINE_SLOT_INSTANCE, method);
+  } else {
+    lua_getfield (L, MACHINE_SLOT_INSTANCE, machine_method_name (method));
+  }
   if (lua_isnil (L, -1) || is_data (L, method)) {
     lua_pop (L, 1);
     return false;

@@ -43,6 +43,10 @@ static inline const char *machine_method_name (enum machine_method method) {
 /* Pushes a method of the machine and then the instance, as its 'self' argument.
 ** Returns false, and pushes nothing, if there is no such method. */
 bool machine_push_method (lua_State *L, enum machine_method method);
+/* Pushes the method snapshot or restore of an instance, or nil. If luaraft
+** supplies both, no field or metatable that a command sets can hide them. */
+void machine_push_saving (lua_State *L, int instance,
+                          enum machine_method method);
 /* Calls the iterator that snapshot() returned, which is at the absolute stack
 ** index 'at', until it yields a non-empty string. Pushes and returns that
 ** string, with its length in *size. Returns NULL at the snapshot's end. */

@@ -64,6 +64,15 @@ describe("an upgrade", function()
     end
   end)
 
+  it("names those that share a table which init has made", function()
+    local source = [[local a, b, c, own
+      function S:init() a, self.c, own = { {} }, {}, {} b, c = { a[1] }, self.c
+      end
+      function S.query:ask() return { a, b, c, own } end]]
+    assert.matches("changed: a, b, c;",
+      refusal(steps.open(source), source .. " -- an edit"))
+  end)
+
   it("keeps and resets them as chosen, for good", function()
     local rig = shop("order", "fill")
     assert(upgrade(rig, EDITED, { last_id = "keep", ["*"] = "reset" }))

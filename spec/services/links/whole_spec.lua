@@ -71,6 +71,17 @@ describe("a restart keeps", function()
     { "a closure of init, with its variables", "self.next() self.next()",
       "self.next() == 3", "local n = 0 self.next = function() n = n + 1"
         .. " return n end" },
+    { "the self that init has kept", "self.add() self.a.up.n = self.n + 1",
+      "self.add() == 3 and self.a.up == self", "self.n, self.a.up = 0, self"
+        .. " self.add = function() self.n = self.n + 1 return self.n end" },
+    { "fields with the names of the methods that save",
+      "self.snapshot, self.restore = { 1 }, 2", "self.snapshot[1] == 1" },
+    { "a metatable that a command has made for the instance",
+      "setmetatable(self, { __index = setmetatable({ n = 1 }, S) })",
+      "self.n == 1" },
+    { "a variable of a chunk that is named like a file", "self.next()",
+      "self.next() == 2", "self.next = load('local n = 0 return function()"
+        .. " n = n + 1 return n end', '@page.lua')()" },
   } do
     it(case[1], function()
       local rig = service(case[2], case[3], case[4])
@@ -139,6 +150,25 @@ describe("a restart keeps", function()
     assert.same({ true, 1 }, rig:ask())
   end)
 
+  it("a machine that changes its class", function()
+    local rig = steps.open_file(machine [[
+      function M:apply() setmetatable(self, Account) end
+      function Account:apply() return "changed" end]])
+    run(rig)
+    steps.restart(rig)
+    assert.equal("changed", rig:run())
+  end)
+
+  it("a machine that is a table of its file", function()
+    local rig = steps.open_file(machine [[
+      function M.new() return setmetatable(cache, { __index = M }) end
+      function M:apply() self.n = 1 end]])
+    run(rig)
+    local hash = rig.machine:digest()
+    steps.restart(rig)
+    assert.equal(hash, rig.machine:digest())
+  end)
+
   it("a machine that is made of closures", function()
     local rig = steps.open_file [[
       return { new = function()
@@ -199,6 +229,16 @@ describe("a machine with its own snapshot", function()
     run(rig)
     steps.restart(rig)
     assert.equal(2, rig:ask())
+  end)
+end)
+
+describe("the self of a service's init", function()
+  it("is not the instance under older semantics", function()
+    local rig = steps.open([[require "raft.atomic"
+      local kept
+      function S:init() kept = self end
+      function S.query:ask() return kept == self end]], { semantics = 8 })
+    assert.is_false(rig:ask "ask")
   end)
 end)
 
