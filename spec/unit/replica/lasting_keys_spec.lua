@@ -5,8 +5,10 @@
 --
 -- The test machine answers a command with the number of commands so far.
 
+local core = require "raft.core"
 local harness = require "spec.support.harness"
 local old_log = require "spec.support.old_log"
+local probe = require "raft.probe"
 
 local SECOND = 1e6
 local LIMITS = { key_expire_us = 60 * SECOND }
@@ -50,6 +52,17 @@ describe("replica: time without a leader", function ()
     end)
   end
 
+  it("does not shorten the time that a series inherits", function ()
+    local made = harness.new { limits = LIMITS }
+    outage(made, 100)
+    assert.equal(1, outcome(made, "luaraft-series-a.1"))
+    made:set_limits { key_expire_us = 10 * SECOND }
+    outage(made, 100)
+    assert.equal(2, outcome(made, "luaraft-series-a.2"))
+    made:run(30 * SECOND)
+    assert.equal("result_lost", outcome(made, "luaraft-series-a.1"))
+  end)
+
   it("counts in a log of 1.10, also when that is replayed", function ()
     local made = old_log.begin(old_log.LASTING_KEYS, LIMITS)
     assert.equal(1, outcome(made, "k"))
@@ -74,6 +87,62 @@ describe("replica: a jump of the wall clock", function ()
     made:run(61 * SECOND)
     assert.equal(3, outcome(made, "k"))
   end)
+
+  it("expires no key whose command is not applied yet", function ()
+    local made = harness.new { limits = LIMITS }
+    local client = harness.client(made, 1)
+    made:hold_machine(1, true)
+    client:send("propose", { "held" })
+    made:settle()
+    client:send("propose", { "x", { key = "k" } })
+    made:settle()
+    made:set_wall_ahead(1, 3600 * SECOND)
+    client:send("propose", { "x", { key = "k", age_ms = 1 } })
+    made:settle()
+    made:hold_machine(1, false)
+    made:run(SECOND)
+    assert.same({ "held", "x" }, harness.applied(made, 1))
+  end)
+
+  it("expires no key if a change of members comes first", function ()
+    local made = harness.new { members = 3, limits = LIMITS }
+    local id = harness.leader(made, 3)
+    assert.equal(1, outcome(made, "k", nil, nil, id))
+    for member = 1, 3 do
+      made:set_wall_ahead(member, 3600 * SECOND)
+    end
+    made:run(2 * SECOND)
+    harness.client(made, id, 2):order("set_members", { { voters = { id } } })
+    made:run(SECOND)
+    assert.equal(1, outcome(made, "k", 3, nil, id))
+  end)
+
+  for _, moment in ipairs { "before", "during" } do
+    it("lets an upgrade succeed, if it comes " .. moment .. " that", function ()
+      local made = probe.cluster { members = 1, limits = LIMITS }
+      assert(made:init())
+      made:set_source(1, "one")
+      made:start(1)
+      made:run(3 * SECOND)
+      assert.equal(1, outcome(made, "k"))
+      local last = made:status(1).last
+      if moment == "before" then
+        made:set_wall_ahead(1, 3600 * SECOND)
+      end
+      made:hold_machine(1, true)
+      harness.client(made, 1):administer("upgrade",
+        { { code = select(2, assert(core.encode { name = "next" })) } })
+      made:settle()
+      assert.is_true(made:status(1).last > last)
+      made:set_wall_ahead(1, 3600 * SECOND)
+      made:hold_machine(1, false)
+      made:run(SECOND)
+      local answers = harness.answers(made)
+      assert.is_nil(answers[#answers].code)
+      assert.equal(2, harness.status(made, 1).machine_version)
+      assert.equal(1, outcome(made, "k", 1))
+    end)
+  end
 end)
 
 describe("replica: a repetition that states its age", function ()
