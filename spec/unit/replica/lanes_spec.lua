@@ -81,6 +81,15 @@ describe("replica: commands that wait for the machine", function ()
     assert.same({ "ok", "ok", "overloaded" }, codes(made))
   end)
 
+  it("are dropped although a new caller has their connection", function ()
+    local made, a, b = behind {}
+    send(a, "a1", "a2")
+    send(b, LONG)
+    made:hang_up(1, a.connection)
+    send(a, "next") -- a new connection with the same number
+    assert.same({ "a1", LONG, "next" }, catch_up(made))
+  end)
+
   it("delay others for only a second once their caller has left", function ()
     local made, a, b = behind {}
     send(a, "a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8")
