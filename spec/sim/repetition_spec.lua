@@ -4,6 +4,7 @@
 -- attempts. The members have their default limits.
 
 local raft = require "raft"
+local steps = require "raft.client.steps"
 
 local PAY = { "add", "paid", 100 }
 
@@ -77,6 +78,29 @@ describe("a command that has waited for longer than key_expire", function()
     local _, job = assert(call:wait())
     assert.equal(job, (select(2, assert(unit:propose(put, options)))))
     assert.equal(1, select(2, unit:query { "counts", "orders" }).free)
+  end)
+
+  -- If its first key ran the command now, the attempt in doubt could still
+  -- arrive and run it again.
+  it("is repeated from its attempt in doubt", function()
+    local attempts = {}
+    local task = { now = function() return 0 end,
+      copy = function(_, value) return value end }
+    function task.send(_, method, command, _, key)
+      if method == "query" or not key then
+        return true, true
+      end
+      attempts[#attempts + 1] = { key, command[3] }
+      if key == "k" then
+        return true, { ticket = "t" }
+      end
+      return nil, "the outcome is unknown", "timeout"
+    end
+    for _ = 1, 2 do
+      assert.is_nil((steps.propose(task, PAY, { key = "k", wait = 1e6 })))
+    end
+    assert.same({ { "k", false }, { "k\0try2", "t" }, { "k\0try2", "t" } },
+      attempts)
   end)
 end)
 

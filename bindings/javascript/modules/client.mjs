@@ -230,14 +230,16 @@ export class Client {
   /** Returns the result and its attempt; for the steps see docs/services.md. A
    *  call that is repeated with its key makes the same attempts, and gets their
    *  first answers. A series forgets earlier attempts, so its key has the
-   *  ticket with which to go on.
+   *  ticket with which to go on. So has an attempt in doubt, since the keys
+   *  before it may have expired.
    *  @param {string} text @param {number} ends @param {string | undefined} key
    *  @param {Stop} stop @param {(result: any) => Hold} [make]
    *  @param {KeyHistory} [history] of the key */
   async _waitInLine(text, ends, key, stop, make, history) {
     const stem = key && createHash("sha256").update(key).digest("hex");
-    let ticket = key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
-    let call, attempt = 1;
+    let ticket = history?.doubt?.ticket
+      ?? key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
+    let call, attempt = history?.doubt?.attempt ?? 1;
     // Equal commands get their turns in order, so most can wait here. Hundreds
     // in the line would take the connections, and answer roll calls too late.
     const { lines } = this._members;
@@ -248,6 +250,7 @@ export class Client {
       // A repeated key must not expire meanwhile.
       if (!key) await stop.pause(ends - now(), { place });
       for (;;) {
+        if (stem && attempt > 1) key = `${stem}-${attempt}`;
         call = /** @type {Call} */ ({ path: "/propose", key, isInSeries: !key,
           ticket, queue: ticket ? "urgent" : "command",
           doubtedAt: history?.doubt?.since,
@@ -258,7 +261,6 @@ export class Client {
         if (!answer.ticket) return { result, call };
         [ticket, call] = [answer.ticket, undefined];
         history?.settle(attempt++);
-        if (stem) key = `${stem}-${attempt}`;
         const turn = { path: "/query", body: encode(["line.turn", ticket]),
           queue: "wait" };
         while (!await this._poll(turn, ends, stop)) {

@@ -6,8 +6,9 @@ import { now } from "./clock.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
 
-/** 'attempt' is the latest one of a command that waits that may have run.
- *  @typedef {{since: number, attempt: number}} Doubt */
+/** 'attempt' is the latest one of a command that waits that may have run,
+ *  and 'ticket' is the one in that attempt.
+ *  @typedef {{since: number, attempt: number, ticket?: string}} Doubt */
 
 const DOUBTS_MAX = 65536; // beyond it, the oldest is forgotten
 
@@ -39,12 +40,12 @@ export class KeyHistory {
 
   /** Notes a call that has ended without an outcome.
    *  @param {Call} call @param {number} attempt */
-  note({ sent, doubtedAt = sent }, attempt = 1) {
+  note({ sent, doubtedAt = sent, ticket }, attempt = 1) {
     if (doubtedAt === undefined) return;
-    const { since = Infinity, attempt: known = 1 }
-      = this.doubts.get(this.name) ?? {};
-    this.doubts.set(this.name, { since: Math.min(since, doubtedAt),
-      attempt: Math.max(known, attempt) });
+    const doubt = { since: doubtedAt, attempt, ticket };
+    const known = this.doubts.get(this.name) ?? doubt;
+    this.doubts.set(this.name, { ...attempt > known.attempt ? doubt : known,
+      since: Math.min(known.since, doubtedAt) });
     if (this.doubts.size > DOUBTS_MAX) {
       const [oldest] = this.doubts.keys();
       this.doubts.delete(oldest);

@@ -14,6 +14,7 @@ _DOUBTS_MAX = 65536  # beyond it, the oldest is forgotten
 class _Doubt(typing.NamedTuple):
     since: float
     attempt: int  # of a command that waits, the latest that may have run
+    ticket: str | None = None  # in that attempt
 
 
 class _Doubts:
@@ -26,8 +27,9 @@ class _Doubts:
     def note(self, name: tuple[str, ...], doubt: _Doubt) -> None:
         with _guard:
             known = self.by_name.get(name, doubt)
-            self.by_name[name] = _Doubt(min(known.since, doubt.since),
-                                        max(known.attempt, doubt.attempt))
+            latest = doubt if doubt.attempt > known.attempt else known
+            self.by_name[name] = latest._replace(
+                since=min(known.since, doubt.since))
             if len(self.by_name) > _DOUBTS_MAX:
                 self.by_name.popitem(last=False)
 

@@ -78,7 +78,8 @@ if hasattr(os, "register_at_fork"):  # a child may get a dead ancestor's id
 
 class _GivenKey:
     """Makes the same attempts whenever a command is repeated with its key, so
-    they get their first answers. The key of a series says where to begin."""
+    they get their first answers. The key of a series says where to begin. So
+    does an attempt in doubt, since the keys before it may have expired."""
 
     def __init__(self, members: _Members, key: str) -> None:
         if not re.fullmatch(rb"[^\x00-\x1f\x7f]{1,255}", key.encode()):
@@ -87,6 +88,7 @@ class _GivenKey:
         self.first_ticket = found[1] if found else None
         self.key, self.number = key, 0
         self.latest: _Call | None = None
+        self.ticket: str | None = None  # in the latest attempt
         timed = _TIMED_KEY.match(key)
         self.name = (*members.addresses, key)
         self.doubts = _series_doubts if timed else _own_doubts
@@ -94,8 +96,13 @@ class _GivenKey:
         if timed and not self.doubt:  # another process may have made the key
             age = max(0, _series_clock() - int(timed[1])) / 1e5
             self.doubt = _Doubt(monotonic() - age, 1)
+        if self.doubt and self.doubt.ticket:
+            self.first_ticket = self.doubt.ticket
 
-    def attempt(self, body: bytes, _ticket: str | None = None) -> _Call:
+    def attempt(self, body: bytes, ticket: str | None = None) -> _Call:
+        if self.doubt and ticket and self.number == 0:
+            self.number = self.doubt.attempt - 1
+        self.ticket = ticket
         if self.doubt and self.doubt.attempt <= self.number:
             self.doubt = None  # that attempt has only got a ticket
             self.doubts.forget(self.name)
@@ -116,7 +123,7 @@ class _GivenKey:
             self.doubts.forget(self.name)
         elif self.latest and self.latest.sent is not None:
             since = self.doubt.since if self.doubt else self.latest.sent
-            self.doubts.note(self.name, _Doubt(since, self.number))
+            self.doubts.note(self.name, _Doubt(since, self.number, self.ticket))
         if isinstance(error, OutcomeUnknown):
             error.key = self.key
         elif isinstance(error, Failed) and error.code not in _LASTING:

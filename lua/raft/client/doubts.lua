@@ -16,6 +16,7 @@ local IS_APPLIED = { apply_failed = true, result_lost = true }
 ---@class raft.client.Doubt
 ---@field since number microseconds
 ---@field attempt integer of a command that waits, the latest that may have run
+---@field ticket string? with which to repeat that attempt
 
 ---@class raft.client.Doubts
 ---@field new table<string, raft.client.Doubt>
@@ -48,21 +49,39 @@ local function forget(self, name)
   self.new[name], self.old[name] = nil, nil
 end
 
+--- Returns the attempt with which a command that waits goes on, and its ticket.
+-- The keys of earlier attempts may have expired while it waited.
+---@param process any
+---@param name string
+---@return integer attempt
+---@return string? ticket
+function doubts.resume(process, name)
+  local self = by_process[process]
+  local doubt = self and (self.new[name] or self.old[name])
+  if doubt and doubt.ticket then
+    return doubt.attempt, doubt.ticket
+  end
+  return 1, nil
+end
+
 --- Notes a request before it is sent, since a host may never resume its caller.
 ---@param process any stands for the process and its clock
 ---@param name string the caller's key, and whatever tells its cluster
 ---@param now number microseconds
 ---@param attempt integer? its number, if the command waits
+---@param ticket string? the one in that attempt
 ---@return raft.client.KeyedRequest
-function doubts.begin(process, name, now, attempt)
+function doubts.begin(process, name, now, attempt, ticket)
   local self = by_process[process] or { new = {}, old = {}, count = 0 }
   by_process[process] = self
   local doubt, age = self.new[name] or self.old[name], nil
   if doubt then
     age = math.max(1, math.ceil(now - doubt.since))
-    doubt.attempt = math.max(doubt.attempt, attempt or 1)
+    if attempt and attempt > doubt.attempt then
+      doubt.attempt, doubt.ticket = attempt, ticket
+    end
   else
-    doubt = { since = now, attempt = attempt or 1 }
+    doubt = { since = now, attempt = attempt or 1, ticket = ticket }
     remember(self, name, doubt)
   end
   return { doubts = self, name = name, attempt = attempt, doubt = doubt,

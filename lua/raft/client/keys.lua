@@ -28,6 +28,14 @@ function keys.problem(key, wait)
   end
 end
 
+--- Returns whether a call can begin with the attempt that has this key. Only a
+-- first attempt finds out that an older client has named the later ones.
+---@param key string
+---@return boolean
+function keys.is_later(key)
+  return key:find(LATER, 1, true) ~= nil
+end
+
 --- Returns a function that makes an attempt under its key.
 ---@param key string? the caller's
 ---@param send fun(command: table, key: string?, ...): any, any, any, any
