@@ -49,6 +49,7 @@ local ADDS = {
   "text = text .. x",
   "cache[1] = 1",
   "self:after('1h', 'remind', 1)",
+  "self:at(self:time() + 3600000000, 'remind', 1)",
   "self:publish('news', 1)",
   "self:token 'new'",
   -- What is removed does not pay for more than itself.
@@ -203,6 +204,16 @@ describe("an entry that is marked as full", function()
       function S.command:add(x) self.all[x] = x return true end]],
       { semantics = semantics.SINCE.full_entries - 1 })
     assert.is_true(marked(rig, "add", 1))
+  end)
+
+  it("lets an event replace one that its topic drops", function()
+    local rig = open_service({ "self:publish('news', x)" },
+      { options = { keep = { events = 2 } } })
+    for _ = 1, 2 do
+      assert(rig:run("c1", LONG))
+    end
+    assert.is_true(marked(rig, "c1", LONG))
+    assert_full(rig, "c1", LONG .. LONG)
   end)
 
   it("postpones the timers that add, and runs the others", function()

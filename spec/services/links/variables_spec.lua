@@ -55,6 +55,11 @@ describe("an upgrade", function()
     assert.same({ 0, false, 5, 1, true }, rig:ask "ask")
   end)
 
+  it("needs none for a key of the files that the code cannot reach", function()
+    local source = "local t = { [{}] = 1 } function S.query:t() return t end"
+    assert(upgrade(steps.open(source), source .. " -- an edit"))
+  end)
+
   it("names the changed variables, also after a restart", function()
     local rig = shop("order", "fill")
     for _ = 1, 2 do

@@ -67,6 +67,10 @@ describe("a restart keeps", function()
     { "a variable", "count = count + 1", "helper() == 1" },
     { "a table of the file", "cache.x, ADMIN.level = self.a, nil",
       "cache.x == self.a and not ADMIN.level" },
+    { "a float in place of an equal integer", "ADMIN.level = 9.0",
+      "tostring(ADMIN.level) == tostring(9.0)" },
+    { "a key that init has made", "", "cache[self.a] == 1",
+      "cache[self.a] = 1" },
     { "a variable with the instance", "count = self", "count == self" },
     { "a closure of init, with its variables", "self.next() self.next()",
       "self.next() == 3", "local n = 0 self.next = function() n = n + 1"
@@ -148,6 +152,14 @@ describe("a restart keeps", function()
     run(rig)
     assert.equal("v", steps.restart(rig):sub(1, 1))
     assert.same({ true, 1 }, rig:ask())
+  end)
+
+  it("the sandbox's watch over a metatable that a command has made", function()
+    local rig = service([[if argument then getmetatable(self.a).__gc = helper
+      else setmetatable(self.a, {}) end]], "1")
+    run(rig, "act")
+    steps.restart(rig)
+    assert.matches("__gc", select(2, rig:run("act", true)))
   end)
 
   it("a machine that changes its class", function()
