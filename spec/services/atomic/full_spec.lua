@@ -29,6 +29,7 @@ function S:init()
 end
 function S.timer:remind(key) self.archive[key] = true end
 function S.timer:expire(key) self.users[key] = nil end
+function S.timer:empty() self.archive = {} end
 function S.timer:beat() self.count = self.count + 1 self:after("1s", "beat") end
 function S.question:get(field, key)
   return key == nil and self[field] or self[field][key] ~= nil
@@ -186,11 +187,13 @@ describe("an entry that is marked as full", function()
     end
   end)
 
-  it("needs no more memory than another entry", function()
+  it("has room to weigh a large deletion", function()
+    -- Lua 5.1 and LuaJIT are full sooner, since they need room for garbage.
+    local mebibytes = _VERSION == "Lua 5.1" and 12 or 5
     local rig = open_service({
       "for i = x, x + 999 do self.archive[i] = { true } end",
       "for i = 1, x do self.archive[i][1] = nil end",
-    }, { memory = 6 * 1024 * 1024 })
+    }, { memory = mebibytes * 1024 * 1024 })
     for first = 1, 20000, 1000 do
       assert(rig:run("c1", first))
     end
@@ -228,6 +231,14 @@ describe("an entry that is marked as full", function()
     assert.same({}, rig:ask("timers.failed").timers)
     rig:pass(SECOND)
     assert.is_true(rig:ask("get", "archive", 7))
+  end)
+
+  it("postpones a timer that adds to the table of the one before", function()
+    local rig = open_service {
+      "self:after('1s', 'empty') self:after('2s', 'remind', 7)" }
+    assert(rig:run "c1")
+    pass_full(rig, 2 * SECOND)
+    assert.is_false(rig:ask("get", "archive", 7))
   end)
 
   it("postpones a task that adds, and runs one that deletes", function()
