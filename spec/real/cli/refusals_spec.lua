@@ -208,7 +208,7 @@ describe("raft.node", function ()
     local folder = Cluster.folder()
     assert(raft.init { id = 1, dir = folder .. "/1",
       members = { Cluster.host() .. ":7101" } })
-    local node = assert(raft.node { dir = folder .. "/1",
+    local node = assert(raft.node { dir = folder .. "/1", sandbox = false,
       machine = "spec/fixture/entry_time.lua" })
     local client = assert(raft.client { node:address(), timeout = "60s" })
     finally(function ()

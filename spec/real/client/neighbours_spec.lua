@@ -38,7 +38,7 @@ describe("docs/reference/protocol.md #once", function ()
         assert.equal(tonumber(number), raft.errors[name].number)
       end
     end
-    assert.equal(8, count)
+    assert.equal(9, count)
   end)
 end)
 

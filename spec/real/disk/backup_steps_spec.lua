@@ -43,7 +43,7 @@ describe("a backup of several MiB", function ()
   local function upgrade(number)
     local path = cluster.dir .. "/next.lua"
     whole_file.write(path, 'return require "raft.kv" -- ' .. number)
-    return luaraft("upgrade " .. path)
+    return luaraft("upgrade --add-rollback " .. path)
   end
 
   it("is flushed and synced after each MiB", function ()
@@ -67,7 +67,7 @@ describe("a backup of several MiB", function ()
     assert.equal(1, (luaraft("backup " .. file)))
     assert(raft.backup.verify(file))
     assert.equal(0, (luaraft "backup /dev/null"))
-    assert.matches("not saved: .*Input/output error", (select(3, upgrade(0))))
+    assert.matches("be saved first: .*Input/output error", (select(3, upgrade(0))))
   end)
 
   it("is not truncated when replaced, as it may be mounted #once", function ()

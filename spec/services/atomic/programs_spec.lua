@@ -94,6 +94,9 @@ local ALIKE = {
   -- Without raft.atomic, this error comes from another function.
   { "s:%S* ?bad argument #1 to '%a+' %([Lua ]*function expected.-%)", "" },
 }
+if rawget(_G, "jit") then -- it may name another line of a statement of several
+  table.insert(ALIKE, { "program:%d+: attempt to index", "attempt to index" })
+end
 
 describe("raft.atomic keeps the meaning of", function()
   local plain, atomic
