@@ -90,7 +90,7 @@ describe("the advice", function()
     it("names the module that has the variable " .. name, function()
       folder:write("ids.lua", source)
       local unit = raft.unit(folder:write("s.lua", service [[
-        require "raft.atomic"
+        require "raft.no_rollback"
         local ids = require "ids"
         function S.command.draw() ids.draw() end]]), { strict = true })
       assert.error_matches(function() unit:propose { "draw" } end,
