@@ -90,8 +90,9 @@ describe("the advice", function()
     it("names the module that has the variable " .. name, function()
       folder:write("ids.lua", source)
       local unit = raft.unit(folder:write("s.lua", service [[
-        require "raft.no_rollback"
         local ids = require "ids"
+        function S.snapshot() return {} end
+        function S.restore() end
         function S.command.draw() ids.draw() end]]), { strict = true })
       assert.error_matches(function() unit:propose { "draw" } end,
         name .. " has changed[^\n]* belongs to ids.lua")
