@@ -358,6 +358,36 @@ static void add_pending (lua_State *L, const struct scale *scale,
   }
 }
 
+/* Returns whether the unit has stored a young table in an old one. That one is
+** then taken to be still in the state, like the former tail of a linked list. */
+static bool has_got_young (lua_State *L, const struct scale *scale, int table) {
+  int olds = lua_gettop (L) + 1;
+  bool has_young = false;
+  lua_pushvalue (L, table);
+  if (binding_raw_get (L, scale->old)) {
+    for (lua_pushnil (L); !has_young && lua_next (L, olds) != 0;
+         lua_settop (L, olds + 1)) {
+      lua_pushvalue (L, olds + 1);
+      lua_rawget (L, table);
+      has_young = is_young (L, scale->growth, lua_gettop (L));
+    }
+  }
+  lua_settop (L, olds - 1);
+  return has_young;
+}
+
+/* Returns whether a container counts as a whole, once it has gained references,
+** if 'sign' is 1, or has lost some, if it is -1. */
+static bool counts_whole (lua_State *L, const struct scale *scale, int at,
+                          int sign) {
+  if (lua_isuserdata (L, at)) {
+    return true;
+  } else if (is_young (L, scale->growth, at)) {
+    return sign > 0;
+  }
+  return sign < 0 && !has_got_young (L, scale, at);
+}
+
 /* Pushes a list of the containers that the unit has added, if 'sign' is 1, or
 ** has freed, if it is -1. */
 static struct pending push_pending (lua_State *L, const struct scale *scale,
@@ -367,8 +397,7 @@ static struct pending push_pending (lua_State *L, const struct scale *scale,
   lua_newtable (L);
   for (lua_pushnil (L); lua_next (L, scale->counts) != 0; lua_pop (L, 1)) {
     if (lua_tointeger (L, -1) * sign > 0
-        && (lua_isuserdata (L, key)
-            || is_young (L, scale->growth, key) == (sign > 0))) {
+        && counts_whole (L, scale, key, sign)) {
       add_pending (L, scale, &pending, key);
     }
   }

@@ -26,6 +26,8 @@ function S:init()
   end
   self.users[1].next, self.users[2].previous = self.users[2], self.users[1]
   self.users[2].photo = ("p"):rep(600000)
+  self.head = { text = ("h"):rep(2000) }
+  self.tail = self.head
 end
 function S.timer:remind(key) self.archive[key] = true end
 function S.timer:expire(key) self.users[key] = nil end
@@ -53,6 +55,7 @@ local ADDS = {
   "self:at(self:time() + 3600000000, 'remind', 1)",
   "self:publish('news', 1)",
   "self:token 'new'",
+  "local new = { text = x } self.tail.next = new self.tail = new",
   -- What is removed does not pay for more than itself.
   "self.users[3] = nil self.archive[1] = huge",
   "self.map[3] = nil self.archive[1] = huge",
@@ -159,6 +162,10 @@ describe("an entry that is marked as full", function()
         table.insert(bodies, body)
       end
     end
+    local function outcome(rig, command, full)
+      local result, why = rig:apply { command = command, full = full }
+      return { result, why and (why:gsub("^.-:", "")) } -- the files differ
+    end
     local steady, restarted = open_service(bodies), open_service(bodies)
     for seed in helper.seeds(helper.full and 20 or 1) do
       local random = random_numbers.new(seed)
@@ -167,8 +174,8 @@ describe("an entry that is marked as full", function()
           LONG:sub(random:number(1000)), LONG:rep(random:number(3)) }
         local full = random:number(3) > 1 or nil
         assert(restarted:restore(restarted))
-        assert.same({ steady:apply { command = command, full = full } },
-          { restarted:apply { command = command, full = full } })
+        assert.same(outcome(steady, command, full),
+          outcome(restarted, command, full))
       end
     end
   end)
