@@ -132,7 +132,9 @@ describe("without descriptors", function ()
     local made = cluster(1)
     made:fail_disk(1, "open", 0)
     made:snapshot(1)
-    made:close(1)
+    made:settle()
+    assert.matches("no file descriptor is free", made:traces())
+    made:close(1) -- no time passes, so the timer repeats no request
     assert.equal("closed", (made:state(1)))
   end)
 

@@ -223,7 +223,7 @@ static int send_request (lua_State *L, bool is_admin) {
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
   struct wire_view bytes;
   bytes.data = (const uint8_t *)luaL_checklstring (L, 4, &bytes.size);
-  member->client.access = RAFT_ACCESS_WRITE;
+  member->client.access = is_admin ? RAFT_ACCESS_ADMIN : RAFT_ACCESS_WRITE;
   (void)snprintf (member->client.name, sizeof member->client.name, "%s",
                   luaL_optstring (L, 5, ""));
   return push_request (L,
@@ -236,7 +236,7 @@ static int cluster_l_send (lua_State *L) {
   return send_request (L, false);
 }
 
-/* cluster:administer (id, connection, bytes) sends an admin request. */
+/* cluster:administer (id, connection, bytes [, name]): an admin sends one. */
 static int cluster_l_administer (lua_State *L) {
   return send_request (L, true);
 }

@@ -106,7 +106,7 @@ function harness.answers(made)
 end
 
 --- Creates a client of member 'id'. The optional 'name' is the client name that
--- the member sees on requests made with Client:send or Client:ask.
+-- the member sees on its requests, except those of Client:propose.
 function harness.client(made, id, connection, name)
   return setmetatable({ cluster = made, id = id, connection = connection or 1,
     name = name, request = 0 }, Client)
@@ -144,7 +144,7 @@ end
 function Client:administer(method, params)
   local request = self:next_request()
   assert(self.cluster:administer(self.id, self.connection,
-    encode { 0, request, method, params }))
+    encode { 0, request, method, params }, self.name))
   return request
 end
 

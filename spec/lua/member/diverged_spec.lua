@@ -4,7 +4,9 @@
 -- its state had diverged.
 
 local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
 local diverged = require "raft.node.diverged"
+local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
 describe("the file diverged", function()
@@ -45,5 +47,26 @@ describe("the file diverged", function()
     diverged.new(dir, {}):record "it differed"
     assert.is_string(refusal { machine = file })
     assert.is_nil(refusal { replace_state = true })
+  end)
+
+  it("keeps raft.node from opening the member", function()
+    diverged.new(dir, {}):record "it differed"
+    -- An attempt to open it would find that the directory has no log.
+    local _, message, code = raft.node { dir = dir, machine = file }
+    assert.equal("diverged", code, message)
+    assert.matches("it differed", message)
+  end)
+
+  it("makes raft.node close a member whose log has the code", function()
+    local o, node_start = { dir = dir, machine = file }, core.node_start
+    finally(function() core.node_start = node_start end)
+    local handle, is_closed = handle_of(1), false
+    function handle.close() is_closed = true end
+    function core.node_start() return handle end
+    diverged.new(dir, o):record "it differed"
+    whole_file.write(file, "return 2")
+    assert.equal("diverged", (select(3, raft.node(o))))
+    assert.is_true(is_closed)
+    assert.is_string(refusal {}) -- the file stays
   end)
 end)

@@ -38,6 +38,13 @@ describe("a NaN in math.min and math.max", function()
       machine:close()
     end
   end)
+
+  it("has one result after an upgrade with rollback", function()
+    local source = "function S.command:count(command)" .. BODY .. " end"
+    local rig = assert(Rig.new(source))
+    rig:upgrade(source)
+    assert.equal(1, rig:run("count", 0))
+  end)
 end)
 
 describe("require 'raft.atomic'", function()

@@ -135,6 +135,21 @@ describe("replica: a waiting query", function ()
     assert.equal(3, runs() - before)
   end)
 
+  -- The machine tells an admin more, for example in timers.failed.
+  it("shares no run of an admin with another role of that name", function ()
+    made:set_query_us(leader, SECOND)
+    send(leader, "first", "linear")
+    local admin = harness.client(made, leader, 7, "ann")
+    for _ = 1, 2 do
+      admin:administer("query", { "wait2", "linear", { wait_us = SECOND } })
+      send(leader, "wait2", "linear", nil, "ann")
+    end
+    local before = runs()
+    propose "done2"
+    assert.same({ 0, 1, 1, 1, 1 }, ended())
+    assert.equal(2, runs() - before)
+  end)
+
   -- Such an entry does not reach the machine, but it advances the time, by
   -- which a key may have expired.
   it("shares no run that has missed an entry before it", function ()
