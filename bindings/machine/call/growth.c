@@ -359,7 +359,7 @@ static void add_pending (lua_State *L, const struct scale *scale,
 }
 
 /* Returns whether the unit has stored a young table in an old one. That one is
-** then taken to be still in the state, like the former tail of a linked list. */
+** then taken to be in the state, like the former tail of a linked list. */
 static bool has_got_young (lua_State *L, const struct scale *scale, int table) {
   int olds = lua_gettop (L) + 1;
   bool has_young = false;
