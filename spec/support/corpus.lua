@@ -21,7 +21,9 @@ local TOOLS = {
 local MONTH = { '"10min"', '"30d"' }
 local NO_WAKE = { "  self:wake(book)\nend", "end" }
 local NO_COUNT = { "  self.out = self.out - 1\n", "" }
-local VARIABLE = { 'require "raft.atomic"', "local serial = 0" }
+-- Only without rollback does a restart lose a variable.
+local VARIABLE = { 'require "raft.atomic"',
+  'require "raft.no_rollback" local serial = 0' }
 local NOTE = " serial = serial + 1; self.notes[book] = serial "
 
 local EXPIRE, DEEP = "^timer expire%(", "^renew %a %-%-> 21 "
@@ -77,7 +79,7 @@ local BUGS = {
   { "a repetition that breaks an invariant", "login", { "self.alarms = 1", "" },
     by = "lint search", says = "is broken", sample = "lint",
     guilty = "^login.* 20 " },
-  { "a variable in a command", "loans", before("local S ", "local serial = 0"),
+  { "a variable in a command", "loans", VARIABLE,
     { "return true", "serial = serial + 1; return serial" }, guilty = "^lend",
     by = "lint search sim chaos", says = "serial", sample = "lint" },
   { "a variable in a timer", "loans", VARIABLE, before(NO_COUNT[1], NOTE),
