@@ -7,6 +7,7 @@ local ledger = require "spec.real.upgrade.ledger"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 
+local FEATURES_OF_1_10 = 0x1ffdf
 local CASES = {
   { "of 1.3.0", "cluster_1.3.0" },
   { "of 1.9.0", "cluster_1.9.0" },
@@ -60,14 +61,18 @@ for _, case in ipairs(CASES) do
       load:check(versions)
     end)
 
-    it("gets the features of a new cluster from a majority", function ()
+    it("gets 1.10's features from a majority, and more from all", function ()
       local new = Cluster.new { count = 1, member = { machine = file } }
       finally(function () new:close() end)
       new:start(1)
       local wanted = select(2, new:ready()).features_agreed
       cluster:start(1, nil, { machine = file })
       cluster:start(2, nil, { machine = file })
-      cluster:wait("the features", function ()
+      cluster:wait("the features of 1.10", function ()
+        return (cluster:status(2) or {}).features_agreed == FEATURES_OF_1_10
+      end)
+      cluster:start(3, nil, { machine = file })
+      cluster:wait("all features", function ()
         return (cluster:status(2) or {}).features_agreed == wanted
       end)
     end)

@@ -4,6 +4,7 @@
 -- for ordinary work. No result shows a search, so this spec compares CPU times.
 
 local Rig = require "spec.services.rig"
+local workshop = require "spec.support.workshop"
 
 local SOURCE = [[
 require "raft.atomic"
@@ -28,9 +29,13 @@ function S.command:refused(x) self.all[x] = 1 end
 function S.command:ignore() self.n = {} end
 ]]
 
-describe("an atomic service with a large state", function()
+local function open()
+  return Rig.of(assert(workshop.open(Rig.file_of(SOURCE), { semantics = 8 })))
+end
+
+describe("a large service with rollback under semantics 8", function()
   it("is not searched for each command", function()
-    local rig, deep = assert(Rig.new(SOURCE)), {}
+    local rig, deep = open(), {}
     for _ = 1, 50 do
       deep = { deep }
     end
@@ -51,8 +56,8 @@ describe("an atomic service with a large state", function()
     rig.machine:close()
 
     -- The library's restore has tables with such keys too.
-    local saved, least = assert(Rig.new(SOURCE)), math.huge
-    rig = assert(Rig.new(SOURCE))
+    local saved, least = open(), math.huge
+    rig = open()
     for _ = 1, 3 do
       assert(rig:restore(saved))
       least = math.min(least, seconds(1, "ignore"))

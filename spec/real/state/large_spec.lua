@@ -9,7 +9,7 @@ local json = require "raft.support.json"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
-local SERVICE = [[
+local SERVICE = workshop.NO_ROLLBACK .. [[
 local records = require "raft.records"
 local service = require "raft.service"
 local S = service.new()

@@ -41,7 +41,7 @@ describe("an entry in format 2", function ()
 
   it("has one encoding only", function ()
     for what, bytes in pairs {
-      unknown_field = head(32, ""), empty_name = head(2, "\0"),
+      unknown_field = head(64, ""), empty_name = head(2, "\0"),
       long_number = head(4, "\204\4"), negative = head(4, "\255"),
       first_below_0 = head(1, "\7\1\2"),
       key_in_session = head(9, "\7\1\0\1k\1"),
