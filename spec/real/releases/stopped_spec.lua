@@ -7,7 +7,7 @@ local ledger = require "spec.real.upgrade.ledger"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 
-local FEATURES_OF_1_10 = 0x1ffdf
+local LASTING_KEYS = 2 ^ 17 -- the feature that 1.10 lacks
 local CASES = {
   { "of 1.3.0", "cluster_1.3.0" },
   { "of 1.9.0", "cluster_1.9.0" },
@@ -69,7 +69,8 @@ for _, case in ipairs(CASES) do
       cluster:start(1, nil, { machine = file })
       cluster:start(2, nil, { machine = file })
       cluster:wait("the features of 1.10", function ()
-        return (cluster:status(2) or {}).features_agreed == FEATURES_OF_1_10
+        local agreed = (cluster:status(2) or {}).features_agreed
+        return agreed == wanted - LASTING_KEYS
       end)
       cluster:start(3, nil, { machine = file })
       cluster:wait("all features", function ()
