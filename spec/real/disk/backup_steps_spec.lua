@@ -67,7 +67,8 @@ describe("a backup of several MiB", function ()
     assert.equal(1, (luaraft("backup " .. file)))
     assert(raft.backup.verify(file))
     assert.equal(0, (luaraft "backup /dev/null"))
-    assert.matches("be saved first: .*Input/output error", (select(3, upgrade(0))))
+    assert.matches("be saved first: .*Input/output error",
+      (select(3, upgrade(0))))
   end)
 
   it("is not truncated when replaced, as it may be mounted #once", function ()
