@@ -32,7 +32,7 @@ while true do
   if ok and post(job, job.receipt or ("%.0f"):format(job.id)) then
     client:propose { "done", receipt }
   elseif ok then
-    client:propose { "extend", receipt, job.attempt, 2 ^ job.attempt * 1e6 }
+    client:propose { "extend", receipt, job.attempt, 2 ^ job.attempt .. "s" }
   elseif code ~= "not_ready" then
     io.stderr:write(job, "\n")
     client:sleep "1s"

@@ -15,7 +15,7 @@ import { Queue } from "./queue.mjs";
 import { Stop } from "./stop.mjs";
 import { Follow, Watch } from "./streams.mjs";
 import { identity, readTls } from "./tls.mjs";
-import { duration, encode, endOf, micros } from "./values.mjs";
+import { duration, encode, endOf, ttlText } from "./values.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
 /** @typedef {import("./streams.mjs").FollowOptions} FollowOptions */
@@ -148,8 +148,8 @@ export class Client {
   async lock(name, options = {}, callback) {
     const { ttl = 10000, count = 1 } = options;
     const { owner = `${hostname()}:${process.pid}` } = options;
-    const command = count === 1 ? ["acquire", name, owner, micros(ttl)]
-      : ["acquire_slot", name, owner, micros(ttl), count];
+    const command = count === 1 ? ["acquire", name, owner, ttlText(ttl)]
+      : ["acquire_slot", name, owner, ttlText(ttl), count];
     return this._obtain(command, options,
       (token) => new Lock(this, ttl, name, token), callback);
   }
@@ -161,7 +161,7 @@ export class Client {
    *  @returns {Promise<T>} */
   async lease(options = {}, callback) {
     const { ttl = 10000 } = options;
-    return this._obtain(["lease.grant", micros(ttl)], options,
+    return this._obtain(["lease.grant", ttlText(ttl)], options,
       (id) => new Lease(this, ttl, id), callback, 0);
   }
 
@@ -170,7 +170,7 @@ export class Client {
    *  @param {(job: Job) => T | Promise<T>} [callback] @returns {Promise<T>} */
   async take(queue, options = {}, callback) {
     const { ttl = 30000 } = options;
-    return this._obtain(["take", queue, micros(ttl)], options,
+    return this._obtain(["take", queue, ttlText(ttl)], options,
       (job) => new Job(this, ttl, job), callback);
   }
 

@@ -63,11 +63,11 @@ export function decode(text) {
 }
 
 /** @param {number} ttl */
-export function micros(ttl) {
+export function ttlText(ttl) {
   if (!(Number.isFinite(ttl) && ttl >= 10)) {
     throw new RangeError(`ttl: expected 10 milliseconds or more, got ${ttl}`);
   }
-  return Math.ceil(ttl * 1000);
+  return `${Math.ceil(ttl * 1000)}us`;
 }
 
 /** @param {number} ms */

@@ -45,10 +45,10 @@ def _encode(value: Any) -> bytes:
     return _ENCODER.encode(_plain(value)).encode()
 
 
-def _micros(ttl: float) -> int:
+def _ttl_text(ttl: float) -> str:
     if not 0.01 <= ttl < math.inf:
         raise ValueError(f"ttl: expected 0.01 seconds or more, got {ttl}")
-    return math.ceil(ttl * 1e6)
+    return f"{math.ceil(ttl * 1e6)}us"
 
 
 def _duration(seconds: float) -> str:

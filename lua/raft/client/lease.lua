@@ -7,6 +7,7 @@
 
 local messages = require("raft.support.messages")
 local options = require("raft.support.options")
+local quantity = require("raft.support.quantity")
 local renewal = require("raft.client.renewal")
 
 ---@class raft.Lease: raft.client.Held
@@ -130,7 +131,7 @@ local function obtain(self, task)
   for _ = 1, renewal.LATE_MAX do
     local sent = task:now()
     local ok, id, code, detail = task:send("propose",
-      { "lease.grant", self.ttl }, self.timeout)
+      { "lease.grant", quantity.duration_text(self.ttl) }, self.timeout)
     if code == "apply_failed" or ok and type(id) ~= "string" then
       return nil, "expected a store that has leases; luaraft upgrade gives a"
         .. " service the installed library", "unsupported"

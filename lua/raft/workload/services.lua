@@ -7,6 +7,9 @@ local minority = require "raft.workload.minority"
 local options = require "raft.support.options"
 local progress = require "raft.workload.progress"
 local promises = require "raft.workload.promises"
+local quantity = require "raft.support.quantity"
+
+local duration_text = quantity.duration_text
 
 ---@class ServiceWorkload: Workload
 ---@field name "lock"|"jobs"|"watch"
@@ -53,7 +56,7 @@ local step, finish = {}, {}
 local function renew(user, name, token)
   local ttl = user.options.ttl
   user:call({ "renew", name, { token, ttl } }, "propose",
-    { "renew", name, token, ttl })
+    { "renew", name, token, duration_text(ttl) })
   if user.progress then
     user.grant.ends = user.cluster:now() + user.progress.lease
   end
@@ -70,7 +73,7 @@ end
 function step.lock(user)
   local name, ttl = user:any_key(), user.options.ttl
   local ok, token = user:obtain({ "acquire", name, ttl },
-    { "acquire", name, user:unique(), ttl },
+    { "acquire", name, user:unique(), duration_text(ttl) },
     { what = "the lock " .. name, key = name }, 2 * ttl)
   if not ok then
     return
@@ -88,7 +91,7 @@ function finish.lock(user)
   for key = 1, user.options.keys do
     local name, ttl = "k" .. key, user.options.ttl
     if not user:await({ "acquire", name, ttl },
-      { "acquire", name, "final", ttl }, user:last_wait()) then
+      { "acquire", name, "final", duration_text(ttl) }, user:last_wait()) then
       error("workload lock: " .. name .. " never becomes free", 0)
     end
   end
@@ -121,7 +124,8 @@ function step.jobs(user)
     return put(user, name)
   end
   local is_finished = user.cluster:random(4) > 1
-  local ok, job = user:obtain({ "take", name, ttl }, { "take", name, ttl },
+  local ok, job = user:obtain({ "take", name, ttl },
+    { "take", name, duration_text(ttl) },
     { what = "a job of " .. name, key = name,
       there = waits and function() return waits:first_job(name) end }, ttl / 2)
   if ok and is_finished then
@@ -135,7 +139,8 @@ function finish.jobs(user)
     local name, ttl = "k" .. key, user.options.ttl
     repeat
       local is_due = promises.unfinished(history.operations, name)
-      local ok, job = user:await({ "take", name, ttl }, { "take", name, ttl },
+      local ok, job = user:await({ "take", name, ttl },
+        { "take", name, duration_text(ttl) },
         is_due and user:last_wait() or 0)
       if ok then
         done(user, name, job)

@@ -77,6 +77,13 @@ describe("client:lock", function()
     assert.same({ timeout = 33333334, lane = "urgent" }, sending)
   end)
 
+  it("sends its ttl with a unit", function()
+    assert.equal("100s", request[2][4])
+    answer("line.try", 0, true, { result = 7 })
+    rest()
+    assert.equal("100s", request[4])
+  end)
+
   it("keeps watching its holder, however often it has renewed", function()
     answer("line.try", 0, true, { result = 7 })
     for _ = 1, 600 do
