@@ -42,7 +42,7 @@ describe("docs/clients/python.md #once", function ()
 
   local function start_worker()
     start((program_with "def work":gsub("def send[^\n]*", SEND)
-      :gsub("30, 3", "3, 2"):gsub("wait=30", "wait=0.5")
+      :gsub('"mail", 30', '"mail", 3'):gsub("wait=30", "wait=0.5")
       :gsub("Client%(%)", "Client(timeout=3)")))
   end
 
@@ -72,8 +72,13 @@ describe("docs/clients/python.md #once", function ()
 
   it("has a worker that outlasts bad jobs and an outage", function ()
     start_worker()
-    assert(client:propose { "put", "mail", { "poison" } })
-    expect "is dead"
+    assert(client:propose { "put", "mail", { "poison" }, { attempts = 1 } })
+    expect "a job has failed"
+    cluster:wait("a dead job", function ()
+      return query { "counts", "mail" }.dead == 1
+    end)
+    assert(client:propose { "revive", "mail" })
+    expect "a job has failed"
     assert(client:propose { "put", "mail", { "lose@it", "never@it" } })
     expect "was lost"
     cluster:kill(1)
