@@ -153,6 +153,24 @@ describe("raft.services", function()
       { #second.items, second.items[1].key, second.after })
   end)
 
+  it("counts each period of a name for itself", function()
+    for left = 2, 0, -1 do
+      assert.equal(0, rig:run("permit", "a", 1, "1s"))
+      assert.equal(left, rig:run("permit", "a", 3, "1h"))
+      rig:pass(S)
+    end
+    assert.same({ nil, "not_ready" }, { rig:run("permit", "a", 3, "60min") })
+  end)
+
+  it("frees a job whose delay has passed in an outage", function()
+    rig:run("put", "q", "job", { delay = "1h" })
+    rig:pass(S)
+    assert.equal(1, rig:ask("counts", "q").delayed)
+    rig.time = rig.time + 3600 * S
+    rig:apply { elapsed = 0 }
+    assert.equal(1, rig:ask("counts", "q").free)
+  end)
+
   it("permits a count in any period", function()
     assert.equal(1, rig:run("permit", "a b", 2, "2s"))
     rig:pass(S)

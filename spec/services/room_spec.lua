@@ -166,7 +166,7 @@ describe("timers and waiters", function()
     assert.is_true(usage(rig, "timers").used <= 33)
     local times = {} -- at which the permits come back
     for step = 1001, 3100 do
-      while rig:ask("ready", { "permit", "a", 1000 - #times, "1s" }) do
+      while rig:ask("ready", { "permit", "a", 1000 - #times, "20s" }) do
         times[#times + 1] = step * 10000
       end
       rig:idle(10000)

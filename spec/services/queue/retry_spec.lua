@@ -110,6 +110,16 @@ describe("the time in the refusal of a permit", function()
     assert.is_false(refused(rig, { "permit", "a", 0, "10s" }))
   end)
 
+  it("ignores the permits and waiters of other periods", function()
+    local rig = Rig.new(RATE)
+    for _, period in ipairs { "1h", "10s", "9s" } do
+      rig:run("permit", "a", 1, period)
+    end
+    rig:run("line.try", { "permit", "a", 1, "1h" })
+    assert.near(10050, refused(rig, { "permit", "a", 1, "10s" }), 15)
+    assert.near(9050, refused(rig, { "permit", "a", 1, "9s" }), 15)
+  end)
+
   it("has the slice that a waiter's permit may prolong", function()
     local rig, permit = Rig.new(RATE), { "permit", "a", 65, "64s" }
     repeat until not rig:apply { command = permit }
