@@ -155,7 +155,8 @@ describe("the keys of the library", function()
         assert(rig:run("done", rig:run("take", name, "1s").receipt))
       end
       local all = assert(rig:ask "stored")
-      all[3]["lock.sizes"] = nil -- an empty map that 93dc9ac4 lacks
+      -- 93dc9ac4 lacks these maps, which are empty.
+      all[3]["lock.sizes"], all[3]["rate.used"] = nil, nil
       return all
     end
     assert.same(stored(first_library.rig(source, nil, "93dc9ac4")),
