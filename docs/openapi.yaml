@@ -318,6 +318,18 @@ paths:
             text/plain: {schema: {type: string}}
         4XX: {$ref: "#/components/responses/refused"}
         5XX: {$ref: "#/components/responses/failed"}
+  /metrics/service:
+    get:
+      operationId: gauges
+      summary: The gauges of a service, from the state of this member
+      parameters: [$ref: "#/components/parameters/timeout"]
+      responses:
+        "200":
+          description: The text format of Prometheus.
+          content:
+            text/plain: {schema: {type: string}}
+        4XX: {$ref: "#/components/responses/refused"}
+        5XX: {$ref: "#/components/responses/failed"}
   /:
     get:
       operationId: page

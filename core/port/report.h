@@ -14,11 +14,14 @@
 
 #define MACHINE_WARNINGS_MAX 16
 #define MACHINE_WARNING_BYTES 240 /* a longer warning is cut */
+/* A service's further handlers, and those with longer names, share a row. */
+#define MACHINE_HANDLERS_MAX 256
+#define MACHINE_HANDLER_BYTES 64
 
 /* X(name): what a service counts, and may limit (docs/services.md). */
 #define MACHINE_USAGES(X) X(bytes) X(waiters) X(timers) X(failed_timers)
 
-/* X(name): what the parts of a service may count (service/gauges.lua). */
+/* X(name): the gauges that the status shows (service/gauges.lua). */
 #define MACHINE_GAUGES(X) X(dead_jobs) X(jobs) X(keys) X(leases) X(locks)
 
 struct machine_gauge {
@@ -30,6 +33,15 @@ struct machine_usage {
   uint64_t used;
   uint64_t limit;
   bool has_limit;
+};
+
+/* The runs of one handler of a service, by outcome. */
+struct machine_calls {
+  const char *kind; /* a constant: "command", "query" or "timer" */
+  char name[MACHINE_HANDLER_BYTES];
+  uint64_t ok, refused, failed;
+  uint64_t waited;  /* attempts after which the command is in a wait queue */
+  uint64_t took_ns;
 };
 
 struct machine_report {
@@ -60,7 +72,18 @@ struct machine_report {
   /* Distinct texts of printable ASCII, since the code was loaded. */
   char warnings[MACHINE_WARNINGS_MAX][MACHINE_WARNING_BYTES];
   uint32_t warning_count;
+  /* Those that have run since the code was loaded. */
+  struct machine_calls handlers[MACHINE_HANDLERS_MAX];
+  uint32_t handler_count;
 };
+
+/* Returns whether the text of an error is the refusal of a service. See
+** lua/raft/service/running.lua. */
+static inline bool machine_is_refusal (const char *text, size_t size) {
+  static const char prefix[] = "refused(";
+  return size >= sizeof prefix - 1
+         && memcmp (text, prefix, sizeof prefix - 1) == 0;
+}
 
 static inline bool machine_report_has_warning (
   const struct machine_report *report, const char *text) {

@@ -19,7 +19,7 @@
 /* Keys of the status, and of an item of its list "members". */
 static const char *const public_keys[] = {
   "address", "certificate_unused", "cluster", "cluster_id", "cluster_name",
-  "commands", "differs", "founding", "greeted_by", "incarnation_id",
+  "commands", "differs", "founding", "greeted_by", "handlers", "incarnation_id",
   "leader_address", "list_mismatch", "machine_hash", "machine_library",
   "machine_name", "machine_version_hash", "machine_version_pending",
   "machine_version_vm", "name", "other_cluster", "queries", "recent_commands",

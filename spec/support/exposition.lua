@@ -111,6 +111,10 @@ function exposition.read(text)
     else
       local metric, labels, value = line:match
         "^([%a_:][%w_:]*){(.*)} (%S+)$"
+      if not metric then
+        metric, value = line:match "^([%a_:][%w_:]*) (%S+)$"
+        labels = ""
+      end
       check(metric and number_of(value), number, line, "a sample")
       check(family_of(families, metric) == current, number, line,
         "a sample of the family above")

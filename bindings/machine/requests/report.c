@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "bindings/machine/call/call.h"
+#include "bindings/machine/call/counts.h"
 #include "bindings/machine/call/methods.h"
 #include "bindings/machine/common/slots.h"
 
@@ -148,6 +149,9 @@ void machine_report_service (struct lua_machine *self,
   if (self->L == NULL || self->halted != RAFT_OK || !self->options.sandbox
       || !self->has_signals) {
     return;
+  }
+  if (self->counts != NULL) {
+    machine_counts_report (self->counts, report);
   }
   outer = uselocale (self->locale);
   (void)machine_optional_call (&job.job, body_report);

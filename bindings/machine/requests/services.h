@@ -13,9 +13,9 @@ void machine_push_signal (lua_State *L, const struct machine_job *job);
 /* Pushes the table that query() receives as its argument 'view'. */
 void machine_push_view (lua_State *L, const struct machine_entry *entry,
                         int wait);
-/* Raises a refusal if the query on top of the stack is one that shows the keys
-** and errors of a service's timers, and the service does not guard it. */
-void machine_guard_timers (lua_State *L);
+/* Raises a refusal if the query on top of the stack is one that shows a
+** service's timers or gauges, and the service does not guard it. */
+void machine_guard_query (lua_State *L);
 /* Calls on_tick(), and pushes the result of the tick, which is nil. */
 void machine_call_tick (lua_State *L, struct lua_machine *self,
                         const struct machine_entry *entry, int wake);

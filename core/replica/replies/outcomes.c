@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "port/report.h"
 #include "replica/common/status_map.h"
 
 #define X(symbol, number, name, text)                                         \
@@ -31,11 +32,9 @@ static void begin_period (struct replica_outcomes *outcomes, raft_time now) {
   outcomes->period_end = (is_next ? outcomes->period_end : now) + PERIOD_US;
 }
 
-/* See lua/raft/service/running.lua. */
 static bool is_refusal (int status, const char *text) {
-  static const char prefix[] = "refused(";
   return status == RAFT_EAPPLY_FAILED && text != NULL
-         && strncmp (text, prefix, sizeof prefix - 1) == 0;
+         && machine_is_refusal (text, strlen (text));
 }
 
 void replica_outcomes_add (struct replica_outcomes *outcomes, int status,

@@ -157,7 +157,7 @@ names.PLAIN = {
   { "raft_service_dead_jobs", "gauge", "service_dead_jobs",
     "Jobs that have used up their attempts." },
   { "raft_service_keys", "gauge", "service_keys", "Keys in the store." },
-  { "raft_service_leases", "gauge", "service_leases", "Leases of the store." },
+  { "raft_service_leases", "gauge", "service_leases", "Leases that live." },
   { "raft_sessions_limit", "gauge", "sessions_limit",
     "The limit sessions, beyond which the least recently used session"
     .. " is closed." },

@@ -5,12 +5,14 @@
 local names = require "raft.node.metric_names"
 local number = require "raft.support.number"
 local ordered = require "raft.ordered"
+local printable = require "raft.support.printable"
 local tables = require "raft.support.tables"
 
 local metrics = {}
 
 local ROLES = { "follower", "pre_candidate", "candidate", "leader" }
 local WAITING = { "waiting" }
+local HANDLER_OUTCOMES = { "ok", "refused", "failed", "waited" }
 local PARTS = { "disk", "links", "machine", "process" }
 
 -- ---- the format ------------------------------------------------------------
@@ -28,7 +30,10 @@ local function label_text(labels)
   local parts = {}
   for i, pair in ipairs(labels) do
     parts[i] = ('%s="%s"'):format(pair[1],
-      (tostring(pair[2]):gsub('[\\"\n]', ESCAPES)))
+      (printable.text(tostring(pair[2])):gsub('[\\"\n]', ESCAPES)))
+  end
+  if not parts[1] then
+    return ""
   end
   return "{" .. table.concat(parts, ",") .. "}"
 end
@@ -165,6 +170,30 @@ local function peers(out, list)
   end
 end
 
+local function handlers(out, list)
+  local calls, seconds = {}, {}
+  for _, status in ipairs(list) do
+    for _, handler in ipairs(status.handlers or {}) do
+      local labels = tables.append(labels_of(status),
+        { { "kind", handler.kind }, { "handler", handler.name } })
+      for _, outcome in ipairs(HANDLER_OUTCOMES) do
+        sample(calls, "raft_handler_calls_total",
+          with_label(labels, "outcome", outcome), handler[outcome])
+      end
+      sample(seconds, "raft_handler_seconds_total", labels,
+        handler.total_us / 1e6)
+    end
+  end
+  if calls[1] then
+    header(out, "raft_handler_calls_total", "counter",
+      "Runs of a handler on this member, by outcome.")
+    tables.append(out, calls)
+    header(out, "raft_handler_seconds_total", "counter",
+      "Time that those runs of the handler took.")
+    tables.append(out, seconds)
+  end
+end
+
 local function states(out, list)
   header(out, "raft_role", "gauge", "1 for the member's current role, else 0.")
   for _, status in ipairs(list) do
@@ -245,6 +274,36 @@ function metrics.text(list, up)
     outcomes(out, list)
     histograms(out, list)
     peers(out, list)
+    handlers(out, list)
+  end
+  return table.concat(out, "\n") .. "\n"
+end
+
+--- Formats the gauges of a service.
+---@param gauges raft.service.Gauges
+---@return string
+function metrics.gauges(gauges)
+  local out = {}
+  for gauge, value in ordered.pairs(gauges.values) do
+    local name = "service_" .. gauge
+    local samples = {}
+    if type(value) == "table" then
+      for key, count in ordered.pairs(value) do
+        sample(samples, name, { { "key", key } }, count)
+      end
+    else
+      sample(samples, name, {}, value)
+    end
+    if samples[1] then
+      header(out, name, name:find "_total$" and "counter" or "gauge",
+        "The service's gauge " .. gauge .. ".")
+      tables.append(out, samples)
+    end
+  end
+  header(out, "raft_gauge_failed", "gauge",
+    "1 if a gauge's function has failed, else 0. The member's log says why.")
+  for gauge, has_failed in ordered.pairs(gauges.failed) do
+    sample(out, "raft_gauge_failed", { { "gauge", gauge } }, has_failed)
   end
   return table.concat(out, "\n") .. "\n"
 end

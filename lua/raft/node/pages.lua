@@ -130,6 +130,13 @@ function pages.metrics(input)
   return metrics.text { input[1] }
 end
 
+--- Returns the gauges of a service.
+---@param input { [1]: raft.service.Gauges } the answer of "service.metrics"
+---@return string
+function pages.gauges(input)
+  return metrics.gauges(input[1])
+end
+
 --- Returns the HTML status page. The page is the same on all members, because
 -- its script fetches the data from /cluster.
 ---@return string

@@ -238,7 +238,8 @@ describe("HTTP", function ()
       ["/forget"] = "200 400 400", ["/cancel"] = "200 307 400 200",
       ["/query"] = "200 307 400 422", ["/health"] = read, ["/status"] = read,
       ["/members"] = read, ["/cluster"] = read, ["/metrics"] = read,
-      ["/events"] = "422 400 400", ["/follow"] = "422 400 400", ["/"] = read },
+      ["/events"] = "422 400 400", ["/follow"] = "422 400 400", ["/"] = read,
+      ["/metrics/service"] = "422 422 400" },
       web.python("openapi", leader, follower))
   end)
 

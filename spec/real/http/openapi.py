@@ -99,7 +99,7 @@ check_nullable(api)
 check_batch("/propose", "batch_command")
 check_batch("/query", "batch_query")
 served = json.load(send(leader, "get", "/x"))["message"].split(", got")[0]
-assert set(re.findall(r"/\w*", served)) == set(api["paths"]), served
+assert set(re.findall(r"/[\w/]*", served)) == set(api["paths"]), served
 print(json.dumps({path: check_path(path, method, operation)
                   for path, item in api["paths"].items()
                   for method, operation in item.items()}))

@@ -127,6 +127,8 @@ local function check_caught(watcher, caught)
       watcher.class.timer[caught.name], { timer = timer })
   elseif caught.noun == "access" then
     warn(watcher, "the rule for " .. caught.name, text, origin)
+  elseif caught.noun == "gauge" then
+    warn(watcher, "the gauge " .. caught.name, text, origin)
   elseif caught.noun == "rule" then
     warn(watcher, "a rule for the topic " .. caught.name, text, origin)
   elseif not is_refusal(text, origin) then

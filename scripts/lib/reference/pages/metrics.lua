@@ -35,7 +35,7 @@ local SUBJECTS = {
     prefixes = "applied apply machine tick next_tick",
     note = "Only a machine with [ticks](machines.md#ticks), such as a"
       .. " service, has the metrics of ticks." },
-  { title = "Services", prefixes = "service",
+  { title = "Services", prefixes = "service handler",
     note = "Only a [service](../services.md) has these metrics. Those of locks,"
       .. " jobs, keys and leases\nneed the built-in service that holds"
       .. " them." },
@@ -55,11 +55,14 @@ local LABELS = {
     .. " instead.",
   cluster_id = "The id of the cluster.",
   cluster_name = "The name of the cluster.",
+  handler = "The name of a handler, or `(other)`.",
+  kind = "`command`, `query` or `timer`.",
   le = "The upper bound of a histogram's bucket, in seconds.",
   machine_hash = "The hash of the machine's source.",
   member = "The id of the member that reports the metric, or the address of a"
     .. " host without a log.",
-  outcome = "`ok`, `refused` by a service, or an [error code](errors.md).",
+  outcome = "`ok`, `refused` by a service, or an [error code](errors.md). A"
+    .. " handler has `ok`, `refused`, `failed` or `waited`.",
   part = "`disk`, `links`, `machine` or `process`.",
   peer = "The id of another member. A trouble has this label only if it is"
     .. " about another member.",
@@ -74,7 +77,9 @@ local LABELS = {
 local function full_status()
   local peer = { id = 2 }
   local status = { id = 1, address = "a:1", leader = 1, protocol = 1,
-    members = { peer }, troubles = { { peer = 2 } } }
+    members = { peer }, troubles = { { peer = 2 } },
+    handlers = { { ok = 0, refused = 0, failed = 0, waited = 0,
+      total_us = 0 } } }
   for _, row in ipairs(names.PLAIN) do
     status[row[3]] = 0
   end

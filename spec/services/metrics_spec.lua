@@ -1,0 +1,194 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the gauges of a service, and the counts of its handlers.
+
+local Cluster = require "spec.real.cluster"
+local exposition = require "spec.support.exposition"
+local input = require "raft.support.input"
+local metrics = require "raft.node.metrics"
+local raft = require "raft"
+local web = require "spec.real.http.web"
+local workshop = require "spec.support.workshop"
+
+local GUIDE = assert(input.read "docs/monitoring.md")
+local TOKEN = ("t"):rep(32)
+
+describe("the gauges of a service", function()
+  local function open(lines)
+    return raft.unit(workshop.write([[
+      local service = require "raft.service"
+      local S = service.new((require "raft.services.lock"))
+      function S:init() self.by = {} end
+      function S.command:set(key, value) self.by[key] = value end
+      service.gauge(S, "by", function(self) return self.by end)
+      ]] .. lines .. "\nreturn S"), { allow = { "error" } })
+  end
+
+  local function read(unit)
+    return select(2, assert(unit:query { "service.metrics" }))
+  end
+
+  it("are added up with those of other parts", function()
+    local unit = open [[
+      service.gauge(S, "locks", function() return 10 end)
+      service.gauge(S, "by", function()
+        local made = {}
+        made.a, made.b = 0.5, 2
+        return made
+      end)]]
+    assert(unit:propose { "acquire", "a", "ann", "1h" })
+    assert(unit:propose { "set", "a", 1 })
+    assert.same({ values = { locks = 11, by = { a = 1.5, b = 2 } },
+      failed = { locks = false, by = false } }, read(unit))
+  end)
+
+  it("keep the text of a key inside its label", function()
+    local unit, key = open "", 'ü"} 1\nraft_term{a="\\'
+    assert(unit:propose { "set", key, 1 })
+    assert(unit:propose { "set", "\255\0", 2 })
+    local families = exposition.read(metrics.gauges(read(unit)))
+    assert.is_nil(families.raft_term)
+    assert.equal(1, exposition.value(families, "service_by", { key = key }))
+    assert.equal(2, exposition.value(families, "service_by",
+      { key = "\\xFF\\x00" }))
+  end)
+
+  for how, body in pairs {
+    ["raises an error"] = "error 'no'",
+    ["returns a string"] = "return '1'",
+    ["returns no finite number"] = "return { a = 1 / 0 }",
+    ["has a long key"] = "return { [('k'):rep(129)] = 1 }",
+    ["has 101 keys"] = "local t = {} for i = 1, 101 do t['k' .. i] = i end"
+      .. " return t",
+    ["never returns"] = "while true do end",
+  } do
+    it("leave out one that " .. how, function()
+      local unit = open(("service.gauge(S, 'bad', function() %s end)")
+        :format(body))
+      local families = exposition.read(metrics.gauges(read(unit)))
+      assert.is_nil(families.service_bad)
+      assert.equal(0, exposition.value(families, "service_locks", {}))
+      assert.equal(1, exposition.value(families, "raft_gauge_failed",
+        { gauge = "bad" }))
+    end)
+  end
+
+  it("need plain names, and are few", function()
+    assert.error_matches(function()
+      open "service.gauge(S, 'a b', print)"
+    end, "a name such as")
+    assert.error_matches(function()
+      open "for i = 1, 63 do service.gauge(S, 'g' .. i, print) end"
+    end, "at most 64 gauges")
+  end)
+end)
+
+describe("a member of a service #slow", function()
+  local cluster, tls, client
+
+  local function start(source)
+    cluster = Cluster.new { count = 1, tls = true, steady = true }
+    tls = cluster.member.tls
+    cluster.member.machine = web.write(cluster.dir .. "/machine.lua", source)
+    cluster.member.http_token_file = web.write(tls .. "/token", TOKEN)
+    for name, role in pairs { prometheus = "read", app = "write",
+                              ops = "admin" } do
+      assert(raft.cert.client { tls = tls, name = name, role = role })
+    end
+    client = cluster:client { tls = tls .. "/client-app.crt", timeout = "60s" }
+    cluster:start_all()
+  end
+
+  after_each(function()
+    client:close()
+    cluster:close()
+  end)
+
+  -- Returns the body and the HTTP status.
+  local function get(who, path)
+    local stem = tls .. "/client-" .. who
+    local options = { "--cert", stem .. ".crt", "--key", stem .. ".key" }
+    if who == "token" then
+      options = { "--oauth2-bearer", TOKEN }
+    end
+    local ok, text = web.run { "curl", "-qsS", "--noproxy", "*", "--cacert",
+      tls .. "/ca.crt", "-w", "%{http_code}", options,
+      "https://" .. cluster.addresses[1] .. path }
+    assert(ok, text)
+    return text:match "^(.*)(%d%d%d)%s*$"
+  end
+
+  it("serves the guide's gauges only to whom its table allows", function()
+    start(GUIDE:match "```lua\n(.-)```")
+    assert(client:propose { "place", "north" })
+    local text = get("prometheus", "/metrics/service")
+    assert.truthy(exposition.read(text).service_orders_total)
+    for line in GUIDE:match "```text\n(.-)```":gmatch "[^\n]+\n" do
+      assert.matches("\n" .. line, text, 1, true)
+    end
+    for _, who in ipairs { "token", "app", "ops" } do
+      local body, status = get(who, "/metrics/service")
+      assert.matches("^4", status)
+      assert.not_matches("north", body .. get(who, "/metrics"))
+    end
+  end)
+
+  it("counts by handler, whatever names callers send", function()
+    start [[
+      local S = require("raft.service").new()
+      function S.command:work(how)
+        if how == "refuse" then self:refuse("no", "MARK") end
+        assert(how ~= "fail", "MARK")
+        for _ = 1, 100000 do end
+      end
+      function S.command:later(how) self:after("1ms", "work", how) end
+      function S.timer:work(how) S.command.work(self, how) end
+      function S.command:take() end
+      function S.ready:take(is_free) return is_free, "topic" end
+      function S.query:work() end
+      S.command['a"\n'] = function() end
+      return S]]
+    for i = 1, 300 do
+      assert.is_nil((client:query { "MARK" .. i }))
+    end
+    assert.is_nil((client:propose { "MARK" }))
+    for _, how in ipairs { "ok", "refuse", "fail" } do
+      client:propose { "work", how }
+      assert(client:propose { "later", how })
+    end
+    assert(client:propose { "line.try", { "take", true } })
+    assert(client:propose { "line.try", { "take", false } })
+    assert(client:propose { 'a"\n' })
+    assert(client:query { "work" })
+    local wanted = { ["command work ok"] = 1, ["command work refused"] = 1,
+      ["command work failed"] = 1, ["timer work ok"] = 1,
+      ["timer work refused"] = 1, ["timer work failed"] = 1,
+      ["command later ok"] = 3, ["command take ok"] = 1,
+      ["command take waited"] = 1, ['command a"\n ok'] = 1,
+      ["query work ok"] = 1, ["command (other) failed"] = 1,
+      ["query (other) failed"] = 300 }
+    local text, families, counts
+    cluster:wait("all counts", function()
+      text, counts = get("token", "/metrics"), {}
+      families = exposition.read(text)
+      local total = 0
+      for _, one in ipairs((families.raft_handler_calls_total or {}).samples
+                           or {}) do
+        if one.value > 0 then
+          counts[table.concat({ one.labels.kind, one.labels.handler,
+            one.labels.outcome }, " ")] = one.value
+          total = total + one.value
+        end
+      end
+      return total >= 314
+    end)
+    assert.same(wanted, counts)
+    assert.not_matches("MARK", text)
+    for _, kind in ipairs { "command", "timer" } do
+      assert.is_true(0 < exposition.value(families,
+        "raft_handler_seconds_total", { kind = kind, handler = "work" }))
+    end
+    assert.matches("expected the role admin", (get("app", "/metrics/service")))
+    assert.equal("200", (select(2, get("ops", "/metrics/service"))))
+  end)
+end)
