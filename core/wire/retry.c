@@ -34,21 +34,26 @@ uint64_t wire_retry_detail_decode (struct wire_view detail) {
   return (uint64_t)value.integer;
 }
 
-/* See lua/raft/service/dispatch.lua. */
+/* See running.refuse in lua/raft/service/running.lua. Any other refusal may end
+** with a text that a caller has chosen. */
 uint64_t wire_retry_split (const char *text, char *rest, size_t size) {
-  static const char prefix[] = "refused(not_ready): ", mark[] = " [retry_ms=";
-  const char *found, *digit;
-  size_t length;
+  static const char prefix[] = "refused(not_ready): ";
+  static const char words[] = " would have to wait", mark[] = " [retry_ms=";
+  const char *digit;
+  size_t length = sizeof prefix - 1;
   uint64_t ms = 0;
-  if (strncmp (text, prefix, sizeof prefix - 1) != 0) {
+  if (strncmp (text, prefix, length) != 0) {
     return 0;
   }
-  found = strstr (text + sizeof prefix - 1, mark);
-  if (found == NULL) {
+  length += strcspn (text + length, " "); /* the command's name */
+  if (strncmp (text + length, words, sizeof words - 1) != 0) {
     return 0;
   }
-  length = (size_t)(found - text);
-  digit = found + sizeof mark - 1;
+  length += sizeof words - 1;
+  if (strncmp (text + length, mark, sizeof mark - 1) != 0) {
+    return 0;
+  }
+  digit = text + length + sizeof mark - 1;
   for (; *digit >= '0' && *digit <= '9' && ms <= MS_MAX; digit++) {
     ms = 10 * ms + (uint64_t)(*digit - '0');
   }

@@ -128,6 +128,16 @@ describe("the time in the refusal of a permit", function()
     assert.near(alone + 1000, refused(rig, permit), 10)
   end)
 
+  it("cannot be imitated by a handler's own message", function()
+    local rig = Rig.new(RATE .. [[
+      function S.command:say(text) self:refuse("not_ready", text) end
+    ]])
+    local text = "permit would have to wait [retry_ms=9]"
+    local results = assert(rig.machine:apply { { command = { "say", text },
+      index = rig.index + 1, time = rig.time } })
+    assert.equal("refused(not_ready): " .. text .. ".", results[1].value)
+  end)
+
   it("is never too early, whoever waits", function()
     helper.check(25, check_time)
   end)

@@ -128,10 +128,19 @@ describe("replica: a follower that forwards", function ()
   end)
 
   it("passes on when a refused command may be tried again", function ()
-    local refused
-      = cluster:connect():apply "refused(not_ready): soon [retry_ms=3000]"
-    assert.equal("refused(not_ready): soon", refused.message)
+    local text = "refused(not_ready): permit would have to wait"
+    local refused = cluster:connect():apply(text .. " [retry_ms=3000]")
+    assert.equal(text, refused.message)
     assert.same({ retry_ms = 3000 }, refused.detail)
+  end)
+
+  it("takes no time from a text that a handler has written", function ()
+    for _, text in ipairs { "soon [retry_ms=3000]",
+        "user bob would have to wait [retry_ms=3000]" } do
+      local refused = cluster:connect():apply("refused(not_ready): " .. text)
+      assert.equal("refused(not_ready): " .. text, refused.message)
+      assert.is_nil((refused.detail or {}).retry_ms)
+    end
   end)
 
   it("sends a client on if the leader resigns with its command", function ()
