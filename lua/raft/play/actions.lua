@@ -177,9 +177,14 @@ local function command_of(text)
   end
   local command = {}
   for word in text:gmatch "%S+" do
-    local ok, value = json.decode(word)
-    if not ok or value == nil then
-      value = ok and core.null or word
+    local value, message = json.read_word(word)
+    if message then
+      refuse("%s", message)
+    elseif word:find '^[%[{"]' then
+      local ok, decoded = json.decode(word)
+      if ok then
+        value = decoded
+      end
     end
     command[#command + 1] = value
   end

@@ -6,10 +6,9 @@
 -- integers. The decoder is that of the HTTP server and of histories
 -- (core/history/json.c), in its lenient mode.
 --
--- decode(encode(value)) returns an equal value, except that number keys of maps
--- become strings, and keys that are not UTF-8 become "$bytes:00ff". Values that
--- JSON lacks are written as special objects: a string that is not UTF-8 as
--- {"$bytes":"00ff"}, and the numbers nan, inf and -inf as {"$number":"nan"}.
+-- decode(encode(value)) returns an equal value, except for the keys that are
+-- not text. The encoder follows core/uv/http/server/json.c, and
+-- docs/clients.md#values has the rules.
 
 local core = require("raft.core")
 local number = require("raft.support.number")
@@ -17,6 +16,8 @@ local ordered = require("raft.ordered")
 local shorten = require("raft.support.shorten")
 
 local json = {}
+
+local math_type = rawget(math, "type")
 
 local DEPTH = 64 -- levels of nested tables, as in core/wire/value.h
 
@@ -41,6 +42,10 @@ local function hex_of(bytes)
   end))
 end
 
+local function bytes_json(value)
+  return '{"$bytes":"' .. hex_of(value) .. '"}'
+end
+
 local function escape(char)
   return ESCAPES[char] or ("\\u%04x"):format(char:byte())
 end
@@ -49,7 +54,7 @@ local function string_json(value)
   if value:find "^[a-z0-9_]*$" then -- most keys; it saves three passes
     return '"' .. value .. '"'
   elseif not is_text(value) then
-    return '{"$bytes":"' .. hex_of(value) .. '"}'
+    return bytes_json(value)
   end
   local escaped = value:gsub('[%c"\\\127]', escape)
   -- Terminals obey the control characters U+0080 to U+009F, which JSON allows.
@@ -61,6 +66,9 @@ local function number_json(value)
     return '{"$number":"nan"}'
   elseif value == 1 / 0 or value == -1 / 0 then
     return '{"$number":"' .. (value > 0 and "inf" or "-inf") .. '"}'
+  elseif math_type and math_type(value) == "float"
+      and math.abs(value) >= 2 ^ 53 then -- it must not become an integer
+    return (number.text(value):gsub("^%-?%d+$", "%0.0"))
   elseif value % 1 == 0 and value >= -2 ^ 63 and value < 2 ^ 63 then
     return (("%d"):format(value):gsub("^-0$", "0"))
   end
@@ -81,6 +89,27 @@ local function is_sequence(value, count)
   return true
 end
 
+-- Returns whether a map of only this pair would be read as bytes or a number.
+local function looks_special(key, item)
+  if key == "$number" then
+    return item == "nan" or item == "inf" or item == "-inf"
+  end
+  return key == "$bytes" and type(item) == "string" and #item % 2 == 0
+    and not item:find "%X"
+end
+
+-- Returns a text for a key, which differs from the other keys of its map.
+local function name_of(key, map)
+  local name = tostring(key)
+  if not is_text(name) then
+    name = "$bytes:" .. hex_of(name)
+  end
+  while name ~= key and rawget(map, name) ~= nil do
+    name = name .. "_"
+  end
+  return name
+end
+
 local encode
 
 local function table_json(value, depth)
@@ -93,11 +122,12 @@ local function table_json(value, depth)
       parts[i] = encode(value[i], depth + 1)
     end
     return "[" .. table.concat(parts, ",") .. "]"
+  elseif #keys == 1 and looks_special(keys[1], value[keys[1]]) then
+    return ('{"%s":%s}'):format(keys[1], bytes_json(value[keys[1]]))
   end
   for i, key in ipairs(keys) do
-    local name = tostring(key)
-    parts[i] = string_json(is_text(name) and name or "$bytes:" .. hex_of(name))
-      .. ":" .. encode(value[key], depth + 1)
+    parts[i] = string_json(name_of(key, value)) .. ":"
+      .. encode(value[key], depth + 1)
   end
   return "{" .. table.concat(parts, ",") .. "}"
 end
@@ -152,6 +182,30 @@ function json.decode(text)
     return mistake(text, position, value)
   end
   return true, value
+end
+
+local WORDS = { ["true"] = true, ["false"] = false, null = core.null }
+
+--- Returns what a typed word without quotes or brackets means. A word that
+--- would come back in another spelling, such as 1.10, may have been meant as a
+--- string, so it is refused.
+---@param word string
+---@return any value nil: the word is refused
+---@return string? message
+function json.read_word(word)
+  if WORDS[word] ~= nil then
+    return WORDS[word]
+  elseif not word:find "^%-?%d" or word:find "^%-?0%d" then -- 007 is a string
+    return word
+  end
+  local ok, value = json.decode(word)
+  if not ok then
+    return word
+  elseif json.encode(value) ~= word then
+    return nil, ('%s is ambiguous: write %s for the number, or "%s" for the'
+      .. " string"):format(word, json.encode(value), word)
+  end
+  return value
 end
 
 return json

@@ -33,14 +33,18 @@ function number.parse(text)
   return value
 end
 
---- Formats a number with 15 significant digits, or with 17 if they are needed
--- to read the same value back.
+--- Formats a number with 15 significant digits, or with 16 or 17 if they are
+-- needed to read the same value back.
 ---@param value number finite
 ---@return string
 function number.text(value)
-  local short = ("%.15g"):format(value)
-  return with_point(tonumber(short) == value and short
-    or ("%.17g"):format(value))
+  for _, format in ipairs { "%.15g", "%.16g" } do
+    local text = format:format(value)
+    if tonumber(text) == value then
+      return with_point(text)
+    end
+  end
+  return with_point(("%.17g"):format(value))
 end
 
 return number

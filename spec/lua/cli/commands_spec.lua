@@ -130,6 +130,18 @@ describe("luaraft", function()
       assert.equal(-5, sent "-5")
       assert.equal("f", sent '"f"')
       assert.is_false(sent "false")
+      assert.same({ "f", 1736105389.123456 }, sent("f", "1736105389.123456"))
+    end)
+
+    it(name .. " refuses a number that would be printed otherwise", function()
+      for word, number in pairs { ["1.10"] = "1.1", ["2.0"] = "2",
+          ["1e3"] = "1000", ["-0"] = "0", ["5."] = "5" } do
+        local code, _, err = run(name, "--to", "a:1", "--", "f", word)
+        assert.equal(2, code)
+        assert.matches(('write %s for the number, or "%s" for the string')
+          :format(number, word), err, 1, true)
+      end
+      assert.same({}, fake.asked)
     end)
   end
 

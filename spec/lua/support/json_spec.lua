@@ -53,6 +53,7 @@ describe("json", function()
   it("refuses what it would have to guess", function()
     for text, expected in pairs { [ [["a\qb"]] ] = "an escape of a string",
       [ [["\u12"]] ] = "four hexadecimal digits", ["1e400"] = "or a double",
+      [ [["\ud83d"]] ] = "both halves", [ [["\ude00\ud83d"]] ] = "both halves",
       ["[-1e400]"] = "or a double", ['["a":1]'] = "a comma",
       ["\255\254[\0]\0"] = "UTF-16", ["[\0]\0"] = "UTF-16" } do
       local ok, message = json.decode(text)

@@ -65,6 +65,15 @@ describe("luaraft dev with declared arguments", function()
     assert.same({ "x", "007", "1e3", "null", null, 7, "1", 2 }, call)
   end)
 
+  it("refuses 1.10 only where no type says what it is", function()
+    local typed = "x 1.10 1.10"
+    assert.equal("x", line.name(typed))
+    assert.same({ true, { "x", "1.10", 1.1 } },
+      { line.parse(typed, { { kind = "text" }, { kind = "number" } }) })
+    assert.same({ nil, '1.10 is ambiguous: write 1.1 for the number, or "1.10"'
+      .. " for the string" }, { line.parse(typed) })
+  end)
+
   it("checks nested arguments, and follows upgrades #long", function()
     local dir = Cluster.folder()
     Runner.save(dir .. "/cafe.lua", CAFE)

@@ -3,28 +3,10 @@
 -- request.lua - the arguments of propose and query: one JSON text, or the words
 -- of a list as at the prompt of luaraft dev.
 
-local core = require "raft.core"
 local json = require "raft.support.json"
 local parsers = require "raft.cli.parsers"
 
 local request = {}
-
-local WORDS = { ["true"] = true, ["false"] = false, null = core.null }
-
---- Returns what a word without quotes or brackets means.
----@param word string
----@return any value
-function request.word(word)
-  if WORDS[word] ~= nil then
-    return WORDS[word]
-  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a string
-    local ok, number = json.decode(word)
-    if ok then
-      return number
-    end
-  end
-  return word
-end
 
 -- The shell has split the words and removed its quotes, so each argument is one
 -- word, even if it has spaces.
@@ -33,7 +15,11 @@ end
 ---@return string? message
 local function read_word(text)
   if not text:find '^["%[{]' then
-    return { value = request.word(text), text = text }
+    local value, message = json.read_word(text)
+    if message then
+      return nil, ("%s, which in a shell is '\"%s\"'"):format(message, text)
+    end
+    return { value = value, text = text }
   end
   local word, message = parsers.json(text)
   return word and { value = word.value, text = text }, message
@@ -47,7 +33,8 @@ function request.flags(noun)
     { "json", ("The %s as JSON, or its name. `-` reads JSON from stdin.")
       :format(noun), read = read_word },
     { "words WORD", "Its arguments, as in `book A3 ann`. Each is JSON, or else"
-      .. " a string.", args = "*", read = read_word },
+      .. " a string. A number that would be printed otherwise, such as `1.10`,"
+      .. " is refused.", args = "*", read = read_word },
   }
 end
 

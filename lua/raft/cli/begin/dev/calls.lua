@@ -100,18 +100,15 @@ end
 ---@param forced string? "command" or "question"
 ---@param text string
 local function send(session, forced, text)
-  local ok, value = line.parse(text)
-  if not ok then
-    return session.terminal:fail("error: %s", value)
-  end
   session:ask_version() -- luaraft upgrade may have changed the handlers
-  local name = type(value) == "table" and value[1]
+  local name = line.name(text)
   local noun, handler = find_handler(session, name, forced)
   if not noun and session.handlers.closed then
     noun = session.handlers.closed[name] -- so that the user sees the refusal
   end
-  if handler and handler.types then
-    value = select(2, line.parse(text, handler.types))
+  local ok, value = line.parse(text, handler and handler.types)
+  if not ok then
+    return session.terminal:fail("error: %s", value)
   end
   if handler and not handler.takes_more and #value - 1 > #handler.parameters
   then

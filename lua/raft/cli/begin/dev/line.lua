@@ -3,7 +3,6 @@
 -- line.lua - turns a typed line into a value: book A3 "Ann Lee" {"paid": true}
 
 local json = require "raft.support.json"
-local request = require "raft.cli.client.request"
 
 local line = {}
 
@@ -54,7 +53,28 @@ local function take(text, wanted)
   end
   local word, rest = text:match "^(%S+)(.*)$"
   local typed = wanted and read_as(word, wanted)
-  return rest, typed or request.word(word)
+  if typed then
+    return rest, typed
+  end
+  local value, message = json.read_word(word)
+  if message then
+    return nil, message
+  end
+  return rest, value
+end
+
+--- Returns the handler's name in a line, on which the types of its other words
+--- depend.
+---@param text string without spaces at its ends
+---@return any name
+function line.name(text)
+  local rest, first = take(text)
+  if rest == "" and type(first) == "table" then
+    return first[1]
+  elseif rest == "" and first ~= text then
+    return nil -- the line is a value, and no list
+  end
+  return rest and first
 end
 
 --- Returns the list of a line's words. A line that is one JSON value stands for
