@@ -96,7 +96,7 @@ export class Follow<T = any> {
 
 /** Calls a cluster. One client can serve a whole process. */
 export class Client {
-    constructor(addresses?: string | string[] | undefined, { tls, timeout, batch }?: {
+    constructor(addresses?: string | string[] | undefined, options?: {
         tls?: string | undefined;
         timeout?: number | undefined;
         batch?: boolean | undefined;
@@ -108,13 +108,13 @@ export class Client {
     /** Applies a command once, and returns its result. With 'wait', a service's
      *  command waits until it is ready. 'key' is the idempotency key, by default
      *  a new one. */
-    propose(command: any, { wait, key, signal }?: {
+    propose(command: any, options?: {
         wait?: number | undefined;
         key?: string | undefined;
         signal?: AbortSignal | undefined;
     } | undefined): Promise<any>;
     /** Returns the answer. With 'wait', a query may wait for a change. */
-    query(question: any, { wait, read, maxAge, signal }?: {
+    query(question: any, options?: {
         wait?: number | undefined;
         read?: "linear" | "follower" | "lease" | "stale" | undefined;
         maxAge?: number | undefined;

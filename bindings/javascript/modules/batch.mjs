@@ -6,7 +6,7 @@ import { firstSent } from "./calls.mjs";
 import { now } from "./clock.mjs";
 import { PROBE_PAUSE, RESULT_MAX } from "./constants.mjs";
 import { Stop } from "./stop.mjs";
-import { encode } from "./values.mjs";
+import { sizeOf } from "./values.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
 /** @typedef {import("./members.mjs").Members} Members */
@@ -63,9 +63,7 @@ export class Batch {
   lineOf(call) {
     if (!this.calls.has(call)) return "{}\n";
     if (!call.key) return `{"query":${call.body}}\n`;
-    // As in a header, half of a surrogate pair becomes U+FFFD.
-    const key = call.isInSeries ? call.key : Buffer.from(call.key).toString();
-    return `{"key":${JSON.stringify(key)},"command":${call.body}}\n`;
+    return `{"key":${JSON.stringify(call.key)},"command":${call.body}}\n`;
   }
 
   /** Settles the calls, except those that may succeed alone.
@@ -88,8 +86,7 @@ export class Batch {
     calls.forEach((call, i) => {
       const own = reply.parts?.[i] ?? reply, settle = this.calls.get(call);
       if (!settle) return;
-      if (whole.largeAt && call.key
-          && Buffer.byteLength(encode(own.answer)) > RESULT_MAX) {
+      if (whole.largeAt && call.key && sizeOf(own.answer) > RESULT_MAX) {
         call.largeAt = address;
       }
       if (NOT_IN_BATCH.includes(own.status)) {

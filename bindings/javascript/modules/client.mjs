@@ -15,7 +15,8 @@ import { Queue } from "./queue.mjs";
 import { Stop } from "./stop.mjs";
 import { Follow, Watch } from "./streams.mjs";
 import { identity, readTls } from "./tls.mjs";
-import { duration, encode, endOf, ttlText } from "./values.mjs";
+import { checkOptions, duration, encode, encodeCommand,
+  endOf, ttlText } from "./values.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
 /** @typedef {import("./streams.mjs").FollowOptions} FollowOptions */
@@ -46,8 +47,10 @@ export class Client {
    *   does not answer gets a third of it
    * @param {boolean} [options.batch] concurrent calls share requests
    */
-  constructor(addresses = process.env.LUARAFT_TO || "",
-    { tls = process.env.LUARAFT_TLS, timeout = 10000, batch = false } = {}) {
+  constructor(addresses = process.env.LUARAFT_TO || "", options = {}) {
+    checkOptions(options, ["tls", "timeout", "batch"]);
+    const { tls = process.env.LUARAFT_TLS, timeout = 10000 } = options;
+    const { batch = false } = options;
     const listed = String(addresses).split(",").map((one) => one.trim());
     for (const address of listed) {
       if (!/^([\w.-]+|\[[\w:.]+\]):\d+$/.test(address)) {
@@ -86,12 +89,14 @@ export class Client {
    *  @param {any} command
    *  @param {{wait?: number, key?: string, signal?: AbortSignal}} [options]
    *  @returns {Promise<any>} */
-  async propose(command, { wait, key, signal } = {}) {
+  async propose(command, options = {}) {
+    checkOptions(options, ["wait", "key", "signal"]);
+    const { wait, key, signal } = options;
     if (key !== undefined
-        && !(/^\P{Cc}+$/u.test(key) && Buffer.byteLength(key) <= 255)) {
+        && (!/^[^\p{Cc}\p{Cs}]+$/u.test(key) || Buffer.byteLength(key) > 255)) {
       throw new TypeError(`key: expected 1 to 255 bytes of text: "${key}"`);
     }
-    const body = encode(command);
+    const body = encodeCommand(command);
     const history = key ? new KeyHistory(this._members.addresses, key)
       : undefined;
     const call = { path: "/propose", body, queue: "command", key,
@@ -129,7 +134,9 @@ export class Client {
    *  @param {{wait?: number, read?: "linear" | "lease" | "follower" | "stale",
    *    maxAge?: number, signal?: AbortSignal}} [options]
    *  @returns {Promise<any>} */
-  async query(question, { wait = 0, read = "linear", maxAge, signal } = {}) {
+  async query(question, options = {}) {
+    checkOptions(options, ["wait", "read", "maxAge", "signal"]);
+    const { wait = 0, read = "linear", maxAge, signal } = options;
     const ends = endOf(wait);
     let parameters = `&read=${encodeURIComponent(read)}`;
     if (maxAge !== undefined) parameters += `&max_age=${duration(maxAge)}`;
@@ -146,6 +153,7 @@ export class Client {
    *  @param {(lock: Lock) => T | Promise<T>} [callback]
    *  @returns {Promise<T>} */
   async lock(name, options = {}, callback) {
+    checkOptions(options, ["ttl", "wait", "owner", "count", "signal"]);
     const { ttl = 10000, count = 1 } = options;
     const { owner = `${hostname()}:${process.pid}` } = options;
     const command = count === 1 ? ["acquire", name, owner, ttlText(ttl)]
@@ -160,6 +168,7 @@ export class Client {
    *  @param {(lease: Lease) => T | Promise<T>} [callback]
    *  @returns {Promise<T>} */
   async lease(options = {}, callback) {
+    checkOptions(options, ["ttl", "signal"]);
     const { ttl = 10000 } = options;
     return this._obtain(["lease.grant", ttlText(ttl)], options,
       (id) => new Lease(this, ttl, id), callback, 0);
@@ -169,6 +178,7 @@ export class Client {
    *  @template [T=Job] @param {string} queue @param {Terms} [options]
    *  @param {(job: Job) => T | Promise<T>} [callback] @returns {Promise<T>} */
   async take(queue, options = {}, callback) {
+    checkOptions(options, ["ttl", "wait", "signal"]);
     const { ttl = 30000 } = options;
     return this._obtain(["take", queue, ttlText(ttl)], options,
       (job) => new Job(this, ttl, job), callback);
@@ -178,6 +188,7 @@ export class Client {
    *  outage, and calls onContact(false) and onContact(true) around it.
    *  @param {string} topic @param {WatchOptions} [options] */
   async watch(topic, options = {}) {
+    checkOptions(options, ["after", "prefix", "onContact", "signal"]);
     const after = options.after || (await this.query(["events", topic],
       { signal: options.signal })).position;
     return new Watch(this, topic, after, options);
@@ -188,6 +199,7 @@ export class Client {
    *  @param {any} question @param {FollowOptions} [options]
    *  @returns {Follow<any>} */
   follow(question, options = {}) {
+    checkOptions(options, ["onContact", "signal"]);
     return new Follow(this, question, options);
   }
 
@@ -195,9 +207,6 @@ export class Client {
    *  @param {(result: any) => H} make @param {(hold: H) => any} [callback]
    *  @returns {Promise<any>} */
   async _obtain(command, options, make, callback, usualWait = Infinity) {
-    if (typeof options === "function") {
-      throw new TypeError("expected options, such as {}, before the callback");
-    }
     const { wait = usualWait, signal } = options, ends = endOf(wait);
     const got = await this._members.run([signal], async (stop) => {
       for (let late = 0; late < LATE_MAX; late++) {

@@ -26,7 +26,7 @@ import type { Client } from "luaraft-client";
 
 function _call(...items: unknown[]): unknown[] {
   while (items[items.length - 1] === undefined) items.pop();
-  return items;
+  return items.map((item) => item ?? null);
 }
 
 /** Gives each empty Lua table its declared type. */

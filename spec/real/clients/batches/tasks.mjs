@@ -10,7 +10,7 @@ const VALUES = [Buffer.from([255, 10]), 2n ** 62n, "é\n", "x".repeat(3000),
   { a: [1.5] }];
 
 async function work(name, value) {
-  const key = `"é\\ ${name}\ud83d`; // half of an emoji
+  const key = `"é\\ ${name}😀`;
   const first = await client.propose(["put", name, 0], { key });
   await assert.rejects(client.propose(["put", name, 1], { key }),
     { name: "Failed", code: "conflict" });
