@@ -135,7 +135,8 @@ function arguments.number(options)
   return (bounded("number", options))
 end
 
---- Accepts a duration, by default up to "3650d". It arrives as microseconds.
+--- Accepts a duration, by default up to "3650d". It arrives as microseconds. A
+--- client must send it with a unit, as in "30s", unless it is 0.
 ---@param options raft.arguments.Options?
 ---@return raft.arguments.Type
 function arguments.duration(options)
@@ -277,7 +278,8 @@ function arguments.check(wanted, value, name)
 end
 
 --- Declares what a handler returns, as the last argument of args.command or
---- args.query. Tests check the answers, and members do not.
+--- args.query. Tests check the answers. Members use the type only to send an
+--- empty map as a map.
 ---@param wanted raft.arguments.Type the type of the answer
 ---@return table
 function arguments.answer(wanted)

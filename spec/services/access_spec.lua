@@ -147,7 +147,8 @@ callers.allow(S, { all = ann, acquire = ann, campaign = ann, put = ann,
 callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
     for start, finish in pairs { acquire = "release", acquire_slot = "release",
                                  campaign = "resign" } do
-      local token = propose("ann", start, "a", "ann", "1h", 2)
+      local token = propose("ann", start, "a", "ann", "1h",
+        start == "acquire_slot" and 2 or nil)
       assert.equal("denied", propose("bob", finish, "a", token))
       assert.is_true(propose("ann", finish, "a", token))
       assert.is_false(propose("ann", finish, "a", token))

@@ -48,7 +48,7 @@ describe("an argument", function()
     rig:run("acquire", "a", "me", "1s")
     assert.same(INVALID, { rig:run("renew", "a", "1min") })
     assert.same(INVALID, { rig:run("release", "a", "me") })
-    assert.is_false(rig:run("release", "a"))
+    assert.is_false(rig:run("release", "a", raft.null))
     assert.is_false(rig:run("release", "a", ""))
     assert.same(INVALID, { rig:run("extend", rig:run("put", "q", 1), "1min") })
   end)
@@ -59,7 +59,6 @@ describe("an argument", function()
     assert.same({ revision = 0 }, rig:ask("get", "n"))
     assert.is_number(rig:run("set", "n", 2, raft.null, raft.null))
     assert.same(INVALID, { rig:run("permit", "p", 10, "1min", 5) })
-    assert.is_false(rig:run("done", 1, "more"))
     assert.equal("fine", rig:run("mine", 1, 2, 3, 4, 5))
   end)
 
@@ -73,14 +72,13 @@ describe("an argument", function()
     end
   end)
 
-  it("is warned of as a duration that looks like seconds", function()
+  it("is warned of if a handler makes a duration of seconds", function()
     for _, ttl in ipairs { 0, 10000, "5ms", "30us" } do
-      rig:run("acquire", "a" .. ttl, "me", ttl)
-      rig:run("permit", "a" .. ttl, 100, ttl)
+      rig:ask("duration", ttl)
     end
     assert.same({}, rig:ask "warnings")
-    assert.is_number(rig:run("acquire", "b", "me", 30))
-    rig:run("set", "k", 1, 9999)
+    assert.equal(30, rig:ask("duration", 30))
+    rig:ask("duration", 9999)
     local warnings = rig:ask "warnings"
     assert.equal(1, #warnings)
     assert.matches('write "30s"', warnings[1].text)
@@ -149,7 +147,6 @@ describe("a further argument", function()
       assert.equal(1, rig:ask("get", "k").value)
       assert(rig:run(name, subject, { expect = { k = revision } }))
       assert.same({ revision = 0 }, rig:ask("get", "k"))
-      assert.is_not_nil((rig:run(name, subject, "a remark")))
     end)
   end
 
@@ -173,15 +170,6 @@ describe("a further argument", function()
     assert.is_false(rig:ask("lease.lives", id))
   end)
 
-  it("shortens no lease if it is a number below a millisecond", function()
-    for ttl, expected in pairs { [0.2] = S, [30] = S, [999] = S, [0] = 0,
-      [1000] = 1000, ["30us"] = 30 } do
-      local id = rig:run("lease.grant", "1s")
-      assert.is_true(rig:run("lease.renew", id, ttl))
-      assert.equal(expected, rig:ask("lease.get", id).ttl)
-    end
-  end)
-
   it("may come from a user's handler by accident", function()
     rig = Rig.new(ALL .. [[function S.command:forget(key)
       return self.command.delete(self, key:gsub(" ", ""))
@@ -200,13 +188,19 @@ describe("a further argument", function()
     assert.is_true(rig:ask("lease.lives", id))
   end)
 
-  it("is left to a user's guard", function()
+  it("reaches a user's guard only if it is declared", function()
     for name, subject in pairs { purge = "q", delete = "k", transact = {},
       ["lease.renew"] = "id" } do
-      rig = Rig.new(ALL .. ([[S.ready[%q] = function(_, _, user)
-        return user.id == 17, "users"
-      end]]):format(name))
-      assert.is_not_nil((rig:run(name, subject, { id = 17 }, 1)), name)
+      local guard = ([[S.ready[%q] = function(_, _, _, user)
+        return user == 17, "users"
+      end]]):format(name)
+      rig = Rig.new(ALL .. guard)
+      assert.same(INVALID, { rig:run(name, subject, raft.null, 17) })
+      rig = Rig.new(ALL .. guard .. ([[ local args = require "raft.arguments"
+        args.command(S, %q, { subject = args.any() },
+          { more = args.optional(args.any()) }, { user = args.integer() })
+      ]]):format(name))
+      assert.is_not_nil((rig:run(name, subject, raft.null, 17)), name)
     end
   end)
 end)

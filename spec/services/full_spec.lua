@@ -3,6 +3,7 @@
 -- A full built-in service refuses only producers, and counts what it stores.
 
 local Rig = require "spec.services.rig"
+local null = require("raft").null
 local first_library = require "spec.services.first_library"
 
 local S = 1000 * 1000
@@ -35,23 +36,24 @@ local SERVICES = {
       { "set_max_length", name, 5 },
     }, { { "take", "q", ttl }, { "take_many", "q", ttl, 3 }, { "done", job.id },
       { "extend", job.id, job.attempt, ttl }, { "purge", name },
-      { "revive", "q" }, { "set_max_length", name } }
+      { "revive", "q" }, { "set_max_length", name, null } }
   end,
   store = function(name, ttl, got)
     local lease = got["lease.grant"] or "none"
     return { { "set", name, ttl }, { "set", name, 1, ttl },
       { "lease.grant", ttl }, { "set", name, 1, { lease = lease } },
       { "transact", { set = { [name] = 1, other = 2 }, ttl = ttl } },
-    }, { { "delete", name }, { "set", name }, { "delete_prefix", "n1" },
+    }, { { "delete", name }, { "set", name, null },
+      { "delete_prefix", "n1" },
       { "lease.renew", lease }, { "lease.revoke", lease } }
   end,
   lock = function(name, ttl, got)
     return { { "acquire", name, ttl, ttl }, { "campaign", name, "ann", ttl },
       { "acquire_slot", name, "bob", ttl, 3 },
       { "claim_period", name, "ann", ttl, ttl },
-    }, { { "release", got.name or name, got.acquire },
-      { "renew", got.name or name, got.acquire, ttl },
-      { "resign", name, got.campaign }, { "forget_period", name } }
+    }, { { "release", got.name or name, got.acquire or null },
+      { "renew", got.name or name, got.acquire or null, ttl },
+      { "resign", name, got.campaign or null }, { "forget_period", name } }
   end,
   rate = function(name, ttl)
     return { { "permit", name, 3, ttl }, { "permit", "n", 1000, ttl } }, {}
@@ -93,7 +95,7 @@ end
 local function empty(rig)
   for n = 1, 20 do
     assert(rig:run("purge", "n" .. n))
-    assert(rig:run("set_max_length", "n" .. n))
+    assert(rig:run("set_max_length", "n" .. n, null))
   end
   assert(rig:run("purge", "q") and rig:run("purge", "q/dead"))
   assert(rig:run("delete_prefix", ""))
@@ -152,10 +154,10 @@ describe("permits", function()
   it("count a timer for each period", function()
     local rig = Rig.new(ALL, { bytes = 100 * 405 })
     for n = 1, 100 do
-      assert(rig:run("permit", "a", 1000, 60 * S + n))
+      assert(rig:run("permit", "a", 1000, 60 * S + n .. "us"))
     end
-    assert.same({ nil, "full" }, { rig:run("permit", "a", 1000, 60 * S) })
-    assert(rig:run("permit", "a", 1000, 60 * S + 1))
+    assert.same({ nil, "full" }, { rig:run("permit", "a", 1000, "60s") })
+    assert(rig:run("permit", "a", 1000, "60000001us"))
   end)
 end)
 

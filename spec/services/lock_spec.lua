@@ -64,7 +64,7 @@ describe("a lock with a count", function()
     for _, token in ipairs { ann, bob + 0.5, 1e300, "" } do
       assert.is_false(rig:run("release", "a", token))
     end
-    assert.is_false(rig:run("release", "a"))
+    assert.is_false(rig:run("release", "a", require("raft").null))
     assert.is_true(rig:run("release", "a", bob))
     assert.same({ { token = 0 }, 0 }, { rig:ask("holder", "a"),
       rig:ask "bytes" })
@@ -116,7 +116,7 @@ describe("a lock with a count", function()
     for name, verb in pairs { a = "acquire", b = "acquire_slot" } do
       local _, _, topic = rig.machine:query({ "holder", name, 0 },
         { index = rig.index, time = rig.time })
-      assert(rig:run(verb, name, "ann", "1h", 2))
+      assert(rig:run(verb, name, "ann", "1h", name == "b" and 2 or nil))
       assert.is_true(rig.woken[topic])
     end
   end)

@@ -82,7 +82,7 @@ local function send(unit, section, values, options)
   for name in section.arguments:gmatch "[%l_]+" do
     call[#call + 1] = assert(values[name], name)
   end
-  call[#call + 1] = options
+  call[#call + 1] = options or section.options and {}
   if section.kind == "Query" then
     return unit:query(call)
   end
@@ -180,7 +180,7 @@ describe("the manual of services #once #slow", function()
     for _, page in ipairs(PAGES) do
       for _, section in ipairs(sections_of(page)) do
         local ok, message = send(unit, section, samples(), { unknown = 1 })
-        local known = not ok and message:match "one of (.*), got"
+        local known = not ok and message:match "{(.*)}%], got the unknown"
         assert.same(sorted_words(known or ""),
           sorted_words(section.options or ""), section.name)
       end

@@ -48,7 +48,8 @@ describe("a user's service", function()
         return transact(self, given)
       end]]
     assert.same({ nil, "forbidden" }, { rig:run("set", "secret", 1) })
-    assert.same({ nil, "forbidden" }, { rig:run("set", "secret") })
+    assert.same({ nil, "forbidden" },
+      { rig:run("set", "secret", require("raft").null) })
     rig:run("set", "open", false, "1s")
     assert.is_false(rig:ask("get", "open").value)
     assert.is_number(rig:ask("get", "open").ends)

@@ -11,6 +11,19 @@ local workshop = require "spec.support.workshop"
 
 local SECONDS = 'the duration 30 is in microseconds; for seconds, write "30s"'
 
+local overriding -- the file of a service whose override passes a number on
+
+setup(function ()
+  overriding = workshop.write [[local Lock = require "raft.services.lock"
+    local acquire = Lock.command.acquire
+    function Lock.command:acquire(...) return acquire(self, ...) end
+    return (require "raft.services")]]
+end)
+
+teardown(function ()
+  os.remove(overriding)
+end)
+
 describe("a member of a service #slow", function ()
   local dir, node, client, warnings
 
@@ -151,7 +164,7 @@ describe("a member of a service #slow", function ()
   end)
 
   it("logs a warning once, and none of the default limits", function ()
-    serve { machine = "raft.services" }
+    serve { machine = overriding }
     assert(client:propose { "acquire", "a", "ann", 30 })
     await(function () return warnings[1] end)
     assert(client:propose { "acquire", "b", "ann", 30 })
@@ -228,7 +241,7 @@ describe("a service's warning", function ()
   end)
 
   it("outlives the simulated members that had it", function ()
-    local result = raft.scenario { machine = "raft.services", settle = false,
+    local result = raft.scenario { machine = overriding, settle = false,
       members = 1, run = function (cluster)
         cluster:client():propose { "acquire", "a", "ann", 30 }
         cluster:kill(1)

@@ -88,8 +88,8 @@ local function claim(cluster, run, client)
   run.claims = run.claims + 1
   local id, ok, answer = tostring(run.claims), nil, nil
   while not ok or cluster:random(4) == 1 do
-    ok, answer = client:try("propose", { "claim_period", "cron", id, EVERY_US,
-      id }, { timeout = "300ms" })
+    ok, answer = client:try("propose", { "claim_period", "cron", id,
+      EVERY_US .. "us", id }, { timeout = "300ms" })
     cluster:sleep "5ms"
   end
   assert(answer.is_yours or answer.owner ~= id, "a period is lost")

@@ -7,6 +7,7 @@
 
 local Lock = require "raft.services.lock"
 local dispatch = require "raft.service.dispatch"
+local forms = require "raft.service.forms"
 local judges = require "raft.services.lock.judges"
 local service = require "raft.service"
 local standard = require "raft.services.standard"
@@ -36,6 +37,13 @@ end
 function Election.question:leader(name, known)
   return Lock.question.holder(self, lock_of(name), known)
 end
+
+forms.declare(Election.command, {
+  campaign = { "name", "owner?", "ttl" },
+  reaffirm = { "name", "token|null", "ttl" },
+  resign = { "name", "token|null" },
+})
+forms.declare(Election.question, { leader = { "name", "known?" } })
 
 local as_leader = judges.of_holder "election/"
 standard.finish(Election, "campaign",

@@ -173,7 +173,7 @@ function type_of(file, wanted, path, is_input, has_null)
     text = builtins(file, "$list[%s]"):format(
       type_of(file, wanted.item, path .. " item", is_input))
   elseif wanted.kind == "duration" and is_input then
-    text = builtins(file, "_t.Union[$str, $int]")
+    text = builtins(file, "$str")
   else
     text = builtins(file, "$" .. SCALARS[wanted.kind])
   end

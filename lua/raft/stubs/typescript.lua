@@ -110,7 +110,7 @@ function type_of(file, wanted, path, is_input, has_null)
     text = ("Array<%s>"):format(
       type_of(file, wanted.item, path .. " item", is_input))
   elseif wanted.kind == "duration" and is_input then
-    text = "string | number"
+    text = "string"
   end
   if wanted.is_nullable or wanted.is_optional and has_null then
     return text .. " | null"

@@ -114,8 +114,6 @@ describe("generated calls", function()
     for _, call in ipairs(drive(source, 5).set) do
       assert(unit:propose(call))
     end
-    assert.error_matches(function() unit:propose { "set", 30 } end,
-      "30 is in microseconds")
     unit:close()
   end)
 

@@ -73,8 +73,8 @@ describe("the declared type", function()
       refuses = '-1 1.5 "5" 1e300' },
     { "args.number { min = -0.5, max = 2 }", takes = "-0.5 0 2",
       refuses = '-0.75 2.5 "1"' },
-    { 'args.duration { min = "1s", max = 6e7 }', takes = "1000000",
-      gives = '"1min" 60000000', refuses = '"61s" 30 "soon" []' },
+    { 'args.duration { min = "1s", max = 6e7 }',
+      gives = '"1min" 60000000', refuses = '"61s" 0 1000000 "soon" []' },
     { "args.boolean()", takes = "true false", refuses = '0 "true" null' },
     { 'args.choice { "a", 2 }', takes = '"a" 2', refuses = '"2" false' },
     { "args.list(args.boolean(), { max = 2 })", takes = "[] [false,true]",
@@ -185,8 +185,10 @@ describe("a declaration", function()
 
   it("takes equal steps whatever durations it has seen", function()
     local rig = open [[local atomic = require "raft.atomic"
-      args.command(S, "set", { ttl = args.duration() })
-      function S.command:set() return atomic.steps() end]]
+      function S.command:set(ttl)
+        args.check(args.duration(), ttl)
+        return atomic.steps()
+      end]]
     local steps = assert(rig:run("set", 3000))
     assert.equal(assert(rig:run("set", "3ms")), rig:run("set", "3ms"))
     assert.equal(steps, rig:run("set", 3000))

@@ -108,7 +108,7 @@ describe("an operator of queues", function()
     local bytes = rig:ask "bytes"
     rig:run "recount"
     assert.equal(bytes, rig:ask "bytes")
-    rig:run("set_max_length", name)
+    rig:run("set_max_length", name, require("raft").null)
     assert.equal(0, rig:ask "bytes")
   end)
 end)

@@ -4,6 +4,7 @@
 -- knows every answer. It keeps the jobs in a list, and raises an error at the
 -- first answer that differs. Timers fire only when it gives a job back.
 
+local null = require("raft").null
 local json = require "raft.support.json"
 
 local Model = {}
@@ -170,7 +171,7 @@ end
 function act.limit(self)
   self.max = ({ 3, 8 })[self.link.random(4)]
   expect("set_max_length", #self:select(self.name),
-    self.link.run { "set_max_length", self.name, self.max })
+    self.link.run { "set_max_length", self.name, self.max or null })
 end
 
 -- ---- what the questions must answer -----------------------------------------

@@ -95,7 +95,9 @@ describe("a producer at the maximum length", function()
     ["a job dies"] = function() rig:run("take", "q", 0) rig:pass(0) end,
     ["the queue is purged"] = function() rig:run("purge", "q") end,
     ["the limit is raised"] = function() rig:run("set_max_length", "q", 5) end,
-    ["the limit is removed"] = function() rig:run("set_max_length", "q") end,
+    ["the limit is removed"] = function()
+      rig:run("set_max_length", "q", require("raft").null)
+    end,
   } do
     it("waits until " .. name, function()
       local producer = crowd:join { "put", "q", "job" }

@@ -35,7 +35,7 @@ end
 local function check_time(random)
   local crowd, count = Crowd.new(RATE), random:pick { 1, 3, 70 }
   local period = random:pick { 300 * MS, 2 * S }
-  local permit = { "permit", "a+ 1", count, period }
+  local permit = { "permit", "a+ 1", count, period .. "us" }
   while crowd.rig:apply { command = permit } do
     if random:one_in(math.ceil(count / 4)) then
       crowd:pass(random:integer(0, period / 80 / MS) * 10 * MS)
@@ -43,7 +43,7 @@ local function check_time(random)
   end
   for _ = 1, random:pick { 0, 1, 2, count, 2 * count + 1 } do
     crowd:join { "permit", permit[2], count + random:pick { 0, 0, 0, 1, -1 },
-      period }
+      permit[4] }
   end
   crowd:answer()
   local ms = refused(crowd.rig, permit)

@@ -39,7 +39,8 @@ describe("the store", function()
 
   it("lets a small removal pass a large one", function()
     local rig = Rig.new(STORE)
-    local large, small = rig:run("lease.grant", S), rig:run("lease.grant", S)
+    local large = rig:run("lease.grant", "1s")
+    local small = rig:run("lease.grant", "1s")
     fill(rig, large)
     for i = 1, 9 do
       rig:run("set", "s" .. i, i, { lease = small })
@@ -59,7 +60,7 @@ describe("the store", function()
     for size, events in pairs { [1] = 200, [100 * 1024] = 3 } do
       local rig = Rig.new(STORE)
       for i = 1, events + 9 do
-        assert(rig:run("transact", { lease = rig:run("lease.grant", S),
+        assert(rig:run("transact", { lease = rig:run("lease.grant", "1s"),
           set = { ["a" .. i] = 1, ["b" .. i] = ("v"):rep(size) } }))
       end
       rig:pass(S)
@@ -98,9 +99,9 @@ describe("the store", function()
     it("ends a tick after 2 MiB of keys with " .. by, function()
       local rig, value = Rig.new(STORE), ("v"):rep(250 * 1024)
       for i = 1, 12 do
-        local options = { ttl = S }
+        local options = { ttl = "1s" }
         if by == "a lease" then
-          options = { lease = rig:run("lease.grant", S) }
+          options = { lease = rig:run("lease.grant", "1s") }
         end
         assert(rig:run("set", "k" .. i, value, options))
       end

@@ -206,7 +206,8 @@ function STEPS.propose(self, generator)
   if is_skipped then
     table.remove(self.played)
   else
-    call.value = value
+    call.value = self.subject.commands.handlers:with_units(value,
+      call.verb == "query" and "question" or "command")
     send(self, call)
   end
 end

@@ -230,7 +230,7 @@ function Commands:invent(noun, mix)
   local call, caller = self.handlers:guess(noun, self.generator,
     mix or noun == "command" and self.mix or nil)
   self.named = choose_caller(self, call, noun, caller)
-  return call or guess(self)
+  return self.handlers:with_units(call, noun) or guess(self)
 end
 
 -- Passes a request to the machine's generator (machine/generator.lua).
@@ -272,6 +272,8 @@ function Commands:draw()
     drawn.caller = choose_caller(self, drawn.value,
       drawn.is_question and "question" or "command")
   end
+  drawn.value = self.handlers:with_units(drawn.value,
+    drawn.is_question and "question" or "command")
   if drawn.is_question then
     self.asked = self.asked or {}
     table.insert(self.asked, 1, { drawn.value, drawn.caller })

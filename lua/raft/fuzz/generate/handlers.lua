@@ -5,6 +5,8 @@
 -- retype.lua corrects those guesses. Declared arguments need none: samples.lua.
 
 local Samples = require "raft.fuzz.generate.samples"
+local quantity = require "raft.support.quantity"
+local tables = require "raft.support.tables"
 
 ---@class raft.fuzz.Handlers
 ---@field command raft.machine.Handler[]
@@ -69,6 +71,50 @@ function Handlers:find(command, noun)
       return handler
     end
   end
+end
+
+-- Copies only the tables that change. 'wanted' is a type or an argument of a
+-- form, which both have these fields.
+local function with_units(wanted, value)
+  if not wanted then
+    return value
+  elseif wanted.kind == "duration" and type(value) == "number" and value > 0
+     and value <= quantity.MAX then
+    return quantity.duration_text(math.floor(value + 0.5))
+  elseif type(value) ~= "table" or not (wanted.item or wanted.fields) then
+    return value
+  end
+  local copy
+  for key, inner in pairs(value) do
+    local new = with_units(wanted.item or wanted.fields[key], inner)
+    if type(new) ~= "number" and new ~= inner then
+      copy = copy or setmetatable(tables.copy(value), getmetatable(value))
+      copy[key] = new
+    end
+  end
+  return copy or value
+end
+
+--- Returns a call whose durations have a unit, as the machine demands of its
+--- clients. Generators, answers and saved steps may have microseconds instead.
+---@param call any
+---@param noun "command"|"question"
+---@return any call
+function Handlers:with_units(call, noun)
+  local handler = self:find(call, noun)
+  if handler then
+    for _, wanted in ipairs { handler.types or {}, handler.form } do
+      local fields = {}
+      for i, one in ipairs(wanted) do
+        fields[i + 1] = one
+      end
+      call = with_units({ fields = fields }, call)
+    end
+  elseif type(call) == "table" and (call[1] == "line.try" or call[1] == "ready")
+  then
+    return tables.copy(call, { [2] = self:with_units(call[2], "command") })
+  end
+  return call
 end
 
 local function is_misordered(handler)

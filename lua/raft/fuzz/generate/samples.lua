@@ -179,10 +179,6 @@ local function scalar(self, wanted, name)
     self.room = self.room - #value
   end
   self.used[name] = value
-  if wanted.kind == "duration" and fits(wanted, value) and value < DURATIONS[1]
-  then
-    return ("%.0fus"):format(value) -- the number would be taken for seconds
-  end
   return value
 end
 

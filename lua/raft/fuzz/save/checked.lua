@@ -30,6 +30,8 @@ function checked.wrap(unit)
     if is_lacking then
       script:skip(step, answer)
     else
+      value = handlers:with_units(value,
+        verb == "query" and "question" or "command")
       ok, answer, code, detail = unit[verb](unit, value, given)
       script:note(handlers, step, value, ok, answer)
     end

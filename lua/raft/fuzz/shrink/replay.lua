@@ -70,7 +70,8 @@ function replay.run(runner, steps, handlers, reads_state, commands)
       is_skipped = value == nil
     end
     if not is_skipped then
-      copy.value = value
+      copy.value = handlers:with_units(value,
+        step.verb == "query" and "question" or "command")
       play(runner, copy, script, handlers)
       if commands then
         memory.note(commands, copy)

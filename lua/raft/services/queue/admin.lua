@@ -5,6 +5,7 @@
 -- jobs.
 
 local attempts = require "raft.service.attempts"
+local forms = require "raft.service.forms"
 local jobs = require "raft.services.queue.jobs"
 local queues = require "raft.services.queue.queues"
 local service = require "raft.service"
@@ -157,10 +158,19 @@ local function purge_some(self, name, states, options)
   return #ids
 end
 
-function Admin.command:purge(name, ...)
+-- A user's handler or guard may have its own use for this argument.
+local function selection_of(given)
+  if type(given) ~= "table" then
+    return {}
+  end
+  return service.options({ state = given.state, after = given.after,
+    limit = given.limit }, LIST_OPTIONS)
+end
+
+function Admin.command:purge(name, options)
   standard.check(self, "purge", "done")
   service.text(name, "name")
-  local options = standard.options(self, "purge", LIST_OPTIONS, ...)
+  options = selection_of(options)
   local states = read_states(self, options.state)
   jobs.maybe_recount(self)
   local count, was_sweeping = queues.length(self, name), jobs.unswept(self)
@@ -244,5 +254,16 @@ service.default(Admin.question, "counts", "queues", "jobs")
 service.default(Admin.command, "set_max_length", "purge", "revive")
 service.default(Admin.ready, "revive")
 service.default(Admin.timer, SWEEP)
+
+forms.declare(Admin.command, {
+  set_max_length = { "queue", "length|null" },
+  purge = { "queue", "options?", options = LIST_OPTIONS },
+  revive = { "queue", "options?", options = REVIVE_OPTIONS },
+})
+forms.declare(Admin.question, {
+  counts = { "queue" },
+  queues = { "prefix?", "after?" },
+  jobs = { "queue", "options?", options = LIST_OPTIONS },
+})
 
 return Admin

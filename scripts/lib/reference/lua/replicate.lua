@@ -240,10 +240,14 @@ object or a list, null arrives as raft.null, which **counts as true**. A handler
 that [declares its arguments](docs/records.md#declare-the-arguments) never sees
 raft.null.]]),
   { heading = "Durations in a service", text = [[
-A duration is a number of microseconds, or a string with the unit 'us', 'ms',
-'s', 'min', 'h' or 'd'. A number from 1 to 9,999 causes a
-[warning](docs/debugging.md#warnings), since it was probably meant as
-seconds.]] },
+A duration is a string with the unit 'us', 'ms', 's', 'min', 'h' or 'd', such as
+`"30s"`. If a client sends a bare number other than 0 to a built-in handler, or
+for an argument that is declared as args.duration, the call is refused with
+'invalid'.
+
+Inside a handler, a duration may also be a number of microseconds. A number from
+1 to 9,999 causes a [warning](docs/debugging.md#warnings), since it was probably
+meant as seconds.]] },
   { "service/methods", "Service.refuse", as = "self:refuse" },
   { "service", "service.refusal" },
   { heading = "How a refusal reaches the client", level = 3, text = [[
