@@ -38,6 +38,10 @@ function dry_run.run(member, given)
     given.first = { number = 1, index = 0, code = now.code,
       limits = now.limits }
   end
+  if not given.memory then
+    local has_status, status = request.send(member, "status", {}, ANSWER_US)
+    given.memory = has_status and status.machine_bytes_limit or nil
+  end
   if member.dir then
     return rehearsal.run(member.dir, given)
   end
@@ -50,7 +54,7 @@ function dry_run.run(member, given)
   if not is_made then
     return nil, folder, "io"
   end
-  local has_run, result, report, why = pcall(function()
+  local has_run, result, report, why, cause = pcall(function()
     return rehearsal.run_on(remote_log.copy(connection, folder,
       given.commands or rehearsal.COMMANDS), given)
   end)
@@ -61,7 +65,7 @@ function dry_run.run(member, given)
   elseif not has_run then
     error(result, 0)
   end
-  return result, report, why
+  return result, report, why, cause
 end
 
 return dry_run

@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- upgrade.lua - upgrades the machine of a running cluster, after it has saved
--- the state.
+-- upgrade.lua - upgrades the machine of a running cluster, after it has tried
+-- the new code on a copy of the state, and saved that state.
 
+local dry_run = require "raft.admin.dry_run"
+local gate = require "raft.upgrade.gate"
 local keep = require "raft.upgrade.keep"
 local request = require "raft.admin.request"
 local settings = require "raft.upgrade.settings"
@@ -52,9 +54,19 @@ function upgrade.run(member, given)
   local function ask(method, params, timeout_us)
     return request.send(member, method, params, timeout_us)
   end
-  local codes
+  local function rehearse(brief)
+    return dry_run.run(member, brief)
+  end
+  local codes, tried
   local function before(now, code)
     codes = { old = now.code, new = code }
+    if not given.force then
+      local message, why, detail
+      tried, message, why, detail = gate.pass(rehearse, given, now, code)
+      if not tried then
+        return nil, message, why, detail
+      end
+    end
     if given.backup == false then
       return true
     end
@@ -68,6 +80,7 @@ function upgrade.run(member, given)
   local ok, result, code, detail = version.upgrade(ask, given, before)
   copy:finish(ok, result, code)
   if ok and result.changed and codes then
+    result.trial = tried
     settings.note(result, given, codes, copy.fields)
     copy:note_shared(result, codes)
   end

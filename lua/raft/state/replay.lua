@@ -197,28 +197,16 @@ end
 ---@return raft.state.Invariant[]
 ---@return integer broken how many do not hold
 function replay.check(self, on_step)
-  local answer = replay.look(self, version.encode { invariant = "list" })
-  local list, broken = assert(answer.invariants), 0
+  local list, broken = self.player:invariants(self.time_us, on_step), 0
   need(list[1], ("expected a machine that calls service.invariant, but the code"
     .. " at entry %.0f has no invariant"):format(self.player.index),
     "not_found")
-  for i, one in ipairs(list) do
-    if on_step then
-      on_step("checking invariant %d of %d", i, #list)
+  for _, one in ipairs(list) do
+    if one.is_of_step then
+      table.insert(self.remarks, ('"%s" is a rule about a step, and no step'
+        .. " was checked"):format(printable.line(one.name)))
     end
-    local bytes, message = self.player.machine:look(version.encode {
-      invariant = i, time_us = self.time_us })
-    if bytes then
-      local outcome = version.decode(bytes)
-      one.message = outcome.mistake
-      if outcome.is_of_step then
-        table.insert(self.remarks, ('"%s" is a rule about a step, and no step'
-          .. " was checked"):format(printable.line(one.name)))
-      end
-    else
-      one.message = "it could not be checked: " .. bare.reason(message)
-    end
-    one.holds = one.message == nil
+    one.is_of_step, one.is_unchecked = nil, nil
     if not one.holds then
       one.message, broken = printable.line(one.message), broken + 1
     end

@@ -346,7 +346,6 @@ function trial.run(new, pieces, commands, open_old, given, report)
   end
   -- No command is to be blamed for an invariant that the conversion has broken.
   -- The first paced check skips none.
-  given.on_step "checking the invariants on the converted state"
   new.machine:check_invariants "paced"
   new.machine:examine()
   given.on_step "trying the commands on the converted state"

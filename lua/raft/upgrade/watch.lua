@@ -12,9 +12,11 @@
 local core = require "raft.core"
 local difference = require "raft.upgrade.difference"
 local earlier = require "raft.upgrade.earlier"
+local gate = require "raft.upgrade.gate"
 local keep = require "raft.upgrade.keep"
 local log_record = require "raft.support.member.log_record"
 local outdated = require "raft.upgrade.outdated"
+local rehearsal = require "raft.upgrade.rehearsal"
 local served = require "raft.upgrade.served"
 local settings = require "raft.upgrade.settings"
 local unshared = require "raft.upgrade.unshared"
@@ -65,6 +67,25 @@ local function report(self, status, text, kind)
   self.given.on_log(log_record.warning(status, kind or "machine.file", text))
 end
 
+-- Returns why the upgrade must stop, if a trial on a copy finds a reason.
+---@param self raft.upgrade.Watch
+---@param code string
+---@param now raft.upgrade.InForce
+---@return string? message
+local function try_on_copy(self, code, now)
+  local given = self.given
+  local tried, message = gate.pass(function(brief)
+    return rehearsal.run(given.dir, brief)
+  end, { machine = given.machine, machine_options = given.machine_options,
+    sandbox = given.sandbox, variables = given.variables,
+    rebuild_indexes = given.rebuild_indexes,
+    memory = self.seen.machine_bytes_limit }, now, code)
+  for _, text in ipairs(gate.warnings(tried)) do
+    report(self, self.seen, text)
+  end
+  return message and message:gsub("\n *", " ")
+end
+
 -- Compares the member's machine file with the active version. Sets self.code if
 -- the file should be proposed as an upgrade.
 ---@param self raft.upgrade.Watch
@@ -92,6 +113,7 @@ local function compare(self, ask, now)
     text = ("%s; it was version %.0f, to go back"):format(text, was)
   elseif given.upgrade then
     local obstacle = version.obstacle(code, given, now)
+      or try_on_copy(self, code, now)
     if obstacle then
       return ("%s; this member cannot propose it: %s"):format(text, obstacle)
     end

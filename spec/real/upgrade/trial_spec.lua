@@ -1,0 +1,159 @@
+-- SPDX-License-Identifier: MIT
+--
+-- An upgrade first tries the new code on a copy of the state.
+
+local Cluster = require "spec.real.cluster"
+local ledger = require "spec.real.upgrade.ledger"
+local raft = require "raft"
+local workshop = require "spec.support.workshop"
+
+local SEATS = [[local records = require "raft.records"
+local service = require "raft.service"
+local S = service.new()
+records.define(S, "guests", { key = { "name" }, indexes = {
+  by_tag = { records.from("name", function(name) return name:lower() end) } } })
+function S:init() self.sold = 0 end
+function S.command:book(name)
+  self.guests:put { name = name }
+  self.sold = self.sold + 1
+  return "booked"
+end
+function S.command:miscount() self.sold = 7 end
+function S.query:sold() return self.sold end
+service.invariant(S, "each guest is counted", function(self)
+  return self.guests:count() == self.sold
+end)
+%s
+return S]]
+local LOSES_COUNT =
+  "function S:migrate(image) self:restore(image) self.sold = 0 end"
+local NEW_INVARIANT =
+  'service.invariant(S, "sold out", function(self) return self.sold > 9 end)\n'
+local BREAKS = 'the conversion breaks the invariant "each guest is counted"'
+
+describe("the trial before an upgrade #once", function ()
+  local cluster, client, path
+
+  local function write(more, old, new)
+    local source = SEATS:format(more):gsub(old or "^$", new or "")
+    path = workshop.write(source, cluster.dir .. "/seats.lua")
+  end
+
+  local function upgrade(flags)
+    local code, out, err = cluster:luaraft("upgrade %s --dir %s %s", path,
+      cluster:dir_of(1), flags or "")
+    return code, out .. err
+  end
+
+  local function expect(wanted_code, wanted_text, flags)
+    local code, text = upgrade(flags)
+    assert.equal(wanted_code, code, text)
+    assert.matches(wanted_text, text, 1, true)
+    return text
+  end
+
+  local function version() return cluster:status(1).machine_version end
+
+  before_each(function ()
+    cluster = Cluster.new { count = 1 }
+    client = cluster:client()
+    write ""
+    cluster:start(1, nil, { machine = path, memory = "16MiB" })
+    assert(client:propose { "book", "Ann" })
+  end)
+
+  after_each(function ()
+    client:close()
+    cluster:close()
+  end)
+
+  it("stops a conversion that breaks an invariant, unless forced", function ()
+    write(LOSES_COUNT)
+    expect(1, BREAKS, "--dry-run")
+    expect(1, BREAKS)
+    local _, _, code, detail = raft.admin(cluster:dir_of(1))
+      :upgrade { machine = path }
+    assert.same({ "machine", "invariant" }, { code, detail.objections[1].kind })
+    assert.same({ true, 1 }, { client:query { "sold" } })
+    expect(0, '"changed":true', "--force")
+    assert.same({ true, 0 }, { client:query { "sold" } })
+  end)
+
+  it("stops it at a start too, which serves with the old code", function ()
+    write(LOSES_COUNT)
+    ledger.restart_single(cluster,
+      { machine = path, upgrade = true, awaits_upgrade = true })
+    cluster:await_log(1, "the conversion breaks the invariant")
+    assert.same({ true, 1 }, { client:query { "sold" } })
+  end)
+
+  it("only warns of an invariant that was broken before", function ()
+    assert(client:propose { "miscount" })
+    write(LOSES_COUNT)
+    expect(0, '"each guest is counted", as it did before the upgrade')
+  end)
+
+  it("is not misled by another invariant that was broken before", function ()
+    write(NEW_INVARIANT)
+    expect(0, '"sold out", as it did before the upgrade')
+    write(NEW_INVARIANT .. LOSES_COUNT)
+    assert.not_matches("sold out", expect(1, BREAKS))
+  end)
+
+  it("blames migrate for a new invariant that is broken", function ()
+    write(LOSES_COUNT, "each guest is counted", "the count is right")
+    expect(1, 'breaks the invariant "the count is right"')
+  end)
+
+  it("stops a conversion that fails", function ()
+    write 'function S:migrate() error "not ready" end'
+    expect(1, "version 1 stays, because on a copy of the state the conversion")
+  end)
+
+  it("warns of other answers, and goes on", function ()
+    write("", 'return "booked"', 'error "closed"')
+    expect(0, "would have got another answer, 1 of them an error")
+    assert.equal(2, version())
+  end)
+
+  it("runs no task", function ()
+    write [[records.task(S, "spoil", function(self) self.sold = 0 end)
+      function S:migrate(image)
+        self:restore(image)
+        records.start(self, "spoil", nil, self.guests)
+      end]]
+    expect(0, "each guest is counted", "--dry-run")
+    assert.not_matches("each guest", expect(0, '"changed":true'))
+  end)
+
+  it("has the member's memory limit", function ()
+    write [[function S:migrate(image)
+      self:restore(image)
+      for i = 1, 32 do self[i .. ""] = ("x"):rep(1000 * 1000) .. i end
+    end]]
+    expect(1, "memory", "--dry-run")
+    expect(0, "converting the state", "--dry-run --memory 1GiB")
+  end)
+
+  it("says that it cannot be made, and goes on", function ()
+    write(LOSES_COUNT)
+    local snapshot = cluster:dir_of(1) .. "/snapshot-0000000000000001"
+    workshop.write("no snapshot", snapshot)
+    expect(0, "warning: the new code was not tried on a copy first")
+    assert.equal(2, version())
+  end)
+
+  it("names an index that would close, which needs a flag", function ()
+    write("", 'from%("name"', 'from("name", "title"')
+    local closes = "the index guests.by_tag would be closed"
+    expect(0, closes, "--dry-run")
+    assert.matches("--rebuild-indexes", expect(1, closes), 1, true)
+    assert.equal(1, version())
+    expect(0, '"changed":true', "--rebuild-indexes")
+  end)
+
+  it("needs no flag for a new index", function ()
+    write("", "by_tag", "by_label")
+    expect(0, '"changed":true')
+  end)
+end)
