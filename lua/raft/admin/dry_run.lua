@@ -54,7 +54,7 @@ function dry_run.run(member, given)
   if not is_made then
     return nil, folder, "io"
   end
-  local has_run, result, report, why, cause = pcall(function()
+  local has_run, result, report, why = pcall(function()
     return rehearsal.run_on(remote_log.copy(connection, folder,
       given.commands or rehearsal.COMMANDS), given)
   end)
@@ -65,7 +65,7 @@ function dry_run.run(member, given)
   elseif not has_run then
     error(result, 0)
   end
-  return result, report, why, cause
+  return result, report, why
 end
 
 return dry_run

@@ -57,13 +57,13 @@ function upgrade.run(member, given)
   local function rehearse(brief)
     return dry_run.run(member, brief)
   end
-  local codes, tried
+  local codes, warnings
   local function before(now, code)
     codes = { old = now.code, new = code }
     if not given.force then
       local message, why, detail
-      tried, message, why, detail = gate.pass(rehearse, given, now, code)
-      if not tried then
+      warnings, message, why, detail = gate.pass(rehearse, given, now, code)
+      if not warnings then
         return nil, message, why, detail
       end
     end
@@ -80,7 +80,9 @@ function upgrade.run(member, given)
   local ok, result, code, detail = version.upgrade(ask, given, before)
   copy:finish(ok, result, code)
   if ok and result.changed and codes then
-    result.trial = tried
+    if warnings and warnings[1] then
+      result.trial_warnings = warnings
+    end
     settings.note(result, given, codes, copy.fields)
     copy:note_shared(result, codes)
   end

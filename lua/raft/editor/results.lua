@@ -104,7 +104,8 @@
 ---@field hash string the hash of that version
 ---@field index integer the log index of that version
 ---@field changed boolean false: this code was already active
----@field trial raft.upgrade.Tried? what the trial on a copy has found
+---@field trial_warnings string[]? what the trial on a copy has found, or why
+--- it could not be made
 ---@field backup string? the file with the state before the upgrade
 ---@field backup_index integer? the last entry that the backup covers
 ---@field backup_error string? why the upgrade went on without a backup

@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- gate.lua - decides from a brief rehearsal whether a real upgrade goes on.
+--
+-- A conversion that fails on the copy is left to the leader, which tries it too
+-- before it pauses writes, and then refuses the upgrade. Only the leader can
+-- tell: a copy has a limit on instructions, and lacks the code of a repair.
 
 local objections = require "raft.upgrade.objections"
 local tables = require "raft.support.tables"
@@ -8,67 +12,55 @@ local version = require "raft.upgrade.version"
 
 local gate = {}
 
-local STAYS = "version %.0f stays, because on a copy of the state"
+local function untried(reason)
+  return { "the new code was not tried on a copy first, so invariants, the form"
+    .. " of commands and changed indexes are unchecked: " .. reason }
+end
 
----@class raft.upgrade.Tried
----@field error string? why the new code could not be tried
----@field commands integer? as in a raft.upgrade.Report
----@field differing integer? as in a raft.upgrade.Report
----@field failing integer? as in a raft.upgrade.Report
----@field broken_before string[]? as in a raft.upgrade.Report
+---@param report raft.upgrade.Report
+---@return string[]
+local function warnings_of(report)
+  local texts = {}
+  if report.differing > 0 then
+    texts[1] = ("%d of the latest %d commands would have got another answer,"
+      .. " %d of them an error in place of a result"):format(report.differing,
+      report.commands, report.failing)
+  end
+  for _, name in ipairs(report.broken_before or {}) do
+    texts[#texts + 1] = ('the state breaks the invariant "%s", as it did before'
+      .. " the upgrade"):format(name)
+  end
+  return texts
+end
 
 --- Tries the new code on a copy of the state.
 ---@param rehearse fun(given: table): ... returns what rehearsal.run does
 ---@param given table the options of admin:upgrade, or of raft.node
 ---@param now raft.upgrade.InForce
 ---@param code string
----@return raft.upgrade.Tried? tried nil: the upgrade must stop
+---@return string[]? warnings nil: the upgrade must stop
 ---@return string? message
 ---@return string? error_code
 ---@return { objections: raft.upgrade.Objection[] }? detail
 function gate.pass(rehearse, given, now, code)
   if not (version.decode(now.code).sandbox and version.decode(code).sandbox)
   then
-    return { error = "without the sandbox, a copy could change real files" }
+    return untried "without the sandbox, a copy could change real files"
   end
-  local brief, stays = tables.copy(given), STAYS:format(math.max(now.number, 1))
+  local brief = tables.copy(given)
   brief.is_brief = true
-  local ok, report, _, detail = rehearse(brief)
-  if not ok and detail and detail.is_of_conversion then
-    return nil, ("%s the conversion fails: %s"):format(stays, report), "machine"
-  elseif not ok then
-    return { error = report }
+  brief.limit_conversion = given.timeout or version.TIMEOUT_US
+  local ok, report = rehearse(brief)
+  if not ok then
+    return untried(report)
   end
   local text = objections.text(report, given.rebuild_indexes)
   if text then
-    return nil, ("%s:\n%s"):format(stays, text), "machine",
+    return nil, ("nothing changed, version %.0f stays: on a copy of the state,"
+      .. "\n%s"):format(report.version, text), "machine",
       { objections = report.objections }
   end
-  return { commands = report.commands, differing = report.differing,
-    failing = report.failing, broken_before = report.broken_before }
-end
-
---- Returns what the operator must know of a trial that has stopped nothing.
----@param tried raft.upgrade.Tried?
----@return string[]
-function gate.warnings(tried)
-  local texts = {}
-  if not tried then
-    return texts
-  elseif tried.error then
-    return { "the new code was not tried on a copy first, so invariants, the"
-      .. " form of commands and changed indexes are unchecked: "
-      .. tried.error }
-  elseif tried.differing > 0 then
-    texts[1] = ("%d of the latest %d commands would have got another answer,"
-      .. " %d of them an error in place of a result"):format(tried.differing,
-      tried.commands, tried.failing)
-  end
-  for _, name in ipairs(tried.broken_before or {}) do
-    texts[#texts + 1] = ('the state breaks the invariant "%s", as it did before'
-      .. " the upgrade"):format(name)
-  end
-  return texts
+  return warnings_of(report)
 end
 
 return gate

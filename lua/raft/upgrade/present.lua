@@ -18,17 +18,6 @@ local version = require "raft.upgrade.version"
 
 local present = {}
 
--- Calls a step of the conversion, and marks an error that the code has raised.
-local function blame_code(step, ...)
-  local ok, result = pcall(step, ...)
-  if ok then
-    return result
-  elseif player.is_failure(result) then
-    result.is_of_conversion = result.code == "apply_failed"
-  end
-  error(result, 0)
-end
-
 -- Does what commands wait for, and returns the microseconds.
 ---@param one raft.upgrade.Player
 ---@param code string
@@ -60,7 +49,7 @@ function present.convert(one, code, report, given)
   local entry = { index = one.index + 1, time = core.wall() }
   local codes = { old = one.stored.code, new = code }
   given.on_step "trying the new code"
-  local has_forked = blame_code(one.preflight, one, code, entry)
+  local has_forked = one:preflight(code, entry, given.limit_conversion)
   given.on_step "examining the state"
   local fields = { old = emptied.fields(machine), entry = entry }
   local shape, usage = machine:shape(), full.usage_of(machine)
@@ -68,7 +57,7 @@ function present.convert(one, code, report, given)
   local conversion = { fields = fields, close_first = given.close_first,
     has_forked = has_forked, map_bytes = machine:status().map_bytes }
   given.on_step "converting the state"
-  conversion.pause_us = blame_code(pause, one, code, conversion)
+  conversion.pause_us = pause(one, code, conversion)
   report.pause_us, report.bytes = conversion.pause_us, machine:status().bytes
   given.on_step "examining the converted state"
   report.full = full.between(usage, full.usage_of(machine))

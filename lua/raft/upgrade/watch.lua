@@ -40,6 +40,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 ---@field seen table? the status at the previous step
 ---@field code string? the encoded code to propose
 ---@field replaces raft.upgrade.InForce? the version that 'code' replaces
+---@field warnings string[]? of the trial of 'code'
 ---@field warn_at number? when to warn that the log has no version
 ---@field is_holding boolean? the member still refuses its clients
 ---@field holds_until number?
@@ -74,15 +75,13 @@ end
 ---@return string? message
 local function try_on_copy(self, code, now)
   local given = self.given
-  local tried, message = gate.pass(function(brief)
+  local warnings, message = gate.pass(function(brief)
     return rehearsal.run(given.dir, brief)
   end, { machine = given.machine, machine_options = given.machine_options,
     sandbox = given.sandbox, variables = given.variables,
     rebuild_indexes = given.rebuild_indexes,
     memory = self.seen.machine_bytes_limit }, now, code)
-  for _, text in ipairs(gate.warnings(tried)) do
-    report(self, self.seen, text)
-  end
+  self.warnings = warnings
   return message and message:gsub("\n *", " ")
 end
 
@@ -192,6 +191,9 @@ local function propose(self, ask, status)
     settings.note(result, given, codes, copy.fields)
     if result.changed then
       copy:note_shared(result, codes)
+    end
+    for _, text in ipairs(self.warnings) do
+      report(self, status, text)
     end
     report(self, status, unshared.text(result))
     report(self, status, keep.warning(result))

@@ -107,7 +107,8 @@ describe("the trial before an upgrade #once", function ()
 
   it("stops a conversion that fails", function ()
     write 'function S:migrate() error "not ready" end'
-    expect(1, "version 1 stays, because on a copy of the state the conversion")
+    expect(1, "not ready")
+    assert.equal(1, version())
   end)
 
   it("warns of other answers, and goes on", function ()
