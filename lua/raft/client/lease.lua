@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- lease.lua - client:lease: a lease of raft.services.store that renews itself.
+-- lease.lua - client:lease: a lease of a service that renews itself.
 --
 -- raft.plain and scenarios run this code too, so it gets time and requests only
 -- from tasks.
@@ -11,7 +11,7 @@ local quantity = require("raft.support.quantity")
 local renewal = require("raft.client.renewal")
 
 ---@class raft.Lease: raft.client.Held
----@field id string the lease's id in the store
+---@field id string the lease's id in the service
 ---@field timeout integer? of each request
 ---@field renewal raft.Call
 local Lease = {}
@@ -133,8 +133,9 @@ local function obtain(self, task)
     local ok, id, code, detail = task:send("propose",
       { "lease.grant", quantity.duration_text(self.ttl) }, self.timeout)
     if code == "apply_failed" or ok and type(id) ~= "string" then
-      return nil, "expected a store that has leases; luaraft upgrade gives a"
-        .. " service the installed library", "unsupported"
+      return nil, "expected a service that has leases: the store, or one that"
+        .. " calls leases.define; luaraft upgrade renews an old store",
+        "unsupported"
     elseif not ok then
       return nil, id, code, detail
     end

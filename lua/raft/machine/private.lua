@@ -13,6 +13,7 @@ local private = {}
 local rawget, type = rawget, type
 
 private.FIELD = "_service"
+private.LEASES = "store.leases" -- the map of the living leases, by id
 
 --- Returns the library's part of a state, or nil if it is not a service's.
 ---@param state any
@@ -138,5 +139,4 @@ function private.add_parts(parts, own, watcher, has_waiters)
     parts["the timers"] = counts
   end
 end
-
 return private

@@ -87,7 +87,7 @@ describe("the examples of #once", function()
   end)
 
   it("docs/services.md publish the waste", function()
-    local bakery = raft.unit(bakery_before "What a restart keeps")
+    local bakery = raft.unit(bakery_before "Leases")
     assert(bakery:propose { "bake", "rolls", 2 })
     bakery:advance "8h"
     assert.same({ key = "rolls", count = 2 }, bakery:events("waste")[1].value)

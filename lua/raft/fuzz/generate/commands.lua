@@ -141,7 +141,7 @@ function Commands:own()
     is_built_in[name] = true
   end
   for _, handler in ipairs(self.handlers.command) do
-    if not is_built_in[handler.name] then
+    if not is_built_in[handler.name] or handler.is_of_leases then
       own[#own + 1] = handler
     end
   end

@@ -5,6 +5,7 @@
 -- retype.lua corrects those guesses. Declared arguments need none: samples.lua.
 
 local Samples = require "raft.fuzz.generate.samples"
+local leases = require "raft.fuzz.generate.leases"
 local quantity = require "raft.support.quantity"
 local tables = require "raft.support.tables"
 
@@ -12,6 +13,7 @@ local tables = require "raft.support.tables"
 ---@field command raft.machine.Handler[]
 ---@field question raft.machine.Handler[]
 ---@field numbers number[] from the latest results: tokens and ids
+---@field leases string[]? the ids of the latest leases
 ---@field used table<string, any[]> the latest arguments, by parameter name
 ---@field samples raft.fuzz.Samples? if any handler has declared its arguments
 ---@field is_declared boolean so has each command that takes arguments
@@ -47,6 +49,9 @@ function Handlers.new(description)
   local known = description or { command = {}, question = {} }
   local self = setmetatable({ command = known.command,
     question = known.question, numbers = { 0 }, used = {} }, Handlers)
+  if getmetatable(known) ~= Handlers then
+    leases.add_types(known)
+  end
   local has_guesses = false
   for _, noun in ipairs { "command", "question" } do
     for _, handler in ipairs(known[noun]) do
@@ -160,6 +165,10 @@ function Handlers:note(command, result, caller)
   if handler and self.samples then
     self.samples:note(handler, command, result, caller)
   end
+  if handler and handler.is_of_leases and handler.name == leases.GRANT then
+    self.leases = self.leases or {}
+    keep(self.leases, result)
+  end
   if type(result) == "table" then
     result = result.token or result.id
   end
@@ -178,6 +187,8 @@ end
 local function candidates_of(self, noun, parameter)
   if noun == "question" and self.used[parameter] then
     return self.used[parameter]
+  elseif self.leases and leases.is_name(parameter) then
+    return self.leases
   end
   for _, row in ipairs(GUESSES) do
     for _, pattern in ipairs(row[1]) do

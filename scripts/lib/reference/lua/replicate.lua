@@ -34,6 +34,7 @@ local raft = {
   [built-in services](docs/services.md#built-in-services).
 - [`raft.arguments`](arguments.md) declares what handlers take.
 - [`raft.callers`](callers.md) controls access to calls and events.
+- [`raft.leases`](leases.md) lets clients hold leases.
 - [`raft.records`](records.md) keeps records with indexes.
 - [`raft.atomic`](atomic.md) changes the limits of a call.
 - [`raft.ordered`](ordered.md) has compact maps, and iterates in a fixed order.
@@ -305,6 +306,16 @@ file. For an introduction, see docs/callers.md.]],
   { "callers", "callers.", without = "test_names" },
 }
 
+local leases = {
+  name = "leases", title = "Functions of raft.leases",
+  summary = "Leases in a service of your own.",
+  common = { self = "the instance, as a handler gets it" },
+  text = [[
+Below, 'leases' is `require "raft.leases"`. For an introduction, see
+docs/services.md#leases.]],
+  { "leases", "leases." },
+}
+
 local KEY = { name = "key...", types = { "string", "number", "boolean" },
   text = "one value for each field of the key" }
 
@@ -379,5 +390,5 @@ return {
   { title = "Members and clients",
     raft, node, client, plain, admin, backup, cert, state },
   { title = "Machines and services",
-    service, arguments, callers, records, atomic, ordered, unit },
+    service, arguments, callers, leases, records, atomic, ordered, unit },
 }

@@ -1,0 +1,187 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests raft.leases: leases in a user's service, and how tests search one.
+
+local Cluster = require "spec.real.cluster"
+local files = require "spec.lua.unit.files"
+local input = require "raft.support.input"
+local raft = require "raft"
+local search = require "raft.fuzz.search"
+
+local SHARDS, WORKER = assert(input.read "docs/services.md")
+  :match "\n## Leases\n.-```lua\n(.-)```.-```lua\n(.-)```"
+
+local function code_of(_, _, code)
+  return code
+end
+
+describe("a service with leases", function()
+  local unit
+
+  -- Opens the guide's service, with further lines.
+  local function open(lines, parts, options)
+    local source = SHARDS:gsub("%.new%(%)", ".new(" .. (parts or "") .. ")")
+    unit = raft.unit(files.machine((source:gsub("return Shards",
+      (lines or "") .. "\nreturn Shards"))), options)
+  end
+
+  local function grant(ttl)
+    return select(2, assert(unit:propose { "lease.grant", ttl }))
+  end
+
+  after_each(files.remove)
+
+  it("frees a shard at the end of its lease, and not before", function()
+    open()
+    local first, second = grant "10s", grant "1h"
+    assert(unit:propose { "claim", "north", first })
+    unit:advance "9s"
+    assert.same({ true, true }, { unit:propose { "lease.renew", first } })
+    unit:restart()
+    unit:advance "9s"
+    assert.equal("taken", code_of(unit:propose { "claim", "north", second }))
+    local lives = unit:send_query({ "lease.lives", first }, { wait = "1h" })
+    unit:advance "2s"
+    assert.same({ true, false }, { lives:wait() })
+    assert.equal("lease_ended", code_of(unit:propose { "claim", "x", first }))
+    assert(unit:propose { "claim", "north", second })
+    assert.same({ true, true }, { unit:propose { "lease.revoke", second } })
+    unit:advance "1s"
+    assert(unit:propose { "claim", "north", grant "1h" })
+  end)
+
+  it("ends a lease although the handler of its end fails", function()
+    open("function Shards.timer:release() self:refuse 'no' end", nil,
+      { allow = { "error" } })
+    local id = grant "1s"
+    unit:advance "2s"
+    assert.same({ true, false }, { unit:propose { "lease.renew", id } })
+    assert.equal(id, select(2, unit:query { "timers.failed" }).timers[1].key)
+  end)
+
+  it("checks the forms of calls, and bounds and counts leases", function()
+    open(nil, nil, { machine_options = { ["service.bytes"] = 1000 } })
+    assert.equal("invalid", code_of(unit:propose { "lease.grant", 30 }))
+    local id = grant "1h"
+    assert.equal("invalid",
+      code_of(unit:propose { "lease.revoke", id, { expect = { a = 1 } } }))
+    grant "1h"
+    assert.equal("full", code_of(unit:propose { "lease.grant", "1h" }))
+    assert.equal(2, select(2, unit:query { "service.metrics" }).values.leases)
+    assert(unit:propose { "lease.revoke", id })
+    grant "1h"
+  end)
+
+  it("lets those who may grant a lease keep and end it", function()
+    open 'require("raft.callers").allow(Shards, { ["lease.grant"] = "ada" })'
+    local ada, eve = { caller = "ada" }, { caller = "eve" }
+    local _, id = assert(unit:propose({ "lease.grant", "1h" }, ada))
+    assert.equal("denied", code_of(unit:propose({ "lease.revoke", id }, eve)))
+    assert(unit:query({ "lease.lives", id }, ada))
+    assert(unit:propose({ "lease.renew", id }, ada))
+    assert(unit:propose({ "lease.revoke", id }, ada))
+  end)
+
+  it("shares the leases of the store", function()
+    open(nil, '(require "raft.services.store")')
+    local id = grant "10s"
+    assert(unit:propose { "set", "key", 1, { lease = id } })
+    assert(unit:propose { "claim", "north", id })
+    assert.equal(1, select(2, unit:query { "service.metrics" }).values.leases)
+    unit:advance "11s"
+    assert.same({ true, { revision = 0 } }, { unit:query { "get", "key" } })
+    assert(unit:propose { "claim", "north", grant "1h" })
+  end)
+
+  it("has one set of them", function()
+    assert.error_matches(function()
+      open 'leases.define(Shards, "again")'
+    end, "expected one call")
+    assert.error_matches(function()
+      open [[Shards = require("raft.service").new(Shards,
+        (require "raft.services.store"))]]
+    end, "leases of the service: two parts")
+  end)
+
+  it("serves the guide's worker #slow", function()
+    local cluster = Cluster.new { count = 1, steady = true }
+    finally(function() cluster:close() end)
+    cluster.member.machine = files.machine(SHARDS)
+    cluster:start_all()
+    local client = cluster:client { timeout = "60s" }
+    local lease = dofile(files.machine("return function"
+      .. "(client)\n" .. WORKER .. "return lease end"))(client)
+    assert.same({ true, true }, { lease:renew() })
+    assert(client:propose { "lease.revoke", lease.id })
+    cluster:wait("the loss", function() return not lease:held() end, client)
+    client:close()
+  end)
+end)
+
+describe("the search of a service with leases #slow", function()
+  -- A shard passes four stages under one lease. Its owner must leave with it.
+  local SERVICE = [[
+    local args, leases = require "raft.arguments", require "raft.leases"
+    leases.define(S, "release")
+    function S:init() self.owners, self.stages = {}, {} end
+    function S.command:claim(shard, lease)
+      leases.check(self, lease)
+      if self.owners[shard] then self:refuse "taken" end
+      self.owners[shard], self.stages[shard] = lease, "claim"
+    end
+    local NEXT = { claim = "load", load = "serve", serve = "drain" }
+    for from, to in pairs(NEXT) do
+      S.command[to] = function(self, shard, lease)
+        leases.check(self, lease)
+        if self.owners[shard] ~= lease or self.stages[shard] ~= from then
+          self:refuse "wrong"
+        end
+        self.stages[shard] = to
+        if BUG == "lives" and to == "drain" then self.owners[shard] = nil end
+      end
+    end
+    function S.timer:release(lease)
+      for shard, owner in pairs(self.owners) do
+        if owner == lease then
+          self.owners[shard] = nil
+          if BUG ~= "ends" or self.stages[shard] ~= "drain" then
+            self.stages[shard] = nil
+          end
+        end
+      end
+    end
+    service.invariant(S, "a stage has an owner", function(self)
+      for shard in pairs(self.stages) do
+        if not self.owners[shard] then return false end
+      end
+      return true
+    end)]]
+  local DECLARED = [[
+    for _, name in ipairs { "claim", "load", "serve", "drain" } do
+      args.command(S, name, { shard = args.string() },
+        { lease = args.string() })
+    end]]
+
+  local function run(bug, more)
+    local report, searched = search.run { seed = 1, sandbox = true,
+      checks = "cheap", search_steps = 2000, machine = files.service(
+        ("local BUG = %q\n%s\n%s"):format(bug, SERVICE, more)) }
+    searched.runner:close()
+    return report.ended, (searched.runner.failure or {}).kind
+  end
+
+  after_each(files.remove)
+
+  for how, more in pairs { guessed = "", declared = DECLARED } do
+    for _, bug in ipairs { "lives", "ends" } do
+      it(("finds a bug while a lease %s, if calls are %s"):format(bug, how),
+        function()
+          assert.same({ "failure", "invariant" }, { run(bug, more) })
+        end)
+    end
+  end
+
+  it("passes without a bug", function()
+    assert.equal("steps", (run("none", DECLARED)))
+  end)
+end)
