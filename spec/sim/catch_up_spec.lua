@@ -154,7 +154,7 @@ describe("sim: a new voter that needs one snapshot after another", function()
   it("ends the change with that reason #long", function()
     local cluster = sim.new { members = 3, spares = 1,
       limits = { snapshot_bytes = 64 * 1024, retained_entries = 1,
-        catch_up = 4000 * MS } }
+        catch_up = "4s" } }
     for id = 1, 4 do
       cluster:start(id)
     end

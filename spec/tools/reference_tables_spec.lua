@@ -63,6 +63,9 @@ describe("the generated reference #once", function ()
       local name = bounds.public_name(limit)
       local function read(value)
         local given = { [name] = tonumber(value) or value }
+        if type(value) == "number" then
+          given = { [limit.name] = value }
+        end
         return bounds.limits("spec", given, 1)[limit.name] or 0
       end
       local default, min, max = text:match("### `" .. name

@@ -119,6 +119,23 @@ function bounds.public_name(limit)
     or limit.name
 end
 
+-- Says what is wrong with a limit that is null, or a duration without a unit.
+-- Only a name that ends in _us takes a number other than 0.
+---@param given table the user's limits
+---@return string? message which begins with the limit's name
+local function find_slip(given)
+  for _, limit in ipairs(core.limits) do
+    local name = bounds.public_name(limit)
+    local value = given[name]
+    if value == core.null or given[limit.name] == core.null then
+      return (value == core.null and name or limit.name)
+        .. ": expected a value, got null; leave the limit out for its default"
+    elseif name ~= limit.name and type(value) == "number" and value ~= 0 then
+      return name .. ": " .. select(2, quantity.duration(value))
+    end
+  end
+end
+
 --- Checks limits and converts sizes and durations to numbers.
 ---@param where string name of the public function, for error messages:
 --- "raft.node"
@@ -129,6 +146,10 @@ end
 function bounds.limits(where, given, level)
   if given == nil then
     return nil
+  end
+  local slip = type(given) == "table" and find_slip(given)
+  if slip then
+    error(where .. ": limits: option " .. slip, level + 1)
   end
   local schema = {}
   for _, limit in ipairs(core.limits) do
@@ -156,6 +177,10 @@ local READERS = { bytes = quantity.size, ["bytes/s"] = quantity.size,
 ---@return table? limits { snapshot_bytes = 16384 }
 ---@return string? message
 function bounds.plain_limits(given)
+  local slip = find_slip(given)
+  if slip then
+    return nil, slip
+  end
   local aliases = {}
   for _, limit in ipairs(core.limits) do
     local name = bounds.public_name(limit)

@@ -113,6 +113,16 @@ describe("raft.node and raft.init: limits", function ()
       bounds.limits("raft.node", { snapshot_bytes = "1024GiB" }, 1))
   end)
 
+  it("refuse a duration without a unit, however large", function ()
+    for _, number in ipairs { 3600, 3600000000 } do
+      refuses('raft.node: limits: option key_expire: expected a duration such'
+        .. ' as "150ms"', node, { limits = { key_expire = number } })
+      assert.matches("^key_expire: expected a duration such as",
+        (select(2, bounds.plain_limits { key_expire = number })))
+    end
+    assert.same({}, bounds.limits("f", { query_time = 0 }, 1))
+  end)
+
   it("accept human-readable values", function ()
     assert.same({ entry_bytes = 65536, sync_stall_us = 2000000, reads = 3 },
       bounds.limits("raft.node", { entry_bytes = "64KiB",

@@ -82,7 +82,7 @@ function cluster.options(drawn)
     events_max = 10000000, -- only a member that spins needs so many
     read_ahead_bytes = "512KiB",
     limits = { snapshot_rate = "256KiB", snapshot_bytes = "96KiB",
-      retained_entries = 50, catch_up = catch_up_us },
+      retained_entries = 50, catch_up_us = catch_up_us },
   }
 end
 
