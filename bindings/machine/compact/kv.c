@@ -8,14 +8,17 @@
 ** kv.lua may replace the methods of kv.lua or access the stored data directly,
 ** so the fast path is used only if the machine's source is exactly kv.lua. */
 
+#include <stdio.h>
+
 #include "bindings/machine/common/slots.h"
 #include "bindings/machine/compact/compact.h"
 #include "bindings/machine/compact/value.h"
 
 /* The source hashes (lua_machine.source_hash) by which an unmodified
-** lua/raft/kv.lua and its predecessor machine/kv_2.lua are recognised. They
-** differ only for commands without a value, which are left to Lua. */
-#define KV_SOURCE_HASH UINT64_C (0xb18f5ac6cddb9fae)
+** lua/raft/kv.lua and its predecessors in lua/raft/machine are recognised. They
+** differ only for commands that are left to Lua. */
+#define KV_SOURCE_HASH UINT64_C (0xe41c2d8b432c6ff3)
+#define KV_3_SOURCE_HASH UINT64_C (0xb18f5ac6cddb9fae)
 #define KV_2_SOURCE_HASH UINT64_C (0xce406edff647d05c)
 
 /* Calls the method 'compact' of the instance on top of the stack. */
@@ -36,6 +39,7 @@ static int new_compact (lua_State *L) {
 
 void machine_compact_opened (lua_State *L, struct lua_machine *self) {
   self->compact.is_kv = (self->source_hash == KV_SOURCE_HASH
+                         || self->source_hash == KV_3_SOURCE_HASH
                          || self->source_hash == KV_2_SOURCE_HASH)
                         && !self->given->commands && !self->given->describes;
   if (self->compact.is_kv) {
@@ -57,6 +61,18 @@ struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self) {
     lua_pop (L, 1);
   }
   return map;
+}
+
+void machine_kv_refuse_unreadable (lua_State *L, const struct lua_machine *self,
+                                   size_t size) {
+  if (self->source_hash == KV_SOURCE_HASH) {
+    char message[120];
+    snprintf (message, sizeof message,
+              "expected a value of at most 1 MiB, so that it can be read back,"
+              " got %zu bytes", size);
+    lua_pushstring (L, message);
+    lua_error (L);
+  }
 }
 
 /* If the command begins with the bytes 'start', moves the cursor past them and
@@ -86,11 +102,14 @@ static bool read_key (struct wire_cursor *cursor, struct compact_key *key) {
 }
 
 /* Returns whether 'rest', the part of a "set" command after the key, is one
-** value that can be stored without re-encoding. For a table the whole command
-** is checked, because the enclosing array counts towards the nesting limit. */
+** value that an answer can hold, and that can be stored without re-encoding.
+** For a table the whole command is checked, because the enclosing array counts
+** towards the nesting limit. */
 static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
   struct wire_value head;
-  if (wire_cursor_next (&cursor, &head) != RAFT_OK || head.type == WIRE_NIL) {
+  if (rest.size > MACHINE_RESULT_MAX
+      || wire_cursor_next (&cursor, &head) != RAFT_OK
+      || head.type == WIRE_NIL) {
     return false;
   } else if (head.type == WIRE_ARRAY || head.type == WIRE_MAP) {
     rest = (struct wire_view){ cursor.data, cursor.size };

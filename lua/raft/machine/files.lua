@@ -16,11 +16,13 @@ local math_min = math.min
 -- Every released revision of raft.kv, oldest first. These files must never
 -- change: a log that stores no machine code is replayed with the oldest, and
 -- the log of an unsandboxed machine refers to one of them by its hash.
-files.KV_MODULES = { "raft.machine.kv_1", "raft.machine.kv_2", "raft.kv" }
+files.KV_MODULES = { "raft.machine.kv_1", "raft.machine.kv_2",
+  "raft.machine.kv_3", "raft.kv" }
 
 -- The raft.kv that a file gets while the log stores no machine code, by the
--- number of the file's semantics. Each number must keep its text.
-files.UNVERSIONED_KV = { "raft.machine.kv_1", "raft.kv" }
+-- number of the file's semantics. Each number must keep its text, and the
+-- higher ones have the last.
+files.UNVERSIONED_KV = { "raft.machine.kv_1", "raft.machine.kv_3" }
 
 --- Returns whether a file or a directory can be opened.
 ---@param path string

@@ -4,6 +4,7 @@ local helper = require("spec.support.helper")
 local probe = require("raft.probe")
 local null = require("raft").null
 local version = require("raft.upgrade.version")
+local workshop = require("spec.support.workshop")
 
 describe("raft.kv", function()
   local kv, index
@@ -44,7 +45,7 @@ describe("raft.kv", function()
     local failed = 0
     for _ = 1, 3000 do
       local call = { any(WORDS), any(KEYS), any(VALUES), any(VALUES) }
-      for at = numbers:number(8), #call do
+      for at = 1 + numbers:number(4), #call do
         call[at] = nil
       end
       local before = kv:digest()
@@ -56,7 +57,7 @@ describe("raft.kv", function()
         assert.equal(before, kv:digest())
       end
     end
-    assert.near(2000, failed, 900)
+    assert.near(2500, failed, 450)
   end)
 
   it("sets, gets and deletes, and answers with the old value", function()
@@ -72,8 +73,8 @@ describe("raft.kv", function()
   end)
 
   it("compares and swaps", function()
-    assert.is_true(apply("cas", "x", nil, 1))
-    assert.is_false(apply("cas", "x", nil, 2))
+    assert.is_true(apply("cas", "x", null, 1))
+    assert.is_false(apply("cas", "x", null, 2))
     assert.is_false(apply("cas", "x", "1", 2))
     assert.is_true(apply("cas", "x", 1, 2))
     assert.equal(2, query("get", "x"))
@@ -88,38 +89,92 @@ describe("raft.kv", function()
     assert.equal(0, query("size"))
   end)
 
-  it("deletes the key if set or cas has no value", function()
+  it("refuses a missing or surplus argument", function()
     apply("set", "x", 1)
-    apply("set", "y", 2)
-    assert.equal(1, apply("set", "x", nil))
-    assert.is_false(apply("cas", "y", 1, nil))
-    assert.is_true(apply("cas", "y", 2, nil))
-    assert.equal(0, query("size"))
+    for _, row in ipairs {
+      { { "set", "x" }, "set: expected a value" },
+      { { "cas", "x", 1 }, "cas: expected a new value" },
+      { { "cas", "y", nil, 1 }, "cas: expected an old value" },
+      { { "set", "x", 2, "1h" }, "expected [set, key, value], got more" },
+      { { "set", "x", 2, ttl = "1h" }, "expected [set, key, value], got more" },
+      { { "cas", "x", 1, 2, 3 }, "expected [cas, key, old, new], got more" },
+      { { "add", "x", 1, 2 }, "got more" },
+      { { "append", "y", "a", "b" }, "got more" },
+      { { "delete", "x", "y" }, "got more" },
+    } do
+      assert.matches(row[2], kv:apply { { command = row[1] } }[1].value, 1,
+        true)
+    end
+    for _, call in ipairs { { "get" }, { "get", "x", "y" }, { "size", "x" },
+        { "keys", "a", 1, 2 } } do
+      assert.equal("apply_failed", (kv:query(call)))
+    end
+    assert.same({ { "x" }, 1 }, { query("keys"), query("get", "x") })
   end)
 
-  it("ignores what follows the value, such as an expiry", function()
-    apply("set", "lock", "me", "EX", 5)
-    assert.equal("me", query("get", "lock"))
+  it("refuses a sum that a number cannot hold", function()
+    local largest = rawget(math, "maxinteger") or 2 ^ 53
+    local least = rawget(math, "mininteger") or -2 ^ 53
+    for _, pair in ipairs { { largest, 1 }, { least, -1 }, { 1e308, 1e308 },
+        { 1, 0 / 0 }, { 1e20, 1 }, { least, least + 1 } } do
+      apply("set", "n", pair[1])
+      assert.matches("^add: overflow", (select(2, apply("add", "n", pair[2]))))
+      assert.equal(pair[1], query("get", "n"))
+    end
+    apply("set", "n", largest - 10)
+    assert.equal(largest, apply("add", "n", 10))
+    apply("set", "n", 0.1)
+    assert.equal(0.1 + 0.2, apply("add", "n", 0.2))
   end)
 
-  it("refuses a missing value in a version that began so", function()
-    local newest = kv:code()
-    local old = assert(probe.machine_open { machine = "raft.machine.kv_2" })
+  it("refuses a value that no answer could hold", function()
+    local longest = ("x"):rep(2 ^ 20 - 5)
+    assert.equal(#longest, apply("append", "x", longest))
+    for _, command in ipairs { { "append", "x", "x" },
+        { "set", "x", longest .. "x" }, { "set", "x", { longest } },
+        { "cas", "y", null, { longest } } } do
+      assert.matches("^expected a value of at most 1 MiB.* got 1048577 bytes$",
+        kv:apply { { command = command } }[1].value)
+    end
+    assert.is_true(longest == query("get", "x"))
+    assert.equal(1, query("size"))
+  end)
+
+  local function begin_with(module, repairs)
+    local old = assert(probe.machine_open { machine = module, semantics = 8 })
     local code = version.decode(old:code())
     old:close()
     code.name, code.module = "kv.lua", "raft.kv"
+    kv:close()
+    kv = assert(probe.machine_open({ machine = "raft.kv", repairs = repairs },
+      version.encode(code), 1))
+  end
+
+  it("keeps the rules of a version's source until an upgrade", function()
+    local newest = kv:code()
     for _, repairs in ipairs { 0, 1 } do
-      kv:close()
-      kv = assert(probe.machine_open({ machine = "raft.kv", repairs = repairs },
-        version.encode(code), 1))
-      apply("set", "x", 1)
+      begin_with("raft.machine.kv_2", repairs)
       assert.matches("^set: expected a value", (select(2, apply("set", "x"))))
-      assert.matches("^cas: expected a new", (select(2, apply("cas", "x", 1))))
+      begin_with("raft.machine.kv_3", repairs)
+      apply("set", "x", 1, "ignored")
+      assert.equal(1, apply("set", "x"))
     end
+    apply("set", "long", { ("x"):rep(2 ^ 20) })
     assert(kv:prepare { code = newest, number = 2 })
     assert(kv:switch())
-    assert.equal(1, apply("set", "x"))
-    assert.equal(0, query("size"))
+    assert.matches("^set: expected a value", (select(2, apply("set", "long"))))
+    assert.same({ "long" }, query("keys"))
+  end)
+
+  it("keeps the source of 1.10 in a file without a version", function()
+    for _, first in ipairs { "KV.new():compact()",
+        'require "raft.semantics_5"' } do
+      kv:close()
+      kv = assert(workshop.open('local KV = require "raft.kv"\n' .. first
+        .. "\nreturn KV", { unversioned = true }))
+      apply("set", "x", 1)
+      assert.equal(1, apply("set", "x"))
+    end
   end)
 
   it("uses its original source for logs without a version", function()
@@ -174,7 +229,7 @@ describe("raft.kv", function()
     assert.equal("unknown command 'nil'", refusal())
     for _, key in ipairs { 1.5, true, {}, 2 ^ 53 } do
       assert.truthy(refusal("set", key, 1):find(
-        "expected a string or a whole number as a key", 1, true))
+        "expected a string or an integer as a key", 1, true))
     end
     assert.equal(0, query("size"))
     assert.truthy(kv:digest())

@@ -108,7 +108,7 @@ describe("raft.kv with a compact map", function()
     both("apply", { half, half, { command = { "add", "n", 2 ^ 53 - 1 } } })
   end)
 
-  it("refuses an answer beyond the limit", function()
+  it("refuses a value beyond the limit", function()
     both("apply", { { command = { "set", "x", ("x"):rep(2 ^ 20) } },
       { command = { "get", "x" } }, { command = { "delete", "x" } },
       { command = { "get", "x" } } })

@@ -91,7 +91,7 @@ describe("machine: requests", function()
     assert(machine:apply { { command = { "set", "x", 1 } } })
     assert.same({ "ok", 1 }, { machine:query { "get", "x" } })
     local status, message = machine:query { "put" }
-    assert.same({ "apply_failed", "unknown question 'put'" },
+    assert.same({ "apply_failed", "unknown query 'put'" },
       { status, message })
     machine:close()
     machine = assert(workshop.open(workshop.around "return 1"))

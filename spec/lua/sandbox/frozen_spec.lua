@@ -9,10 +9,11 @@ local files = require "raft.machine.files"
 local input = require "raft.support.input"
 
 local FROZEN = {
-  ["kv"] = "bfc840178a0b52bd",
+  ["kv"] = "b4b85d0bedd69a63",
   ["machine/guard"] = "d1ff072e53fbb33b",
   ["machine/kv_1"] = "1c99d866ef199b36",
   ["machine/kv_2"] = "b7de5ed0a9fca352",
+  ["machine/kv_3"] = "bfc840178a0b52bd",
   ["machine/patterns"] = "405ffa39fdeaee22",
   ["machine/revision_6/time"] = "8abc2f6420b8cd2e",
   ["machine/sandbox"] = "537e595ed3e46944",

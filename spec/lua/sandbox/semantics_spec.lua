@@ -76,8 +76,8 @@ describe("the released texts of raft.kv", function()
     for i, name in ipairs(files.KV_MODULES) do
       hashes[i] = core.machine_hash(files.installed(name, package.path))
     end
-    assert.same({ "1c99d866ef199b36", "b7de5ed0a9fca352", "bfc840178a0b52bd" },
-      hashes)
+    assert.same({ "1c99d866ef199b36", "b7de5ed0a9fca352", "bfc840178a0b52bd",
+      "b4b85d0bedd69a63" }, hashes)
   end)
 
   it("stay with their semantics while the log has no version", function()

@@ -121,7 +121,7 @@ describe("raft.scenario: a mistake in run #long", function()
       "cluster:client():query(1, { read = 'dirty' })" },
     { "FILE:4: client:propose: the command cannot be sent: value: a"
       .. " function cannot be", "cluster:client():propose(print)" },
-    { "FILE:4: client:propose: expected a string or a whole number as a key,"
+    { "FILE:4: client:propose: expected a string or an integer as a key,"
       .. " got true (apply_failed)",
       "cluster:client():propose { 'set', true, 1 }" },
     { "FILE:4: client:propose: no member could be reached in time, nothing was"

@@ -58,7 +58,7 @@ These names are for the option 'machine', and not for 'require'.
 - raft.machines.set, raft.machines.queue, raft.machines.bank,
   raft.machines.lists and raft.machines.rooms are
   [machines for tests](docs/reference/nemeses.md#workloads).
-- raft.machine.kv_1 and raft.machine.kv_2 are
+- raft.machine.kv_1, raft.machine.kv_2 and raft.machine.kv_3 are
   [earlier sources](docs/reference/changelog.md#earlier-texts-of-raftkv) of
   raft.kv.]],
   },
