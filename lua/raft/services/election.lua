@@ -6,6 +6,7 @@
 -- numbers the leader's term.
 
 local Lock = require "raft.services.lock"
+local bypasses = require "raft.services.bypasses"
 local dispatch = require "raft.service.dispatch"
 local forms = require "raft.service.forms"
 local judges = require "raft.services.lock.judges"
@@ -44,6 +45,17 @@ forms.declare(Election.command, {
   resign = { "name", "token|null" },
 })
 forms.declare(Election.question, { leader = { "name", "known?" } })
+
+local function is_of_election(call)
+  return type(call[2]) == "string" and call[2]:find "^election/" ~= nil
+end
+
+bypasses.add(Election, "campaign", { "acquire", "acquire_slot" },
+  is_of_election)
+bypasses.add(Election, "reaffirm", { "renew" }, is_of_election)
+bypasses.add(Election, "resign", { "release" }, is_of_election)
+bypasses.add(Election, "leader", { "holder" }, is_of_election)
+bypasses.add(Election, "leader", { "locks" })
 
 local as_leader = judges.of_holder "election/"
 standard.finish(Election, "campaign",

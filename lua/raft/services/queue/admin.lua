@@ -72,7 +72,6 @@ function Admin.question:queues(prefix, after)
 end
 
 function Admin.command:set_max_length(name, length)
-  standard.check(self, "set_max_length", "put")
   if length ~= nil then
     length = service.whole(values.unquoted(length), "length")
   end
@@ -115,7 +114,6 @@ local function row_of(id, job, state)
 end
 
 function Admin.question:jobs(name, options)
-  standard.check(self, "jobs", "job")
   local page = read_page(self, options, LIST_OPTIONS)
   local states, list, bytes = read_states(self, page.state), {}, 0
   local id, state = next_job(self, states, service.text(name, "name"),
@@ -168,7 +166,6 @@ local function selection_of(given)
 end
 
 function Admin.command:purge(name, options)
-  standard.check(self, "purge", "done")
   service.text(name, "name")
   options = selection_of(options)
   local states = read_states(self, options.state)
@@ -231,7 +228,6 @@ function Admin.ready:revive(name, options)
 end
 
 function Admin.command:revive(name, options)
-  standard.check(self, "revive", "put")
   local page = read_page(self, options, REVIVE_OPTIONS)
   if jobs.is_purged(self, service.text(name, "name"), 0) then
     self:refuse("not_ready", "revive would have to wait") -- without the guard
