@@ -146,6 +146,48 @@ describe("the library of 1.10", function()
     return first_library.rig(SOURCE, nil, "1.10.0")
   end
 
+  it("hands over keys, locks, leases, permits and jobs with their times",
+    function()
+    local rig = old_rig()
+    local lease = rig:run("lease.grant", 30 * S)
+    local lasting = rig:run("set", "lasting", "a")
+    rig:run("set", "expiring", "b", 10 * S)
+    local token = rig:run("acquire", "door", "ann", 20 * S)
+    rig:run("set", "leased", "c", { lease = lease })
+    rig:run("permit", "api", 1, 40 * S)
+    rig:run("put", "mail", "taken")
+    rig:run("take", "mail", 50 * S)
+    rig:run("put", "mail", "delayed", { delay = 60 * S })
+    rig:run("acquire_slot", "pool", "bob", 70 * S, 2)
+    rig:run("campaign", "boss", "cat", 80 * S)
+    rig:run("put", "other", "free")
+    rig:pass(S)
+    rig:upgrade(SOURCE)
+    assert.same({ nil, "invalid" }, { rig:run("lease.grant", S) })
+    assert.same({ owner = "ann", token = token }, rig:ask("holder", "door"))
+
+    local are_there = { -- in the order of their ends, which are 10 s apart
+      function() return rig:ask("get", "expiring").value == "b" end,
+      function() return rig:ask("holder", "door").token == token end,
+      function() return rig:ask("get", "leased").value == "c" end,
+      function() return not rig:ask("ready", { "permit", "api", 1, "40s" }) end,
+      function() return rig:ask("counts", "mail").taken == 1 end,
+      function() return rig:ask("counts", "mail").delayed == 1 end,
+      function() return rig:ask("holder", "pool").owner == "bob" end,
+      function() return rig:ask("leader", "boss").owner == "cat" end,
+    }
+    for i, is_there in ipairs(are_there) do
+      rig:pass((i == 1 and 9 or 10) * S - 1)
+      assert.is_true(is_there(), i)
+      rig:pass(1)
+      assert.is_false(is_there(), i)
+    end
+    assert.same({ value = "a", revision = lasting }, rig:ask("get", "lasting"))
+    assert.equal("taken", rig:run("take", "mail", "1h").value)
+    assert.equal("delayed", rig:run("take", "mail", "1h").value)
+    assert.equal("free", rig:run("take", "other", "1h").value)
+  end)
+
   it("has permits that count in every period until they are back", function()
     local old, rig = old_rig(), Rig.new(SOURCE)
     old:run("permit", "a", 2, "10s")

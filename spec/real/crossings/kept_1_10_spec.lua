@@ -4,8 +4,10 @@
 -- spec/fixture/services/1.10.0/make.lua says what it holds.
 
 local Cluster = require "spec.real.cluster"
+local Member = require "spec.real.crossings.kept_member"
 local Rig = require "spec.services.rig"
 local kept = require "spec.services.kept"
+local objections = require "raft.upgrade.objections"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 
@@ -49,3 +51,67 @@ for _, library in ipairs { "the stored library", "today's library" } do
     end)
   end)
 end
+
+describe("an upgrade of the built-in services of 1.10.0 #once", function()
+  local member, client
+
+  before_each(function()
+    member = Member.unpack("1.10.0", "services")
+    client = member:serve "directory"
+  end)
+
+  after_each(function() member:close() end)
+
+  local function run(...)
+    return (select(2, assert(client:propose { ... })))
+  end
+
+  local function upgrade(force)
+    return raft.admin(member.data):upgrade { machine = "raft.services",
+      backup = false, force = force }
+  end
+
+  it("stops for a client that renews its lock with a number", function()
+    local token = run("acquire", "door", "ann", "1h")
+    assert.is_true(run("renew", "door", token, HOUR))
+    for i = 1, 600 do -- more than a dry run compares
+      client:go(run, "set", "key", i)
+    end
+    client:run()
+    local _, message, code = upgrade()
+    assert.equal("machine", code)
+    assert.matches('a client without a certificate has sent, as entry %d+,'
+      .. ' %["renew","door",.*Update these clients first', message)
+    assert.is_true(run("renew", "door", token, HOUR))
+    assert(upgrade(true))
+    assert.equal("invalid",
+      select(3, client:propose { "renew", "door", token, HOUR }))
+  end)
+
+  it("stops for a command that waits with a number", function()
+    run("acquire", "door", "ann", "1h")
+    assert.is_string(run("line.try", { "acquire", "door", "bob", HOUR }).ticket)
+    assert.matches('waits with ["acquire","door","bob",', select(2, upgrade()),
+      1, true)
+  end)
+
+  it("goes on after calls that were refused before, or are well formed",
+    function()
+    run("acquire", "door", "ann", "1h")
+    assert.is_nil((client:propose { "acquire", "door", "bob", HOUR }))
+    assert.is_true(select(2, assert(upgrade())).changed)
+  end)
+end)
+
+describe("the check of forms", function()
+  it("forgets a command after ten minutes", function()
+    local function count_kept(minutes)
+      local sent = {}
+      objections.note_command(sent, { index = 1,
+        time = raft.core.wall() - minutes * HOUR / 60,
+        payload = select(2, raft.core.encode { "lease.grant", HOUR }) })
+      return require("raft.ordered").count(sent)
+    end
+    assert.same({ 1, 0 }, { count_kept(9), count_kept(11) })
+  end)
+end)
