@@ -37,6 +37,18 @@ function private.is_collection(value)
     and type(rawget(value, "indexes")) == "table"
 end
 
+--- Returns the user's command in a call. A client that is willing to wait sends
+--- its command inside "line.try".
+---@param call any
+---@return any command
+function private.command_of(call)
+  if type(call) == "table" and rawget(call, 1) == "line.try"
+     and type(rawget(call, 2)) == "table" then
+    return rawget(call, 2)
+  end
+  return call
+end
+
 --- Returns whether any command waits in a line.
 ---@param instance table a service
 ---@return boolean
@@ -95,21 +107,22 @@ function private.timers_path(name)
   return { { private.FIELD }, { "timers" }, { name } }
 end
 
---- Reduces the timers of a decoded state to those that an upgrade leaves alone.
---- An upgrade may start a task for the computed indexes.
+--- Removes from a decoded state what the library changes at any upgrade: that
+--- may start a task for the computed indexes, and gives each mirror an epoch.
 ---@param state any
----@return boolean had_task
-function private.hide_indexing(state)
-  local own, had_task = private.of(state), false
+---@return boolean has_changes the state had any of that
+function private.hide_upgrade(state)
+  local own, has_changes = private.of(state), false
   if own then
-    own.timers, own.rebuilds = own.timers.due, nil
+    has_changes = own.mirrors ~= nil
+    own.timers, own.rebuilds, own.mirrors = own.timers.due, nil, nil
     for place, timer in next, own.timers do
       if timer[1] == "records.index" then
-        own.timers[place], had_task = nil, true
+        own.timers[place], has_changes = nil, true
       end
     end
   end
-  return had_task
+  return has_changes
 end
 
 --- Adds to 'parts' what handlers change through the library, by the names that

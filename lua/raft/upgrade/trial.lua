@@ -16,6 +16,7 @@ local core = require "raft.core"
 local ordered = require "raft.ordered"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
+local private = require "raft.machine.private"
 local version = require "raft.upgrade.version"
 
 local trial = {}
@@ -61,10 +62,7 @@ trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
 ---@param command raft.upgrade.Command
 ---@return string
 local function name_of(command)
-  local list = version.decode(command.bytes)
-  if list[1] == "line.try" and type(list[2]) == "table" then
-    list = list[2]
-  end
+  local list = private.command_of(version.decode(command.bytes))
   return type(list[1]) == "string" and list[1] or ""
 end
 

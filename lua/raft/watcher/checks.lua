@@ -137,7 +137,7 @@ function Watcher:warn(warning)
     record.index = call.index
   end
   if call.kind == "command" or call.kind == "question" then
-    record.call = self.show(call.value)
+    record.call = self.show(private.command_of(call.value))
   end
   self.host.note(record.key, record, warning.is_once and 0 or 1)
 end

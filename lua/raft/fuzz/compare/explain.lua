@@ -5,6 +5,7 @@
 
 local core = require "raft.core"
 local json = require "raft.support.json"
+local private = require "raft.machine.private"
 local shorten = require "raft.support.shorten"
 
 local explain = {}
@@ -16,6 +17,13 @@ function explain.show(value)
   local ok, text = pcall(json.encode, value)
   text = ok and text or tostring(value)
   return #text > 120 and shorten.keep_first(text, 117) .. "..." or text
+end
+
+--- The same for a command, as the user has written it.
+---@param call any
+---@return string
+function explain.command(call)
+  return explain.show(private.command_of(call))
 end
 
 ---@param handle raft.core.Machine

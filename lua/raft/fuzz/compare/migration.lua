@@ -14,12 +14,12 @@ local migration = {}
 local NUMBER = 1000
 migration.NUMBER = NUMBER
 
--- Returns the encoded state without the task that computes indexes, and whether
--- there was one.
-local function without_indexing(handle)
+-- Returns the encoded state without what the library changes at any upgrade,
+-- and whether it had any of that.
+local function users_state(handle)
   local _, state = core.decode(handle:view "state" or "")
-  local had_task = private.hide_indexing(state)
-  return select(2, core.encode(state)), had_task
+  local has_changes = private.hide_upgrade(state)
+  return select(2, core.encode(state)), has_changes
 end
 
 -- Returns what an upgrade does to an instance, or nil if it does nothing.
@@ -35,9 +35,9 @@ local function effect_of_upgrade(replicas, handle, last)
     return nil
   end
   local original = replicas:open(last)
-  local state, had_task = without_indexing(handle)
-  if had_task then
-    local place = core.machine_difference(state, (without_indexing(original)))
+  local state, has_changes = users_state(handle)
+  if has_changes then
+    local place = core.machine_difference(state, (users_state(original)))
     return place and "changes the state; " .. place
   end
   return "changes the state" .. explain.difference(handle, original)

@@ -82,7 +82,8 @@ local function compare_steps(replicas, pieces, middle)
     local warm, cold = steps_of(original, entry), steps_of(restored, entry)
     if warm ~= cold then
       replicas.runner:note { { kind = "cache", key = "cache", count = 0,
-        index = index, call = explain.show(entry.command), text = ("a command"
+        index = index, call = explain.command(entry.command),
+        text = ("a command"
           .. " takes %.0f steps, but %.0f after a restart; keep caches in the"
           .. " state that snapshots have"):format(warm, cold) } }
       break

@@ -34,6 +34,7 @@ local subject = require "raft.machine.subject"
 ---@field names raft.fuzz.Names? if the service uses callers.allow
 ---@field open string[]? built-in handlers that any client may call
 ---@field has_checks boolean? the service seems to care who calls it, or how
+---@field closed_mirrors string[]? the queries of mirrors that have no row
 ---@field unitless raft.service.Schedule[]? those whose period is a bare number
 ---@field named string? the caller that the generator gave its latest call
 ---@field bits string? of the latest draw, if the machine's generator made it
@@ -102,6 +103,7 @@ local function new_guessing(name, options)
   self.handlers, self.problem = Handlers.new(description), problem
   self.invariants = description and description.invariants or 0
   self.callers = description and description.callers
+  self.closed_mirrors = description and description.closed_mirrors
   self.unitless = description and description.unitless
   if description and description.closed then
     self.names = Names.new(description)

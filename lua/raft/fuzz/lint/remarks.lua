@@ -45,6 +45,11 @@ function remarks.of(path, runner, commands, seen)
     remark("no rule says who may call these built-in handlers: "
       .. table.concat(commands.open, ", ") .. "; close them with callers.allow")
   end
+  for _, name in ipairs(commands.closed_mirrors or {}) do
+    remark(("with TLS, no client may have the mirror %s: add callers.allow(S,"
+      .. ' { ["%s"] = "NAME" }), with rows for all other calls too')
+      :format(name, name))
+  end
   if runner.is_stateless then
     remark "neither digest() nor snapshot(): states were not compared"
   elseif runner.has_snapshots == false then

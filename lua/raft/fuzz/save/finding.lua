@@ -33,7 +33,7 @@ function finding.at(runner, failure)
     local entry = runner.log[index]
     if not entry.elapsed then
       found.index, found.caller = index, entry.client
-      found.command, found.shown = entry.command, explain.show(entry.command)
+      found.command, found.shown = entry.command, explain.command(entry.command)
       break
     end
   end

@@ -41,9 +41,11 @@ end
 function deeds.of(instance, since)
   local own, events = private.of(instance), {}
   for key, event in ordered.pairs(own and since and own.topics.events or {}) do
-    if event[2] >= since and #events < EVENTS_MAX then
-      table.insert(events,
-        { topic = string.sub(key, NUMBER_BYTES + 1), value = event[4] })
+    local topic = string.sub(key, NUMBER_BYTES + 1)
+    -- The events of a mirror only repeat which records have changed.
+    if event[2] >= since and #events < EVENTS_MAX
+       and not (own.mirrors and own.mirrors[topic]) then
+      table.insert(events, { topic = topic, value = event[4] })
     end
   end
   return { is_service = own ~= nil, events = events,

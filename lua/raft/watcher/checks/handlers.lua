@@ -51,7 +51,7 @@ local function count(watcher, noun, name, handler, outcome, reason)
   if outcome == "refused" or outcome == "raised" then
     record.key = record.key .. " " .. (reason or "")
     record.text = string.sub(call.result, 1, SHOWN_BYTES)
-    record.call = watcher.show(call.value)
+    record.call = watcher.show(private.command_of(call.value))
   elseif outcome == "defined" then
     record.closed_by = closed_by(watcher, noun, name)
     if noun == "timer" and watcher.library then
