@@ -66,11 +66,13 @@ end
 ---@return any revision the key's new revision; on failure: the error message
 ---@return string? code "lease_ended": the key was not set
 ---@return table? detail
-function Lease:set(key, value)
+function Lease:set(key, value, ...)
   if type(key) ~= "string" then
     error("lease:set: " .. select(2, messages.expected("a key", key)), 2)
   elseif value == nil then
     error("lease:set: expected a value, got nil", 2)
+  elseif (...) ~= nil then
+    error("lease:set: expected no options; for a condition, use transact", 2)
   end
   return self.tasks.run(self.client, function(task)
     local ok, result, code, detail = task:send("propose",

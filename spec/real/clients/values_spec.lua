@@ -250,6 +250,9 @@ for (const call of [() => new Client(undefined, odd),
   await refuses(call, /unknown option wrong; expected one of/);
 }
 await refuses(() => client.propose(["set", key, 1], 5000), TypeError);
+const lease = await client.lease({ ttl: 60000 });
+await refuses(() => lease.set(key, 1, odd), /expected no options/);
+await refuses(() => lease.set(key, undefined), /got undefined/);
 await client.propose(["set", "kept", { a: 1, b: undefined }, undefined],
   { key: undefined });
 assert.deepEqual((await client.query(["get", "kept"])).value, { a: 1 });
@@ -367,6 +370,15 @@ describe("a value #once", function()
         rig.start(cluster, language, REFUSALS[language.ending], {})))
     end)
   end
+
+  it("is refused by Lua with an option that a lease does not have", function()
+    local client = cluster:client()
+    local lease = assert(client:lease { ttl = "60s" })
+    assert.error_matches(function()
+      lease:set("refused", 1, { expect = 0 })
+    end, "lease:set: expected no options")
+    client:close()
+  end)
 
   it("is refused over HTTP with half a surrogate pair", function()
     local response = web.post(cluster.to .. "/propose", '["set","x","\\ud83d"]')

@@ -73,7 +73,9 @@ describe("the parsers of histories", function ()
           text = damaged(random, text)
         end
         local ok, got = core.parse(text, form)
-        if ok then
+        -- A history may have half a surrogate pair, but a value may not.
+        local rest = text:gsub("\\ud83d\\ude00", "")
+        if ok and not (is_damaged and rest:find "\\ud") then
           local expected, value = twin(text)
           assert.is_true(expected, text)
           local can_be_encoded, bytes = core.encode(value)
