@@ -44,6 +44,11 @@ args.command(S, "gap", { a = args.optional(args.nullable(INT)) },
   { b = args.optional(INT) }, args.answer(args.optional(COUNTS)))
 function S.command.gap() end
 
+-- JavaScript refuses undefined at this place of a command with this name.
+args.command(S, "set", { key = INT }, { a = args.optional(INT) },
+  { b = args.optional(INT) })
+function S.command.set(_, key, a, b) return key + (a or 0) + (b or 0) end
+
 args.command(S, "words", { from = INT }, { self = INT }, { key = INT },
   { class = INT }, { class_ = INT }, { _options = INT }, { key = INT })
 function S.command.words(_, ...) return table.concat { ... } end

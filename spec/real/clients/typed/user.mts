@@ -50,6 +50,7 @@ same(await api.empty(), EMPTY);
 same(await api.propose_note(), "7nil");
 same(await api.propose_note(undefined, null), "7null");
 same(await api.gap(null, 1, { wait: 5000 }), null);
+same(await api.set(1, undefined, 2), 3);
 same(await api.words(1, 2, 3, 4, 5, 6, 7), "1234567");
 same(await Promise.all([api.a_b(), api.a_b_(), api.import(), api.then_(),
   api.constructor_()]), ["a_b", "a.b", "import", "then", "constructor"]);
