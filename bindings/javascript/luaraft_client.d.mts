@@ -60,7 +60,7 @@ export class Lease extends Hold {
     protected constructor();
     id: string;
     /** Sets a key of this lease, and returns the new revision. */
-    set(key: string, value: any, ...args: any[]): Promise<number>;
+    set(key: string, value: any, options?: undefined): Promise<number>;
 }
 
 /** A callback's return finishes it, and an error gives it back. If it was lost,
