@@ -67,6 +67,36 @@ describe("raft.plain behind a balancer", function()
     end)
   end
 
+  it("gets answers although a timeout has no room for connecting", function()
+    local TRIP_US, due = 200 * 1000, 0
+    start(function() return "ok" end)
+    local sockets = client.sockets
+    local connect, send, receive = sockets.connect, sockets.send,
+      sockets.receive
+    function sockets.connect()
+      time = time + (idle[1] and 0 or TRIP_US)
+      return connect()
+    end
+    function sockets.send(...)
+      due = time + TRIP_US
+      return send(...)
+    end
+    function sockets.receive(self, connection, us)
+      time = math.min(time + us, due)
+      if time < due then
+        return nil, "timeout"
+      end
+      return receive(self, connection, us)
+    end
+    local durations = {}
+    for i = 1, 3 do
+      local began = time
+      assert.equal(i > 1, client:query("x", { timeout = "350ms" }) or false)
+      durations[i] = time - began
+    end
+    assert.same({ 350000, 400000, 200000 }, durations)
+  end)
+
   it("learns a round trip that a tunnel hides, and forgets it", function()
     start(function() return "ok" end)
     local receive, trip_us = client.sockets.receive, 9e5
