@@ -103,12 +103,14 @@ local node = { run = generator(NODE, "etcd", etcd) }
 local python = { run = generator(PYTHON, "etcd", etcd) }
 local clients = {
   { "raft.client", run = lua_generator(cluster.watcher) },
-  { "JavaScript", run = generator(NODE, "single", leader), peer = node },
-  { "JavaScript, batch", run = generator(NODE, "batch", leader), peer = node },
+  { "JavaScript", run = generator(NODE, "batch", leader), peer = node },
+  { "JavaScript, single", run = generator(NODE, "single", leader),
+    peer = node },
   node,
   { "threads", run = generator(PYTHON, "threads", leader), peer = python },
-  { "asyncio", run = generator(PYTHON, "single", leader), peer = python },
-  { "asyncio, batch", run = generator(PYTHON, "batch", leader), peer = python },
+  { "asyncio", run = generator(PYTHON, "batch", leader), peer = python },
+  { "asyncio, single", run = generator(PYTHON, "single", leader),
+    peer = python },
   python,
 }
 

@@ -4,7 +4,7 @@
 
 import { firstSent } from "./calls.mjs";
 import { now } from "./clock.mjs";
-import { PROBE_PAUSE, RESULT_MAX } from "./constants.mjs";
+import { LINGER, PROBE_PAUSE, RESULT_MAX } from "./constants.mjs";
 import { Stop } from "./stop.mjs";
 import { sizeOf } from "./values.mjs";
 
@@ -14,6 +14,7 @@ import { sizeOf } from "./values.mjs";
 
 // After these statuses, the calls of a batch may succeed alone.
 const NOT_IN_BATCH = [400, 403, 406, 413, 415];
+const REFUSED = [...NOT_IN_BATCH, 422, 428]; // a proxy's check of body or key
 
 // The status of a command whose result was too large for its batch.
 const LEFT_OUT = 303;
@@ -59,9 +60,12 @@ export class Batch {
   }
 
   /** A call may be cancelled while the batch connects, and the leader keeps
-   *  only the latest cancelled keys. It refuses {}. @param {Call} call */
-  lineOf(call) {
+   *  only the latest cancelled keys. It refuses {}.
+   *  @param {Call} call @param {string} address */
+  write(call, address) {
     if (!this.calls.has(call)) return "{}\n";
+    call.sent ??= now(); // from now on, only /cancel can stop it
+    call.sentTo = address;
     if (!call.key) return `{"query":${call.body}}\n`;
     return `{"key":${JSON.stringify(call.key)},"command":${call.body}}\n`;
   }
@@ -70,26 +74,29 @@ export class Batch {
    *  @param {Members} members @param {string} address @param {number} timeout
    *  @param {number} connect */
   async ask(members, address, timeout, connect) {
-    const calls = [...this.calls.keys()], began = now();
+    const calls = [...this.calls.keys()], queue = members.queue(calls[0]);
     const earlier = calls.map(({ sent }) => sent);
     const whole = { ...calls[0], key: undefined, status: 0, largeAt: "",
       count: calls.length, doubtedAt: Math.min(...calls.map(firstSent)),
-      lines: () => calls.map((call) => this.lineOf(call)).join("") };
-    for (const call of calls) {
-      call.sent ??= began; // from now on, only /cancel can stop it
-      call.sentTo = address;
+      lines: () => calls.map((call) => this.write(call, address)).join("") };
+    // Nothing cancels a query at the member. So while callers give up, a first
+    // attempt asks for its response, with the member's report, before it has
+    // stopped lingering.
+    if (whole.path === "/query" && !earlier.some(Boolean)
+        && queue.window.callersGiveUp()) {
+      whole.patience = Math.max(queue.window.patience, LINGER / 2);
     }
     const reply = await members.ask(address, whole, timeout, 0, this.stop,
       connect);
-    const isRefused = NOT_IN_BATCH.includes(whole.status);
-    if (isRefused) members.queue(whole).batchesFrom = now() + PROBE_PAUSE;
+    const isRefused = REFUSED.includes(whole.status);
+    if (isRefused) queue.batchesFrom = now() + PROBE_PAUSE;
     calls.forEach((call, i) => {
       const own = reply.parts?.[i] ?? reply, settle = this.calls.get(call);
       if (!settle) return;
       if (whole.largeAt && call.key && sizeOf(own.answer) > RESULT_MAX) {
         call.largeAt = address;
       }
-      if (NOT_IN_BATCH.includes(own.status)) {
+      if ((isRefused ? REFUSED : NOT_IN_BATCH).includes(own.status)) {
         call.sent = earlier[i];
       } else if (own.status === LEFT_OUT) {
         call.isApplied = true;

@@ -45,12 +45,13 @@ export class Client {
    *   .crt in it; default: LUARAFT_TLS
    * @param {number} [options.timeout] of a call, beyond its wait. A member that
    *   does not answer gets a third of it
-   * @param {boolean} [options.batch] concurrent calls share requests
+   * @param {boolean} [options.batch] concurrent calls share requests; default:
+   *   true
    */
   constructor(addresses = process.env.LUARAFT_TO || "", options = {}) {
     checkOptions(options, ["tls", "timeout", "batch"]);
     const { tls = process.env.LUARAFT_TLS, timeout = 10000 } = options;
-    const { batch = false } = options;
+    const { batch = true } = options;
     const listed = String(addresses).split(",").map((one) => one.trim());
     for (const address of listed) {
       if (!/^([\w.-]+|\[[\w:.]+\]):\d+$/.test(address)) {

@@ -3,6 +3,7 @@
 // exchange.mjs - one request, and its response.
 
 import http from "node:http";
+import { Readable } from "node:stream";
 import { isFinal, isFromMember, stateAge, toReply } from "./calls.mjs";
 import { now } from "./clock.mjs";
 import { BATCH_BYTES, BATCH_PAUSE, GRACE, LINGER, RESULT_MAX,
@@ -17,6 +18,7 @@ import { decode, duration } from "./values.mjs";
 /** @typedef {import("./stop.mjs").Stop} Stop */
 
 const LINGERING_MAX = 8; // such requests of one client
+const PIECE = 2 ** 18; // characters of a large body that are written at once
 
 // After these, a command may succeed without the keys that it has carried.
 const NOT_CARRIED = [400, 403, 413, 431];
@@ -28,6 +30,16 @@ const RENAMED = { error: "key_expired", message: "the certificate's name has "
  *  their connections without a reset. @type {Set<Exchange>} */
 const allLingering = new Set();
 const closeLingering = () => allLingering.forEach((one) => one.close());
+
+/** A member refuses a body that is too large before it has arrived. Writing
+ *  all of it first could outlast the timeout. @param {string} body */
+function* piecesOf(body) {
+  for (let at = 0, end; at < body.length; at = end) {
+    end = at + PIECE;
+    if (Number(body.codePointAt(end - 1)) > 0xffff) end++; // a surrogate pair
+    yield Buffer.from(body.slice(at, end));
+  }
+}
 
 /** One request, and its response. If it is given up, it lingers for a while,
  *  since the next call needs its connection. */
@@ -62,8 +74,10 @@ export class Exchange {
     this.pool = members.pool(address);
     this.isGiven = members.addresses.includes(address);
     this.forwards = !call.isForAnyMember && members.forwarders.has(address);
-    const grace = Math.min(GRACE, timeout / 4);
-    let path = `${call.path}?timeout=${duration(timeout - grace)}`;
+    const most = Math.min(timeout, call.patience ?? Infinity);
+    const granted = most - Math.min(GRACE, most / 4);
+    this.heldFrom = this.began + wait + most / 2;
+    let path = `${call.path}?timeout=${duration(granted)}`;
     if (call.parameters) path += call.parameters;
     if (wait > 0) path += `&wait=${duration(wait)}`;
     this.carried = carried;
@@ -159,6 +173,8 @@ export class Exchange {
     if (call.lines) {
       const body = call.lines();
       request.setHeader("Content-Length", Buffer.byteLength(body)).end(body);
+    } else if (call.body.length > PIECE) {
+      Readable.from(piecesOf(call.body)).pipe(request);
     } else if (call.key && !call.isInSeries) {
       // With a string, Node.js would encode the headers again.
       request.end(Buffer.from(call.body));
@@ -225,7 +241,7 @@ export class Exchange {
     return toReply(statusCode, answer, { socket, headers,
       location: statusCode < 300 ? "" : headers.location,
       servedFor: this.forwards ? hint.split("/")[2] ?? "" : undefined,
-      isLate: now() > this.began + this.wait + this.timeout / 2 });
+      isLate: now() > this.heldFrom });
   }
 
   /** Adapts the window to the member's report.
@@ -236,7 +252,8 @@ export class Exchange {
       return;
     }
     const isUnserved = isBusy || parts.some((one) => one.isBusy)
-      || this.isLingering && status >= 503 && "luaraft-overloaded" in headers;
+      || this.isLingering && "luaraft-overloaded" in headers
+        && (status >= 503 || parts.some((one) => one.status >= 503));
     if (!isUnserved && !isFinal(status)) return;
     const { window } = queue, took = now() - this.sent;
     const queued = Number(headers["luaraft-queued"]) || 0;

@@ -463,7 +463,7 @@ export class Members {
       throw error;
     } finally {
       stop.onAbort = ignore;
-      if (stop.aborted) queue.onCancelled(call);
+      if (stop.aborted) queue.onLate();
       if (hasWindow) queue.window.onEnded(now() - began, stop.aborted);
       queue.leave(place);
     }

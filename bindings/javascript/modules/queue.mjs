@@ -3,10 +3,8 @@
 // queue.mjs - decides how many calls are in flight, and which goes next.
 
 import { now } from "./clock.mjs";
-import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, PAUSE,
-  ignore } from "./constants.mjs";
+import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, ignore } from "./constants.mjs";
 
-/** @typedef {import("./calls.mjs").Call} Call */
 /** @typedef {import("./errors.mjs").Failed} Failed */
 
 const OPENING_MAX = 8; // of those, how many may be connecting
@@ -144,15 +142,6 @@ export class Queue {
 
   onLate() {
     this.excess ||= 0;
-  }
-
-  /** An overloaded member serves only some calls in time. In a batch, their
-   *  answers would wait for the others. @param {Call} call */
-  onCancelled({ sent = Infinity }) {
-    this.onLate();
-    if (this.waiting.size > 0 && now() > sent + PAUSE) {
-      this.batchesFrom = now() + BATCH_PAUSE;
-    }
   }
 
   /** Returns the number of the next place. At least one must be waiting. Those

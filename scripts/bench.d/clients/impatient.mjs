@@ -12,7 +12,7 @@ const now = () => performance.now();
 
 /** Returns the calls per millisecond of callers that wait for each answer. */
 async function measureCapacity() {
-  const client = new Client([address], { tls });
+  const client = new Client([address], { tls, batch: false });
   await client.propose(["write"]);
   const began = now();
   let calls = 0;

@@ -21,7 +21,7 @@ async def measure_capacity():
             calls += 1
         return calls
 
-    async with AsyncClient([address], tls=tls) as client:
+    async with AsyncClient([address], tls=tls, batch=False) as client:
         await client.propose(["write"])
         began = now()
         calls = await asyncio.gather(*(repeat() for _ in range(4)))

@@ -56,7 +56,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, OutcomeUnknown } from "./luaraft_client.mjs";
 
 const [keys, tls] = process.argv.slice(2);
-const client = new Client(undefined, { tls, timeout: 60000, batch: true });
+const client = new Client(undefined, { tls, timeout: 60000 });
 const add = (key) => client.propose(["add", "n", 1], { key })
   .catch((error) => error instanceof OutcomeUnknown && error.code);
 await client.query(["get", "n"]);

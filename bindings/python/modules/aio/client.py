@@ -117,12 +117,12 @@ class AsyncFollow(_AsyncStream[_T]):
 
 
 class AsyncClient:
-    """A Client for asyncio. Cancelling a task cancels its call. With 'batch',
-    concurrent calls share requests."""
+    """A Client for asyncio. Cancelling a task cancels its call. Concurrent
+    calls share requests, unless 'batch' is false."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  tls: str | os.PathLike[str] | None = None,
-                 timeout: float = 10, batch: bool = False) -> None:
+                 timeout: float = 10, batch: bool = True) -> None:
         self._client = Client(addresses, tls=tls, timeout=timeout)
         self._threads = _Threads(timeout, self._client._members)
         self._run, self._may_join = self._threads.run, batch

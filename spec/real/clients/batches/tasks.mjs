@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { Client } from "./luaraft_client.mjs";
 
-const client = new Client(undefined, { timeout: 60000, batch: true });
+const client = new Client(undefined, { timeout: 60000 });
 const VALUES = [Buffer.from([255, 10]), 2n ** 62n, "é\n", "x".repeat(3000),
   { a: [1.5] }];
 

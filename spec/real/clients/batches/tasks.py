@@ -5,7 +5,7 @@ import asyncio
 
 from luaraft_client import AsyncClient, Failed
 
-client = AsyncClient(timeout=60, batch=True)
+client = AsyncClient(timeout=60)
 VALUES = [b"\xff\n", 2**62, "é\n", "x" * 3000, {"a": [1.5]}]
 
 

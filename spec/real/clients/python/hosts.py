@@ -4,6 +4,7 @@
 import asyncio
 import base64
 import contextlib
+import itertools
 import os
 import pathlib
 import pickle
@@ -259,7 +260,8 @@ def newest_first():
         gate.wait()
         time.sleep(0.001)
 
-    gate, began, shared = threading.Event(), [], AsyncClient(timeout=300)
+    gate, began = threading.Event(), []
+    shared = AsyncClient(timeout=300, batch=False)
     Client.propose = propose
     asyncio.run(main())
 
@@ -332,7 +334,7 @@ def late_import():
 
 def late_loop():
     async def put():
-        for other in early, AsyncClient(), AsyncClient(batch=True):
+        for other in early, AsyncClient(), AsyncClient(batch=False):
             await other.propose(["put", NAME, 1])
             await (await other.take(NAME)).done()
 
@@ -559,7 +561,7 @@ async def outage(_):
     now, asked, queued = [0], [], threading.Event()
     luaraft_client.monotonic = lambda: now[0]
     luaraft_client._Members.ask, luaraft_client._POOL_MAX = ask, 1
-    other = AsyncClient()
+    other = AsyncClient(batch=False)
     assert await burst(
         other.propose(1), other.query("fine", read="stale"), other.propose(2),
         other.propose(3, key="own"), other.lease(),
@@ -585,7 +587,7 @@ async def lone_failure(_):
 
     first, third, queued, over = (threading.Event() for _ in range(4))
     luaraft_client._Members.ask, luaraft_client._POOL_MAX = ask, 2
-    other = AsyncClient()
+    other = AsyncClient(batch=False)
     tasks = [asyncio.create_task(other.propose(n)) for n in (1, 2, 3, 4)]
     await asyncio.sleep(0)
     queued.set()
@@ -605,6 +607,41 @@ def alarm():
             Client().lock(NAME, wait=5)
         except TimeoutError as error:
             assert str(error) == "the program's own"
+
+
+def interrupted():
+    """Raises at each call and return in turn, as a signal's handler may."""
+    def interrupt(_frame, event, _argument):
+        if event in ("call", "return") and next(countdown) == 0:
+            raise KeyboardInterrupt
+
+    def is_free():
+        is_taken = luaraft_client._guard.acquire(False)
+        return is_taken and not luaraft_client._guard.release()
+
+    waiters = client._members.waiters
+    waiters.in_line.append(0)
+    luaraft_client._FAREWELL = 0.001
+    for wait in [lambda: Cancel().wait(0.001), waiters.wait_until_left]:
+        for steps in range(40):
+            countdown = itertools.count(steps, -1)
+            with contextlib.suppress(KeyboardInterrupt):
+                sys.setprofile(interrupt)
+                wait()
+                sys.setprofile(None)
+            assert start(is_free).result(), steps
+
+
+async def short_of_time(other):
+    """Each call comes in its own turn of the loop, during a handshake."""
+    posts, tasks = [], []
+    after_responses(posts.append)
+    with luaraft_client._tls_guard:
+        for _ in range(20):
+            tasks.append(asyncio.create_task(other.query(["get", NAME])))
+            await asyncio.sleep(0.002)
+    await asyncio.gather(*tasks)
+    assert len(posts) == 1, len(posts)
 
 
 async def closed_threads(other):
@@ -629,7 +666,7 @@ async def long_queue(_):
     now, served, tasks, turn = [0], [], [], threading.Semaphore(0)
     luaraft_client.monotonic = lambda: now[0]
     luaraft_client._Members.ask, luaraft_client._POOL_MAX = ask, 1
-    other = AsyncClient()
+    other = AsyncClient(batch=False)
     for n in range(30):
         tasks += [asyncio.create_task(other.query(2 * n + i)) for i in (0, 1)]
         await asyncio.sleep(0)

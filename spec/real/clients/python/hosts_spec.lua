@@ -44,6 +44,8 @@ local CASES = {
   { "outage", "fails a burst in an outage without sending it, and recovers" },
   { "lone_failure", "goes on with a burst of which one call fails" },
   { "alarm", "lets the TimeoutError of a signal's handler through" },
+  { "interrupted", "leaves no mutex taken if a wait is interrupted" },
+  { "short_of_time", "gathers calls in one batch while its threads are busy" },
   { "closed_threads", "ends its threads as it closes" },
   { "long_queue", "counts the wait for a thread as a sign of overload" },
   { "late_task", "gives back a lock that a cancelled task has not seen" },

@@ -6,7 +6,8 @@ import { createInterface } from "node:readline";
 import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
 
 const client = new Client(process.argv[2],
-  { timeout: process.argv[3] * 1000, batch: process.argv[4] === "batch" });
+  { timeout: process.argv[3] * 1000,
+    ...process.argv[4] !== "batch" && { batch: false } });
 const started = [];
 
 function describe(error) {

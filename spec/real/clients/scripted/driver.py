@@ -10,9 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 from luaraft_client import AsyncClient, Cancel, Client, Error
 
 address, timeout, is_async = sys.argv[1], float(sys.argv[2]), sys.argv[3:]
-client = (AsyncClient if is_async else Client)(address, timeout=timeout)
-if "batch" in sys.argv:
-    client = AsyncClient(address, timeout=timeout, batch=True)
+given = {"batch": False} if "asyncio" in sys.argv else {}
+client = (AsyncClient if is_async else Client)(address, timeout=timeout,
+                                               **given)
 
 
 async def run(method, arguments, options, cancel):
