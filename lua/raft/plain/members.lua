@@ -24,8 +24,8 @@ local address = require "raft.support.address"
 ---@field generation integer how often the client has left its connections
 ---@field closes integer new connections in a row that ended without a response
 ---@field is_left boolean? the pool of nginx has connections that were left
----@field has_lost_new boolean? the last attempt has had to connect, and its call
---- has then timed out
+---@field has_lost_new boolean? the last attempt has had to connect, and its
+--- call has then timed out
 ---@field gates table<string, raft.plain.Gate?> by lane
 ---@field sni "works"|"omitted"|nil what handshakes have shown about the name
 
