@@ -34,23 +34,34 @@ uint64_t wire_retry_detail_decode (struct wire_view detail) {
   return (uint64_t)value.integer;
 }
 
-/* See running.refuse in lua/raft/service/running.lua. Any other refusal may end
+/* Returns the length of a refusal that a time may follow, or 0. See
+** running.refuse in lua/raft/service/running.lua. Any other refusal may end
 ** with a text that a caller has chosen. */
-uint64_t wire_retry_split (const char *text, char *rest, size_t size) {
-  static const char prefix[] = "refused(not_ready): ";
-  static const char words[] = " would have to wait", mark[] = " [retry_ms=";
-  const char *digit;
-  size_t length = sizeof prefix - 1;
-  uint64_t ms = 0;
-  if (strncmp (text, prefix, length) != 0) {
+static size_t refusal_length (const char *text) {
+  static const char not_ready[] = "refused(not_ready): ";
+  static const char words[] = " would have to wait";
+  static const char indexing[] = "refused(indexing): ";
+  size_t length = sizeof not_ready - 1;
+  if (strncmp (text, indexing, sizeof indexing - 1) == 0) {
+    const char *bracket = strrchr (text, '[');
+    return bracket != NULL ? (size_t)(bracket - text) - 1 : 0;
+  }
+  if (strncmp (text, not_ready, length) != 0) {
     return 0;
   }
   length += strcspn (text + length, " "); /* the command's name */
   if (strncmp (text + length, words, sizeof words - 1) != 0) {
     return 0;
   }
-  length += sizeof words - 1;
-  if (strncmp (text + length, mark, sizeof mark - 1) != 0) {
+  return length + sizeof words - 1;
+}
+
+uint64_t wire_retry_split (const char *text, char *rest, size_t size) {
+  static const char mark[] = " [retry_ms=";
+  const char *digit;
+  size_t length = refusal_length (text);
+  uint64_t ms = 0;
+  if (length == 0 || strncmp (text + length, mark, sizeof mark - 1) != 0) {
     return 0;
   }
   digit = text + length + sizeof mark - 1;

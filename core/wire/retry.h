@@ -5,7 +5,8 @@
 ** The errors 'overloaded' and 'apply_failed' may have the detail { retry_ms =
 ** n }. A machine's error is only a text, so a service appends the time to its
 ** refusal: "refused(not_ready): NAME would have to wait [retry_ms=250]". The
-** member moves it into the detail. */
+** member moves it into the detail. The refusal 'indexing' has such a time only
+** if the call has had no effect. */
 
 #ifndef RAFT_WIRE_RETRY_H
 #define RAFT_WIRE_RETRY_H

@@ -32,9 +32,7 @@ local unpack = table.unpack or unpack -- luacheck: ignore 113 143
 function matches.select(selection, place_of, ...)
   local index, given, count = selection.index, { ... }, select("#", ...)
   local list, prefixes = given[index.computed_at], {}
-  if index.is_building then
-    store.computed.refuse_unfinished(selection.store.name)
-  elseif type(list) ~= "table" then
+  if type(list) ~= "table" then
     prefixes[1] = place_of(selection.store, index, count, ...)
   elseif next(list) == nil or list[ALL_MAX + 1] ~= nil then
     running.refuse("invalid", "expected " .. EXPECTED .. ", got "
@@ -85,6 +83,13 @@ function matches.position_of(self, options, row)
   return first, #note
 end
 
+-- Only reading is refused, so that a task can be started on a closed index.
+local function check_open(self)
+  if self.index.is_building then
+    store.computed.refuse_closed(self.store.name)
+  end
+end
+
 --- Counts the records of one value, which have one position each. Returns nil
 --- for any other selection.
 ---@param self raft.records.Selection
@@ -94,6 +99,7 @@ function matches.count(self, options)
   if self.prefixes[2] or self.next_field <= self.index.computed_at then
     return nil
   end
+  check_open(self)
   return postings.count(self.map, self:_ends(options))
 end
 
@@ -131,6 +137,7 @@ function matches.walk(self, options, may_pause)
     return position == first
   end
   return function()
+    check_open(self)
     local agreed = 0
     while true do
       turn = turn % #prefixes + 1

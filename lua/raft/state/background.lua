@@ -8,17 +8,17 @@ local private = require "raft.machine.private"
 
 local background = {}
 
--- How the places of queued and of failed timers begin (service/timers.lua).
-local PREFIXES = { "w-", "f" }
+-- How the places of queued, held and failed timers begin (service/timers.lua).
+local PREFIXES = { "w-", "s-", "f" }
 
 ---@class raft.state.Task: raft.client.Progress
 ---@field collection string? where it is; nil if only its last function is left
 ---@field records integer of the collections of its unfinished selections
 
 ---@class raft.state.Background
----@field tasks raft.state.Task[] the queued ones, then the failed ones
----@field indexes { collection: string, name: string, refuses: boolean,
---- has_readers: boolean }[] the computed ones, in no order
+---@field tasks raft.state.Task[] the queued ones, the held, then the failed
+---@field indexes { collection: string, name: string, refuses: boolean }[]
+--- the computed ones, in no order
 ---@field steps table<string, integer> what the handlers of each kind of task
 --- took in the machine's last call. Only raft.atomic counts steps
 
@@ -31,16 +31,9 @@ local function describe(instance, hooks, timer)
     end
   end
   return { kind = timer[1], key = timer[2] or nil, done = task.done,
-    error = timer[3], record = timer[3] and task.record,
+    waits = task.waits, error = timer[3], record = timer[3] and task.record,
     collection = task.sources[1] and task.sources[1].collection,
     records = records }
-end
-
--- See records/rebuilds.lua.
-local function has_readers(own, collection, name)
-  local rebuild = ((own.rebuilds or {})[collection] or {})[name] or {}
-  return rebuild.since ~= nil
-    and not (rebuild.readers and #rebuild.readers == 0)
 end
 
 ---@param instance table the machine
@@ -65,8 +58,7 @@ function background.of(instance)
     do
       if index.inputs then
         indexes[#indexes + 1] = { collection = field, name = name,
-          refuses = index.is_building == true,
-          has_readers = has_readers(own, field, name) }
+          refuses = index.is_building == true }
       end
     end
   end

@@ -33,7 +33,6 @@ background.UNFINISHED = { visits = "after ten visits for each record",
 ---@field record string? the record that has caused that failure
 ---@field fails_anyway boolean? the old code fails at the same records
 ---@field indexes string[]? the indexes that refuse until this rebuild has ended
----@field selected_indexes string[]? the indexes of this rebuild that tasks use
 
 ---@class raft.upgrade.Background
 ---@field machine raft.core.Machine
@@ -118,10 +117,10 @@ function Background:add_started(kinds)
   end
 end
 
-local function indexes_with(flag, view, collection)
+local function closed_indexes(view, collection)
   local names = {}
   for _, index in ipairs(view.indexes) do
-    if index[flag] and index.collection == collection then
+    if index.refuses and index.collection == collection then
       names[index.name] = true
     end
   end
@@ -137,8 +136,7 @@ local function job_of(self, task, view)
     self.jobs[#self.jobs + 1], self.by_name[name] = job, job
     self.visits[job] = { used = 0, most = 0, rounds = 0 }
     if is_rebuild then
-      job.indexes = indexes_with("refuses", view, job.collection)
-      job.selected_indexes = indexes_with("has_readers", view, job.collection)
+      job.indexes = closed_indexes(view, job.collection)
     end
   end
   return self.by_name[name]
@@ -166,9 +164,16 @@ end
 local function survey(self)
   local view, seen, running = read(self), {}, {}
   for _, task in ipairs(view.tasks) do
+    seen[id_of(task)] = task
+  end
+  for _, task in ipairs(view.tasks) do
     local id = id_of(task)
     local before = self.tasks[id]
-    seen[id] = task
+    local rebuild = task.waits
+      and seen[id_of { kind = background.REBUILD, key = task.waits }]
+    if rebuild and rebuild.error then
+      task.error = "it waits for the failed rebuild of " .. task.waits
+    end
     if not (task.error and before and before.error == task.error) then
       local job = job_of(self, task, view)
       if job.outcome == "finished" and not self.has_run[id] then
@@ -181,7 +186,9 @@ local function survey(self)
       if task.error and not job.error then
         job.error, job.record = task.error, task.record
       elseif not task.error and not job.outcome then
-        count_visits(self, job, task, before)
+        if not rebuild then
+          count_visits(self, job, task, before)
+        end
         running[job] = not job.outcome or nil
       end
     end

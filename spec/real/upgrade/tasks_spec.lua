@@ -132,23 +132,6 @@ describe("a dry run with background work #once #long", function()
     assert.matches("refuse until", report.incompatible[1].text)
   end)
 
-  it("remarks on writes that compute an index twice", function()
-    local shared = cluster
-    cluster = Cluster.new { count = 1, steady = true }
-    finally(function()
-      cluster:close()
-      cluster = shared
-    end)
-    local source = shop((OLD:gsub("records.words", "tostring")))
-      :gsub("nil, self.ads", '%0:by "words"')
-    cluster:start(1, nil, { machine = file("old.lua", source) })
-    cluster:ready()
-    local client = cluster:client()
-    assert(client:propose { "fill" })
-    client:close()
-    check(0, "remark: a task selects by the index words of ads", source, "")
-  end)
-
   it("warns if a task that had refused fails in another way", function()
     check(1, "warning: the task stuck stops", shop(OLD, 'S.code = "other"'))
   end)

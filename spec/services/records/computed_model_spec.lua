@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Computed indexes against a scan, across rollbacks, restores and upgrades.
+-- Computed indexes against a scan, across rollbacks, restores and upgrades,
+-- with timers and a watcher that read them.
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
@@ -34,6 +35,30 @@ local MORE = [[
     end
     return bytes
   end
+  local function count(self, value)
+    return self.items:by("x", 1, value):count()
+  end
+  function S:init() self.counts = {} end
+  function S.command:remind(number, value)
+    self:after("5ms", "remind", number * 10 + value)
+    self:publish("notes", { number = number, value = value })
+  end
+  function S.timer:remind(key)
+    local counted = { key = key, all = {} }
+    table.insert(self.counts, counted) -- a refusal must roll this back
+    counted.count = count(self, key % 10)
+    for item in self.items:by("key", 1):range() do
+      table.insert(counted.all, item)
+    end
+  end
+  function S.command:take_counts()
+    local counts = self.counts
+    self.counts = {}
+    return counts
+  end
+  require("raft.callers").restrict_events(S, function(self, _, event)
+    return count(self, event.value) >= 0
+  end)
   function S.question:is_settled()
     return not records.progress(self, "records.index", "items")
   end
@@ -98,11 +123,14 @@ function Story:restore()
   self.rig = other
 end
 
-function Story:upgrade()
+function Story:upgrade(is_same)
   local rest = RESTS[self:pick(#RESTS)]
-  if not self.rig:ask "is_settled" then
+  if is_same then
+    self:catch_up()
+  elseif not self.rig:ask "is_settled" then
     self.seen.interrupted = true
   elseif self:pick(2) == 1 then
+    self:catch_up() -- the older version has no such timers
     assert(listed.go_back(self.rig, listed.source(KEY)))
     for _ = 1, 20 do
       local new = self:record()
@@ -111,9 +139,12 @@ function Story:upgrade()
     end
     self.seen.older = true
   end
-  self.shift, self.rest = self:pick(VALUES) - 1, rest
-  self.shifts[self.shift] = true
+  if not is_same then
+    self.shift, self.rest = self:pick(VALUES) - 1, rest
+  end
   self.rig:upgrade(self:source(self:pick(2) == 1 and MIGRATE or ""))
+  assert(not is_same or self.rig:ask "is_settled")
+  self.seen.same = self.seen.same or is_same or nil
 end
 
 -- Returns the set of a record's values, as a string.
@@ -127,28 +158,60 @@ function Story:values_of(record, shift)
   return table.concat(marks)
 end
 
--- Until the task ends, a record may have the values of an earlier function.
-function Story:check_unsettled(all)
-  if select(2, self.rig:ask("first", { "x" })) == "indexing" then
-    self.seen.refused = true
+function Story:remind()
+  self.reminded = self.reminded + 1
+  self.pending[self.reminded] = true
+  assert(not select(2, self.rig:run("remind", self.reminded,
+    self:pick(VALUES) - 1)))
+end
+
+-- Each timer runs once, and counts what a scan of that moment counts.
+function Story:tick()
+  local was_closed = not self.rig:ask "is_settled"
+  assert(not listed.tick(self.rig))
+  for _, counted in ipairs(self.rig:run "take_counts") do
+    local value, number = counted.key % 10, math.floor(counted.key / 10)
+    local count = 0
+    for _, record in ipairs(counted.all) do
+      if self:values_of(record, self.shift):sub(value + 1, value + 1) == "x"
+      then
+        count = count + 1
+      end
+    end
+    assert.same({ count, true, false },
+      { counted.count, self.pending[number], was_closed })
+    self.pending[number] = nil
+  end
+  if was_closed and self.rig:ask("timers.failed").timers[1] == nil
+     and next(self.pending) then
+    self.seen.held = true
+  end
+end
+
+-- The watcher gets each event once, in order.
+function Story:watch()
+  local answer, code = self.rig:ask("events", "notes", self.position)
+  if not answer then
+    assert.equal("indexing", code)
+    self.seen.watcher_waits = true
     return
   end
-  local got = {}
-  for value = 0, VALUES - 1 do
-    for _, id in ipairs((listed.ids(self.rig, { "x", 1, value }))) do
-      got[id] = got[id] or { "-", "-", "-", "-", "-" }
-      got[id][value + 1] = "x"
+  for _, event in ipairs(answer.events) do
+    self.watched = self.watched + 1
+    assert.equal(self.watched, event.value.number)
+  end
+  self.position = answer.position
+end
+
+function Story:catch_up()
+  for _ = 1, 1000 do
+    self:tick()
+    if not self.rig.next_tick then
+      break
     end
   end
-  for _, record in ipairs(all) do
-    local marks, fits = got[record.id] and table.concat(got[record.id]), false
-    for shift in pairs(self.shifts) do
-      fits = fits or (marks or "-----") == self:values_of(record, shift)
-    end
-    assert(fits, record.id)
-    got[record.id], self.seen.old = nil, true
-  end
-  assert.same({}, got)
+  self:watch()
+  assert.same({ {}, self.reminded }, { self.pending, self.watched })
 end
 
 function Story:check_settled(all)
@@ -183,7 +246,6 @@ function Story:check_settled(all)
     options.limit = self.limit
     assert.same(case[1], (listed.ids(self.rig, by, options)))
   end
-  self.shifts = { [self.shift] = true }
 end
 
 function Story:check()
@@ -193,37 +255,43 @@ function Story:check()
   if self.rig:ask "is_settled" then
     self:check_settled(all)
   else
-    self:check_unsettled(all)
+    assert.equal("indexing", select(2, self.rig:ask("first", { "x" })))
+    self.seen.refused = true
   end
+  self:watch()
 end
 
 local function tell(seed, size, rounds, seen)
   local story = setmetatable({ random = random.new(seed), size = size,
-    shift = 0, shifts = { [0] = true }, rest = "", seen = seen }, Story)
+    shift = 0, rest = "", seen = seen, reminded = 0, pending = {}, watched = 0,
+    position = "0-0" }, Story)
   story.rig = assert(Rig.new(story:source()))
   for _ = 1, 3 * size do
     story:write()
   end
   for round = 1, rounds do
     local choice = story:pick(10)
-    if round == rounds then -- the second upgrade interrupts the first
+    if round == rounds then -- the last upgrade interrupts a rebuild
+      story:upgrade(true)
       story:upgrade()
       story:upgrade()
     elseif choice == 1 then
       story:restore()
     elseif choice <= 3 then
-      story:upgrade()
+      story:upgrade(story:pick(4) == 1)
     elseif choice <= 5 then
-      listed.settle(story.rig)
+      story:catch_up()
     end
     for _ = 1, story:pick(3) do
-      assert(not listed.tick(story.rig))
+      story:remind()
+      story:tick()
       for _ = 1, story:pick(10) do
         story:write()
       end
     end
     story:check()
   end
+  story:catch_up()
   for _, record in ipairs(story.rig:ask("range", { "key" })) do
     assert(story.rig:run("delete", { record.org, record.id }))
   end
@@ -236,7 +304,7 @@ describe("a computed index", function()
     tell(1, 30, helper.full and 80 or 20, seen)
     tell(2, 400, helper.full and 20 or 4, seen)
     assert.same({ interrupted = true, older = true, refused = true,
-      old = true }, seen)
+      same = true, held = true, watcher_waits = true }, seen)
   end)
 
   it("agrees with a scan, for more seeds #full", function()

@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Which indexes an upgrade computes again, and what that does to tasks.
+-- Which indexes an upgrade closes, and how everything else waits for them.
 
 local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local listed = require "spec.services.records.listed"
 local random = require "raft.support.random"
+local shell = require "raft.support.shell"
 local version = require "raft.upgrade.version"
 
 local COUNT = 12
@@ -15,9 +16,6 @@ local TASK = [[
   records.task(S, "t", function(self, item, key)
     assert(item.id ~= self.trap)
     table.insert(self.seen[key], item.id)
-    if key == "touch" and item.id == 2 then
-      self.items:update(1, { other = 1 })
-    end
   end)
   function S.command:start(key, by, options)
     self.seen[key] = {}
@@ -28,7 +26,8 @@ local TASK = [[
   function S.question:seen(key) return self.seen[key] end
   function S.question:task(key) return records.progress(self, "t", key) end
 ]]
-local MOVED = "an upgrade has moved records in the index x of items"
+local CHANGED = "an upgrade has changed the index x of items"
+local NEEDED = "the task t still needs the index x of items"
 
 -- The index depends on the field 'other', but its values do not.
 local function source_of(value, more)
@@ -75,202 +74,315 @@ local function outcome(rig, key)
   return task and assert(task.error) or "once"
 end
 
-local library
-local function go_to_1_3(rig, source)
-  library = library or first_library.read_code("1.3.0", "tracker")
-  library.sources[""], library.options = Rig.file_of(source), nil
+local function switch_to(rig, code)
   rig.index, rig.number = rig.index + 1, (rig.number or 1) + 1
-  assert(rig.machine:prepare { code = version.encode(library),
+  assert(rig.machine:prepare { code = version.encode(code),
     number = rig.number, index = rig.index, time = rig.time })
   assert(rig.machine:switch())
 end
 
+local function tar(options, name)
+  local pipe = assert(shell.open("tar %s %s %s", options,
+    "spec/fixture/upgrade/records_1.10.0.tar.gz", name))
+  local text = pipe:read "*a"
+  pipe:close()
+  return text
+end
+
+-- The stored service of 1.10.0 has no records. The archive has the modules of
+-- that release which it lacks.
+local function read_1_10()
+  local code = first_library.read_code("1.10.0", "shop")
+  for path in tar("tzf", "lua"):gmatch "lua/(%S+)%.lua" do
+    code.sources[path:gsub("/", ".")] = tar("xzOf", "lua/" .. path .. ".lua")
+  end
+  return code
+end
+
+local libraries = {}
+local function go_back(rig, release, source)
+  local library = libraries[release] or release == "1.10.0" and read_1_10()
+    or first_library.read_code(release, "tracker")
+  libraries[release] = library
+  library.sources[""], library.options = Rig.file_of(source), nil
+  switch_to(rig, library)
+end
+
+local function is_closed(rig, index)
+  return select(2, rig:ask("count", { index or "x" })) == "indexing"
+end
+
+local function raw_error(rig, command)
+  rig.index = rig.index + 1
+  return rig.machine:apply { { command = command, index = rig.index,
+    time = rig.time } }[1].value
+end
+
+describe("an upgrade closes an index #slow", function()
+  local CONST = _VERSION >= "Lua 5.4" and " <const>" or ""
+  local HEAD = ([[
+    local M = { unused = 1, limits = { most = 5 } }
+    local WEIGHTS, floor = { 1, 2, [true] = 0.5 }, math.floor
+    local BASE%s = 7
+    local STEP%s = BASE + 1
+    local OTHER%s = 1
+    local mode
+    function M.clamp(n)
+      return n > M.limits.most and M.clamp(n - 1) or n
+    end
+    function M.elsewhere() return OTHER end
+    local function value_of(n) -- a comment
+      return { floor(M.clamp(n) * WEIGHTS[2] / STEP), mode,
+        library.words("Text")[1] }
+    end
+    function S:init(options) mode = options and options.mode end
+  ]]):format(CONST, CONST, CONST)
+  local SOURCE = 'local library = require "raft.records"\n' .. HEAD
+    .. listed.source [[indexes = { x = { records.from("n", value_of) },
+      y = { records.from("n", function(n) return n end) } }]]
+
+  local function edited(source, old, new)
+    local at = assert(source:find(old, 1, true), old)
+    return source:sub(1, at - 1) .. new .. source:sub(at + #old)
+  end
+
+  local function closes(old, new, options)
+    local rig = filled(old)
+    rig:upgrade(new, options)
+    assert.is_false(is_closed(rig, "y"))
+    assert.equal(is_closed(rig), background(rig).tasks[1] ~= nil)
+    return is_closed(rig)
+  end
+
+  it("not for an edit elsewhere", function()
+    local source = "\n\n" .. SOURCE .. "function S.command:new() end"
+    for old, new in pairs { ["unused = 1"] = "unused = 2",
+      ["a comment"] = "another\n", ["return OTHER"] = "return -OTHER",
+      ["OTHER" .. CONST .. " = 1"] = "OTHER" .. CONST .. " = 2" } do
+      source = edited(source, old, new)
+    end
+    assert.is_false(closes(SOURCE, source, { other = 1 }))
+  end)
+
+  for _, edit in ipairs { { "/ STEP", "* STEP" }, { "n - 1", "n - 2" },
+    { "most = 5", "most = 6" }, { "{ 1, 2,", "{ 1, 3," }, { "= 7", "= 8" },
+    { "math.floor", "math.ceil" }, { "0.5", "0.25" } } do
+    it("if its function reaches the edit " .. edit[2], function()
+      assert.is_true(closes(SOURCE, edited(SOURCE, edit[1], edit[2])))
+    end)
+  end
+
+  it("if an option changes what its function reads", function()
+    assert.is_true(closes(SOURCE, SOURCE, { mode = "strict" }))
+  end)
+
+  for _, doubtful in ipairs { 'require("raft").null', "loaded()", "one()" } do
+    it("at any edit, if its function has " .. doubtful, function()
+      local source = [[local loaded = load "return 1"
+        local one, two = function() end, function() end
+      ]] .. edited(SOURCE, "mode,\n", doubtful .. ",\n")
+      assert.is_false(closes(source, source))
+      assert.is_true(closes(source, edited(source, "unused = 1", "unused = 2")))
+    end)
+  end
+
+  it("not for a cache that calls have filled, even after a restart", function()
+    local source = "local cache = {}\n"
+      .. source_of "(rawset(cache, n, cache[n] or -n))[n]"
+    local rig, restarted = filled(source), assert(Rig.new(source))
+    local code = version.decode(rig.machine:code())
+    code.sources[""] = Rig.file_of(source .. "local other")
+    code.variables = { cache = "keep" }
+    assert(restarted:restore(rig))
+    for _, each in ipairs { rig, restarted } do
+      switch_to(each, code)
+      assert.is_false(is_closed(each))
+    end
+  end)
+
+  it("not for the same function in a version of 1.10", function()
+    for source, wanted in pairs { [SOURCE .. "local other"] = false,
+      [edited(SOURCE, "n - 1", "n - 2")] = true } do
+      local rig = filled(SOURCE)
+      go_back(rig, "1.10.0", SOURCE)
+      settle(rig)
+      rig:upgrade(source)
+      assert.same({ wanted, false }, { is_closed(rig), is_closed(rig, "y") })
+    end
+  end)
+
+  it("if 1.10 has not finished its rebuild", function()
+    local rig = filled(source_of "n")
+    go_back(rig, "1.10.0", source_of "-n")
+    tick(rig, 2)
+    rig:run("start", "k")
+    rig:upgrade(source_of "-n")
+    assert.is_true(is_closed(rig))
+    settle(rig)
+    assert.same({ 0, COUNT, "once" }, { rig:ask("count", { "x" }, { min = 0 }),
+      rig:ask("count", { "x" }), outcome(rig, "k") })
+  end)
+
+  it("under semantics 8, where 1.10 must decide alike", function()
+    local rig = filled(SOURCE)
+    rig:upgrade(SOURCE, nil, 8)
+    assert.is_true(is_closed(rig))
+  end)
+end)
+
+describe("a closed index #slow", function()
+  local READERS = [[
+    local function count(self) return self.items:by("x"):count() end
+    local function note(self, what)
+      table.insert(self.seen.log, what)
+      count(self)
+      return #self.seen.log
+    end
+    function S.command:remind(key)
+      self.seen.log = self.seen.log or {}
+      self:after("1ms", key == "free" and "free" or "note", key)
+    end
+    function S.timer:free(key) table.insert(self.seen.log, key) end
+    S.timer.note, S.command.note, S.command.guarded = note, note, note
+    function S.ready:guarded() return count(self) > 0, "items" end
+    function S.command:kept()
+      local _, refusal = pcall(note, self, "kept")
+      return service.refusal("indexing", refusal:match ": (.*)")
+    end
+    function S.command:forged() self:refuse("indexing", "a [retry_ms=1]") end
+    records.task(S, "reads", function(self, item) note(self, item.id) end, note)
+    function S.command:read_all()
+      records.start(self, "reads", "end", self.items, { max = 2 })
+    end
+  ]]
+
+  local function closed(more, head)
+    head, more = head or "", READERS .. (more or "")
+    local rig = filled(head .. source_of("n", more))
+    rig:run("remind", "free")
+    rig:upgrade(head .. source_of("-n", more))
+    return rig
+  end
+
+  it("holds the timers and tasks that read it, and no others", function()
+    local rig = closed()
+    rig:run("remind", "b")
+    rig:run("remind", "a")
+    rig:run "read_all"
+    tick(rig, 3)
+    assert.same({ "free" }, rig:ask("seen", "log"))
+    assert.equal("items", rig:ask("timers.tasks", { kind = "reads" })
+      .tasks[1].waits)
+    assert(rig:restore(rig))
+    settle(rig)
+    assert.same({ "free", "b", "a", 1, 2, "end" }, rig:ask("seen", "log"))
+  end)
+
+  it("holds them without ticks while its rebuild has failed", function()
+    local rig = closed()
+    rig:upgrade(source_of("assert(n ~= 5) and n", READERS))
+    rig:run("remind", "a")
+    rig:run("start", "k")
+    settle(rig)
+    assert.same({ "free" }, rig:ask("seen", "log"))
+    rig:upgrade(source_of("-n", READERS))
+    settle(rig)
+    assert.same({ { "free", "a" }, "once" },
+      { rig:ask("seen", "log"), outcome(rig, "k") })
+  end)
+
+  it("lets commands with a wait keep their order", function()
+    local rig, tickets = closed(), {}
+    for at, verb in ipairs { "guarded", "guarded", "note", "note" } do
+      tickets[at] = rig:run("line.try", { verb, at }).ticket
+      assert.is_false(rig:ask("line.turn", tickets[at]))
+    end
+    while is_closed(rig) do
+      tick(rig, 1)
+    end
+    assert.is_false(rig:ask("line.turn", tickets[2]))
+    for at, verb in ipairs { "guarded", "guarded", "note", "note" } do
+      assert.is_true(rig:ask("line.turn", tickets[at]))
+      assert.same({ result = at + 1 },
+        rig:run("line.try", { verb, at }, tickets[at]))
+    end
+  end)
+
+  it("is no reason to deny a caller", function()
+    local rig = closed [[require("raft.callers").allow(S, { put = true,
+      remind = true, note = function(self) return count(self) > 0 end })]]
+    assert.matches("^refused%(indexing%).*retry_ms",
+      raw_error(rig, { "note", 1 }))
+    assert.is_string(rig:run("line.try", { "note", 1 }).ticket)
+  end)
+
+  it("invites a repetition only of what was rolled back", function()
+    local rig = closed()
+    assert.matches("retry_ms=100]$", raw_error(rig, { "note", 1 }))
+    assert.matches("later$", raw_error(rig, { "kept" }))
+    assert.matches("later$", raw_error(rig, { "line.try", { "kept" } }))
+    assert.matches("%]%.$", raw_error(rig, { "forged" }))
+    rig = closed("", 'require "raft.no_rollback"\n')
+    assert.matches("later$", raw_error(rig, { "note", 1 }))
+    assert.matches("later$", raw_error(rig, { "line.try", { "note", 2 } }))
+    rig:run("remind", "a")
+    settle(rig)
+    assert.same({ 1, 2, "free", "a" }, rig:ask("seen", "log"))
+    assert.equal("a", rig:ask("timers.failed").timers[1].key)
+  end)
+
+  it("breaks no invariant", function()
+    local rig = closed [[service.invariant(S, "listed", function(self)
+      return count(self) == 0
+    end)]]
+    local function mistake()
+      return version.decode((rig.machine:look(version.encode {
+        invariant = 1, time_us = rig.time }))).mistake
+    end
+    assert.is_nil(mistake())
+    settle(rig)
+    assert.is_string(mistake())
+  end)
+end)
+
 describe("a rebuild #slow", function()
-  it("stops an earlier task for good, and makes a later one wait", function()
+  it("makes the tasks wait that have not begun to read", function()
     local rig = filled(source_of "n")
     rig:run("start", "early")
-    tick(rig, 2)
     rig:upgrade(source_of("n + 100", migrate 'S.command.start(self, "own")'))
     rig:run("start", "late")
     tick(rig, 2)
     assert.same({ kind = "t", key = "late", done = 0, waits = "items" },
       rig:ask("task", "late"))
-    rig:upgrade(source_of "n + 100")
-    settle(rig)
-    assert.same({ count = 1, failed = 1 }, rig:run "timers.retry")
-    assert.matches(MOVED, outcome(rig, "early"))
-    assert.same({ "once", "once" },
-      { outcome(rig, "own"), outcome(rig, "late") })
-    go_to_1_3(rig, source_of "n + 100")
-    settle(rig)
-    assert.matches("has changed the index x", outcome(rig, "early"))
-  end)
-
-  for _, writer in ipairs { "command", "migrate", "touch" } do
-    it("notices a move that a write makes first: " .. writer, function()
-      local rig = filled(source_of "n")
-      rig:run("start", writer)
-      tick(rig, 2)
-      rig:upgrade(source_of("n == 1 and 2.5 or n", writer == "migrate"
-        and migrate "self.items:put(self.items:delete(1))"))
-      if writer == "command" then
-        rig:run("update", { 1 }, { other = 1 })
-      end
-      settle(rig)
-      assert.matches(MOVED, outcome(rig, writer))
-    end)
-  end
-
-  for _, writer in ipairs { "rebuild", "command", "migrate" } do
-    it("stops only the tasks whose records move: " .. writer, function()
-      local rig = filled(source_of '{ "all", n, n < 7 and "low" or "high" }')
-      local tasks = { -- whether it stops, its selection, its options
-        { false, { "x", "all" } }, { false, { "x" }, { max = 8 } },
-        { false, { "x", { "low", 2 } } }, { true, { "x", { "all", "low" } } },
-        { true, { "x", "high" } }, { true, { "x" }, { max = 9 } },
-        { false, { "key" } } }
-      for key, task in ipairs(tasks) do
-        rig:run("start", key, task[2], task[3])
-      end
-      rig:upgrade(source_of('n == 9 and { "all", 20, "low" } or '
-        .. '{ "all", n, n < 7 and "low" or "high" }', writer == "migrate"
-        and migrate "self.items:update(9, { other = 1 })"):gsub(
-        "item.id ~= self.trap", "self.trap"), nil)
-      assert(rig:restore(rig))
-      if writer == "command" then
-        rig:run("update", { 9 }, { other = 1 })
-      end
-      settle(rig)
-      rig:run("trap", true) -- lets the handler succeed
-      rig:run "timers.retry"
-      settle(rig)
-      for key, task in ipairs(tasks) do
-        local left = rig:ask("task", key)
-        assert.equal(task[1], left ~= nil, key)
-        assert(not left or left.error:find(MOVED))
-      end
-      assert.equal("once", outcome(rig, 1))
-    end)
-  end
-
-  it("tells tasks apart by direction, source and start", function()
-    local rig = filled(source_of("{ n, n + 50 }", [[function S.command:two()
-      self.seen.two = {}
-      records.start(self, "t", "two", self.items:by("x", 59), self.items)
-    end]]))
-    rig:run "two"
-    rig:run("start", "up")
-    rig:run("start", "down", { "x" }, { reverse = true })
-    rig:run("start", "anew", { "x" }, { reverse = true })
-    rig:upgrade(source_of "{ n, n == 9 and 70 or n + 50 }")
-    rig:run("start", "anew", { "x" }, { reverse = true })
-    rig:run("update", { 9 }, { other = 1 })
-    settle(rig)
-    assert.equal("once", outcome(rig, "up"))
-    assert.equal("once", outcome(rig, "anew"))
-    assert.matches(MOVED, outcome(rig, "down"))
-    assert.matches(MOVED, outcome(rig, "two"))
-  end)
-
-  it("keeps nothing of a failed upgrade", function()
-    local WRITE = "self.items:update(9, { other = 1 })"
-    local rig, other = filled(source_of "n"), assert(Rig.new(source_of "n"))
-    rig:run("start", "k")
-    assert(other:restore(rig))
+    rig:upgrade(source_of "-n")
     assert.error_matches(function()
-      rig:upgrade(source_of("-n", migrate(WRITE .. " error 'half way'")))
-    end, "half way")
-    other.index, other.number = rig.index, rig.number
-    for _, one in ipairs { rig, other } do
-      one:upgrade(source_of("n", migrate(WRITE)))
-      settle(one)
+      rig:upgrade(listed.source("", TASK))
+    end, NEEDED)
+    settle(rig)
+    for _, key in ipairs { "early", "own", "late" } do
+      assert.equal("once", outcome(rig, key))
     end
-    assert.same(assert(rig.machine:fields()), other.machine:fields())
-    assert.equal("once", outcome(rig, "k"))
   end)
 
-  it("counts any move if very many tasks select by the index", function()
+  it("never lets a task go on in another order", function()
     local rig = filled(source_of "n")
-    for key = 1, 101 do
-      rig:run("start", key, { "x", 1 })
-    end
-    rig:upgrade(source_of "n == 9 and 20 or n")
-    rig:run("update", { 9 }, { other = 1 })
-    settle(rig)
-    assert.matches(MOVED, outcome(rig, 101))
-  end)
-
-  it("doubles a write's cost only while a task selects by it", function()
-    local source = source_of("(function() for _ = 1, 1e5 do end end)() or n", [[
-      local atomic = require "raft.atomic"
-      function S.command:calls(n)
-        self.items:update(1, { n = n })
-        return math.floor(atomic.steps() / 1e5)
-      end]])
-    local rig = filled(source)
-    rig:run("start", "plain", { "key" })
-    rig:upgrade(source)
-    rig:run("start", "k")
-    assert.equal(1, rig:run("calls", 21))
-    assert.is_false(background(rig).indexes[1].has_readers)
-    settle(rig)
-    rig:run("start", "k")
-    rig:upgrade(source)
-    assert.equal(2, rig:run("calls", 22))
-    rig:run("timers.drop", { kind = "t", tasks = true })
-    assert.equal(1, rig:run("calls", 23))
-  end)
-
-  it("charges no write for the tasks that it has stopped", function()
-    local STEPS = [[local atomic = require "raft.atomic"
-      function S.command:steps(id)
-        self.items:update(id, { other = 1 })
-        return atomic.steps()
-      end]]
-    local function steps_after(count)
-      local rig = filled(source_of("n", STEPS))
-      for key = 1, count do
-        rig:run("start", key)
-      end
-      rig:upgrade(source_of("-n", STEPS))
-      rig:run("steps", 1)
-      return (rig:run("steps", 2))
-    end
-    assert.near(steps_after(0), steps_after(20), 20)
-  end)
-
-  it("disturbs no task if it changes no value", function()
-    local rig = filled(source_of "{ n, n + 50 }")
     rig:run("start", "k")
     tick(rig, 2)
-    rig:upgrade(source_of "{ n + 50, n }")
-    rig:run("update", { COUNT }, { n = 20 })
+    rig:upgrade(source_of("n", "local other"))
+    assert.error_matches(function() rig:upgrade(source_of "-n") end, NEEDED)
+    rig:run("trap", 5)
     settle(rig)
-    assert.equal("once", outcome(rig, "k"))
-  end)
-
-  it("stops a task that waits for values that change again", function()
-    local rig = filled(source_of '"Oslo"')
-    rig:upgrade(source_of '"oslo"')
-    rig:run("start", "k", { "x", "oslo" })
-    tick(rig, 2)
-    rig:upgrade(source_of '"Oslo"')
-    settle(rig)
-    assert.matches(MOVED, outcome(rig, "k"))
-  end)
-
-  it("that fails stops the tasks that wait, until it is fixed", function()
-    local rig = filled(source_of "n")
-    rig:upgrade(source_of "assert(n ~= 5) and -n")
-    rig:run("start", "k")
-    settle(rig)
-    assert.matches("rebuild of the index x of items has failed",
-      outcome(rig, "k"))
-    assert.same({ count = 0 },
-      rig:run("timers.drop", { kind = "records.index", tasks = true }))
+    rig:run "trap"
     rig:upgrade(source_of "-n")
     settle(rig)
-    assert.equal("once", outcome(rig, "k"))
+    assert.matches(CHANGED, outcome(rig, "k"))
+  end)
+
+  it("fails a migrate that would read the old values", function()
+    local rig = filled(source_of "n")
+    assert.error_matches(function()
+      rig:upgrade(source_of("-n", migrate 'self.items:by("x"):count()'))
+    end, "this upgrade closes an index of items")
   end)
 
   it("says in its refusal whether waiting helps", function()
@@ -302,9 +414,12 @@ describe("a rebuild #slow", function()
     settle(rig)
     assert.equal(COUNT, rig:ask("count", { "x", "Word" }))
     assert.is_false(rebuilds(PLAIN))
-    assert.is_true(rebuilds(PLAIN, migrate "self.items:put { text = 1 }"))
+    assert.is_false(rebuilds(PLAIN, migrate "self.items:put { text = 1 }"))
+    assert.is_true(rebuilds(PLAIN, migrate "self.items:put { text = { {} } }"))
+    rig:run("delete", { COUNT + 2 })
     settle(rig)
-    go_to_1_3(rig, listed.source(WORDS:gsub("records.words", "tostring"), nil))
+    go_back(rig, "1.3.0",
+      listed.source(WORDS:gsub("records.words", "tostring"), nil))
     settle(rig)
     assert.is_true(rebuilds(PLAIN))
   end)
@@ -313,20 +428,17 @@ describe("a rebuild #slow", function()
     local source = source_of("n"):gsub("indexes = {",
       '%0 y = { records.from("text", records.words) },')
     local rig = filled(source_of "n")
-    go_to_1_3(rig, source)
+    go_back(rig, "1.3.0", source)
     rig:run("start", "k")
     tick(rig, 3)
     local tasks = background(rig).tasks
     assert.same({ 3, 3 }, { tasks[1].done, tasks[2].done })
     local unversioned = assert(Rig.new(source))
     assert(unversioned:restore(rig))
-    rig:upgrade(source)
-    for _, each in ipairs { rig, unversioned } do
-      assert.equal("indexing", select(2, each:ask("count", { "y", "word" })))
-      settle(each)
-      assert.equal("once", outcome(each, "k"))
-      assert.equal(COUNT, each:ask("count", { "y", "word" }))
-    end
+    assert.is_true(is_closed(unversioned, "y"))
+    settle(unversioned)
+    assert.equal("once", outcome(unversioned, "k"))
+    assert.equal(COUNT, unversioned:ask("count", { "y", "word" }))
   end)
 end)
 
@@ -335,9 +447,8 @@ describe("tasks among upgrades of an index's function #slow", function()
     "n == 11 and 0 or n" }
 
   local function cross(seed, outcomes)
-    local dice, value, changes = random.new(seed), "n", 0
-    local more = seed % 4 == 0 and 'require "raft.atomic"' or ""
-    local rig, may_fail = filled(source_of(value, more)), {}
+    local dice, value = random.new(seed), "n"
+    local rig, may_fail = filled(source_of(value)), {}
     local events = {
       function()
         table.insert(may_fail, false)
@@ -356,19 +467,17 @@ describe("tasks among upgrades of an index's function #slow", function()
         events[dice:number(#events)]()
       end
       if round < 4 then
-        local old = value
-        value = VALUES[dice:number(#VALUES + 3)] or old
-        -- After two changes within one rebuild, the library cannot tell which
-        -- later upgrade has brought the second.
-        local first = rig:ask("timers.tasks").tasks[1]
-        if not first or first.kind ~= "records.index" then
-          changes = 0
+        local new = VALUES[dice:number(#VALUES + 3)] or value
+        local ok, message = pcall(rig.upgrade, rig, source_of(new))
+        if ok then
+          for key = 1, #may_fail do
+            may_fail[key] = may_fail[key] or new ~= value
+          end
+          value = new
+        else
+          assert(new ~= value and message:find(NEEDED), message)
+          outcomes.refused = true
         end
-        changes = changes + (value ~= old and 1 or 0)
-        for key = 1, #may_fail do
-          may_fail[key] = may_fail[key] or value ~= old or changes > 1
-        end
-        rig:upgrade(source_of(value, more))
       end
     end
     rig:run "trap"
@@ -376,8 +485,8 @@ describe("tasks among upgrades of an index's function #slow", function()
     settle(rig)
     for key = 1, #may_fail do
       local result = outcome(rig, key)
-      assert(result == "once" or may_fail[key] and result:find(MOVED), result)
-      outcomes[result == "once" and "once" or "failed"] = true
+      assert(result == "once" or may_fail[key] and result:find(CHANGED), result)
+      outcomes.once = outcomes.once or result == "once"
     end
     rig.machine:close()
   end
@@ -388,6 +497,6 @@ describe("tasks among upgrades of an index's function #slow", function()
       local ok, message = pcall(cross, seed, outcomes)
       assert(ok, "seed " .. seed .. ": " .. tostring(message))
     end
-    assert.same({ once = true, failed = true }, outcomes)
+    assert.same({ once = true, refused = true }, outcomes)
   end)
 end)

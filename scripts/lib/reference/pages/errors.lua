@@ -50,6 +50,7 @@ local function service_codes()
     codes[code] = true
   end
   pipe:close()
+  codes.indexing = true -- running.refuse_indexing keeps its text
   return codes
 end
 

@@ -40,11 +40,6 @@ function tasks.text(report)
       add("remark: the index %s of %s refuses %s", index, job.collection,
         background.duration_text(job))
     end
-    for _, index in ipairs(job.selected_indexes or {}) do
-      add("remark: a task selects by the index %s of %s. Until that task or the"
-        .. " rebuild ends, a write computes the index twice", index,
-        job.collection)
-    end
     if job.batch_steps > BATCH_STEPS then
       add("remark: a batch of %s takes %.0f steps, while commands wait. Give"
         .. " records.%s a smaller option batch", name, job.batch_steps,
