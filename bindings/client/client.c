@@ -24,7 +24,8 @@
 ** take () returns the number of a completed call, or nothing if there is none.
 ** After a success, the number is followed by true and the result. After a
 ** failure, the number is followed by nil, the error message and code, the
-** leader's id, and the milliseconds to wait before a retry.
+** leader's id, and the milliseconds to wait before a retry. If a service has
+** given that time, a raft.client.Refused (lua/raft/client/propose.lua) follows.
 **
 ** take_batch (numbers, results) moves the numbers and results of completed
 ** calls into the two lists, and returns their count. It stops at the first
@@ -50,6 +51,9 @@
 /* take_batch stops after this many bytes of results, which limits the memory of
 ** decoded results that wait for their callbacks. */
 #define BATCH_BYTES (64 * RAFT_KIB)
+
+static const char *const reads[]
+  = { "linear", "stale", "lease", "follower", NULL };
 
 struct client_box {
   struct real_client caller;
@@ -163,8 +167,6 @@ static int client_handle_propose (lua_State *L) {
 }
 
 static int client_handle_query (lua_State *L) {
-  static const char *const reads[]
-    = { "linear", "stale", "lease", "follower", NULL };
   struct client_box *box = check_open (L);
   struct raft_detail detail;
   struct wire_query query = { .question = { NULL, 0 } };
@@ -254,9 +256,25 @@ static void push_or_nil (lua_State *L, uint64_t number) {
   }
 }
 
-/* Pushes nil, message, code, leader, retry_ms. If the state machine raised the
-** error, the message is taken from call->result, because that message may be
-** too long for the call's 'detail'. */
+/* Pushes a table with all that is needed to repeat a call. */
+static void push_refused (lua_State *L, const struct real_call *call) {
+  const struct wire_query *query = &call->call.query;
+  lua_newtable (L);
+  lua_pushlstring (L, (const char *)call->body.data, call->body.size);
+  lua_setfield (L, -2, "bytes");
+  field_set_number (L, "left_us", call->call.left_us);
+  if (!call->is_command) {
+    lua_pushstring (L, reads[query->read]);
+    lua_setfield (L, -2, "read");
+    field_set_number (L, "max_age", query->max_age_us);
+    field_set_number (L, "index", query->index);
+    field_set_number (L, "wait", query->wait_us);
+  }
+}
+
+/* Pushes what 'take' returns after the number of a failed call. If the state
+** machine raised the error, the message is taken from call->result, because
+** that message may be too long for the call's 'detail'. */
 static int push_failed (lua_State *L, const struct real_call *call) {
   const struct client_call *inner = &call->call;
   lua_pushnil (L);
@@ -270,7 +288,11 @@ static int push_failed (lua_State *L, const struct real_call *call) {
   lua_pushstring (L, raft_error_name (inner->status));
   push_or_nil (L, inner->leader);
   push_or_nil (L, inner->retry_us / RAFT_MILLISECOND);
-  return 5;
+  if (call->body.size == 0) {
+    return 5;
+  }
+  push_refused (L, call);
+  return 6;
 }
 
 /* Pushes true and the result of a successful call. If this Lua version cannot
@@ -297,7 +319,7 @@ static int push_result (lua_State *L, const struct real_call *call) {
 static int client_handle_take (lua_State *L) {
   struct client_box *box = check_box (L);
   struct real_call *call;
-  luaL_checkstack (L, 8, "raft.client");
+  luaL_checkstack (L, 10, "raft.client");
   give_back (box);
   call = take (box);
   if (call == NULL) {

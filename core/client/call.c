@@ -93,6 +93,7 @@ int client_request_start (struct client *client, struct client_call *request,
   request->id = next_id (client);
   client->slots[request->id % client->slot_count] = request;
   request->result = (struct wire_view){ NULL, 0 };
+  request->body = request->result;
   request->leader = RAFT_ID_NONE;
   request->kind = kind;
   request->session = 0;

@@ -66,6 +66,10 @@ struct client_call {
   /* with RAFT_EOVERLOADED or a service's refusal, how long to wait before a
   ** retry; 0: unknown */
   raft_time retry_us;
+  /* After a service's refusal with such a time: the call's own bytes, and the
+  ** time until its deadline, so that the application can repeat it. */
+  struct wire_view body;
+  raft_time left_us;
   /* Only core/client uses the rest: */
   /* links the call into the list that 'place' names */
   struct client_link link;

@@ -173,6 +173,8 @@ int client_message_store (struct client *client, struct client_call *request,
 int client_message_encode (struct client *client,
                            struct client_call *request,
                            struct raft_slice *message);
+/* Returns the command, query or params of a request that has not finished. */
+struct wire_view client_message_body (const struct client_call *request);
 /* Releases the message buffer of a finished request, or keeps it for reuse. */
 void client_message_release (struct client *client,
                              struct client_call *request);

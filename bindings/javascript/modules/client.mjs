@@ -6,9 +6,10 @@ import { X509Certificate, createHash } from "node:crypto";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { now } from "./clock.mjs";
-import { FAREWELL, FORGET, POLL, TIMEOUT_MAX } from "./constants.mjs";
+import { FAREWELL, FORGET, PAUSE, POLL, TIMEOUT_MAX } from "./constants.mjs";
 import { KeyHistory } from "./doubts.mjs";
-import { Failed, OutcomeUnknown, Refused, isPassing } from "./errors.mjs";
+import { Failed, OutcomeUnknown, Refused, hasMetIndex, isPassing }
+  from "./errors.mjs";
 import { Job, Lease, Lock } from "./holds.mjs";
 import { Members } from "./members.mjs";
 import { Queue } from "./queue.mjs";
@@ -25,12 +26,19 @@ import { checkOptions, duration, encode, encodeCommand,
 
 const LATE_MAX = 5; // how many leases may arrive nearly spent in one call
 const WAITERS_MAX = 64; // equal commands that stand in a line
+// A service gives it no place. But an attempt with a ticket can be resumed.
+const NO_PLACE = "0";
 
 // An earlier call with the same command and key would have met these too.
 const LASTING = ["apply_failed", "conflict", "invalid", "malformed",
   "not_representable", "too_large", "unsupported"];
 
 const APPLIED = ["apply_failed", "result_lost"];
+
+/** Returns the ticket with which a repeated call goes on.
+ *  @param {string} [key] @param {KeyHistory} [history] */
+const ticketOf = (key, history) => history?.doubt?.ticket
+  ?? key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
 
 /** The signal cancels the wait, and not what was got.
  *  @typedef {{ttl?: number, wait?: number, signal?: AbortSignal}} Terms */
@@ -109,7 +117,7 @@ export class Client {
           return this._waitInLine(body, endOf(wait), key, stop, undefined,
             history).then(({ result }) => result);
         }
-        return this._members.send(call, this.timeout, stop);
+        return this._sendCommand(call, stop, history);
       });
       history?.settle();
       return answer;
@@ -117,8 +125,6 @@ export class Client {
       if (!key) throw error;
       if (error instanceof Refused || APPLIED.includes(Object(error).code)) {
         history?.settle();
-      } else if (wait === undefined) {
-        history?.note(call);
       }
       if (error instanceof OutcomeUnknown) throw new OutcomeUnknown(error, key);
       if (error instanceof Failed && !LASTING.includes(error.code)) {
@@ -222,8 +228,38 @@ export class Client {
     return callback ? got._use(callback) : got;
   }
 
+  /** A command that a closed index refuses waits for it, as a command with a
+   *  wait does after its first attempt.
+   *  @param {Call} call @param {Stop} stop @param {KeyHistory} [history] */
+  async _sendCommand(call, stop, history) {
+    const ends = now() + this.timeout;
+    const key = call.isInSeries ? undefined : call.key;
+    let next;
+    if (!ticketOf(key, history)) {
+      try {
+        return await this._members.send(call, this.timeout, stop);
+      } catch (error) {
+        if (!hasMetIndex(error)) {
+          history?.note(call);
+          throw error;
+        }
+      }
+      history?.settle();
+      next = { attempt: 2, ticket: NO_PLACE };
+    }
+    try {
+      return (await this._waitInLine(call.body, ends, key, stop, undefined,
+        history, next)).result;
+    } catch (error) {
+      if (Object(error).code !== "not_ready" || now() < ends) throw error;
+      throw new Refused("indexing",
+        "an index was still closed at the end of the timeout");
+    }
+  }
+
   /** @param {Call} call a question @param {number} ends @param {Stop} stop */
   async _poll(call, ends, stop) {
+    const last = Math.max(ends, now()) + this.timeout - 2 * PAUSE;
     for (;;) {
       const began = now();
       try {
@@ -232,7 +268,11 @@ export class Client {
         // An answer at the end of a poll may be that nothing happened.
         if (now() >= ends || now() - began < 0.9 * POLL) return answer;
       } catch (error) {
-        if (stop.aborted || now() >= ends || !isPassing(error)) throw error;
+        if (hasMetIndex(error) && now() < last) {
+          await stop.pause(PAUSE);
+        } else if (stop.aborted || now() >= ends || !isPassing(error)) {
+          throw error;
+        }
       }
     }
   }
@@ -244,12 +284,12 @@ export class Client {
    *  before it may have expired.
    *  @param {string} text @param {number} ends @param {string | undefined} key
    *  @param {Stop} stop @param {(result: any) => Hold} [make]
-   *  @param {KeyHistory} [history] of the key */
-  async _waitInLine(text, ends, key, stop, make, history) {
+   *  @param {KeyHistory} [history] of the key
+   *  @param {{attempt: number, ticket: string}} [next] where to begin */
+  async _waitInLine(text, ends, key, stop, make, history, next) {
     const stem = key && createHash("sha256").update(key).digest("hex");
-    let ticket = history?.doubt?.ticket
-      ?? key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
-    let call, attempt = history?.doubt?.attempt ?? 1;
+    let ticket = next?.ticket ?? ticketOf(key, history);
+    let call, attempt = next?.attempt ?? history?.doubt?.attempt ?? 1;
     // Equal commands get their turns in order, so most can wait here. Hundreds
     // in the line would take the connections, and answer roll calls too late.
     const { lines } = this._members;

@@ -46,3 +46,8 @@ export function isPassing(error) {
   return (error instanceof Failed || error instanceof OutcomeUnknown)
     && PASSING.includes(error.code);
 }
+
+/** Whether a closed index has refused a call, which has had no effect.
+ *  @param {any} error */
+export const hasMetIndex = (error) => error instanceof Refused
+  && error.code === "indexing" && error.detail?.retry_ms !== undefined;

@@ -2,8 +2,8 @@
 //
 // streams.mjs - watches and followed queries.
 
-import { POLL } from "./constants.mjs";
-import { isPassing } from "./errors.mjs";
+import { PAUSE, POLL } from "./constants.mjs";
+import { hasMetIndex, isPassing } from "./errors.mjs";
 import { encode } from "./values.mjs";
 
 /** @typedef {import("./client.mjs").Client} Client */
@@ -30,6 +30,21 @@ class Stream {
     return this.closing.signal.aborted || this.client._members.isClosed;
   }
 
+  /** Repeats a query for as long as an index is closed.
+   *  @param {import("./calls.mjs").Call} call
+   *  @param {import("./stop.mjs").Stop} stop @param {number} wait */
+  async send(call, stop, wait) {
+    const { _members: members, timeout } = this.client;
+    for (;;) {
+      try {
+        return await members.send(call, timeout, stop, wait);
+      } catch (error) {
+        if (!hasMetIndex(error)) throw error;
+        await stop.pause(PAUSE);
+      }
+    }
+  }
+
   /** Returns the answer, or nothing once it is closed.
    *  @param {string} body @returns {Promise<any>} */
   async ask(body, parameters = "") {
@@ -42,7 +57,7 @@ class Stream {
         queue: this.hasContact ? "wait" : "follower", isForAnyMember: true,
         reportsOutage: Boolean(this.onContact), read: "follower", body };
       const answer = await members.run([this.signal, this.closing.signal],
-        (stop) => members.send(call, timeout, stop, this.hasContact ? wait : 0),
+        (stop) => this.send(call, stop, this.hasContact ? wait : 0),
       ).catch((error) => {
         if (!this.isOver() && !isPassing(error)) throw error;
       });

@@ -21,6 +21,11 @@ class Refused(Error):
     """The service has refused the call, with a code of its own."""
 
 
+def _has_met_index(error: Refused) -> bool:
+    """Whether a closed index has refused a call, which has had no effect."""
+    return error.code == "indexing" and "retry_ms" in error.detail
+
+
 class PositionLost(Refused):
     """The events after a watch's position are gone: read the state again."""
 

@@ -7,8 +7,8 @@ import collections
 from typing import TYPE_CHECKING, Any, Callable, Generic
 
 from .calls import _Call
-from .constants import _PASSING, _POLL, _S, _T
-from .errors import Failed
+from .constants import _PASSING, _PAUSE, _POLL, _S, _T
+from .errors import Failed, Refused, _has_met_index
 from .threads import Cancel
 from .values import _encode
 
@@ -61,12 +61,17 @@ class _Stream(Generic[_T]):
             call.reports_outage = True
             # A request to a silent member fails only after its wait.
             wait = max(_POLL_MIN, min(timeout, _POLL))
-        try:
-            return self._client._members.send(call, timeout, stop, wait)
-        except Failed as error:
-            if stop.is_set() or error.code in _PASSING:
-                return None
-            raise
+        while True:
+            try:
+                return self._client._members.send(call, timeout, stop, wait)
+            except Failed as error:
+                if stop.is_set() or error.code in _PASSING:
+                    return None
+                raise
+            except Refused as error:
+                if not _has_met_index(error):
+                    raise
+            stop.wait(_PAUSE)
 
     def _accept(self, answer: Any) -> object:
         """Returns the result of on_contact, if it calls that."""

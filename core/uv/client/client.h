@@ -37,6 +37,7 @@ struct real_call {
   ** with 64 pending calls). */
   uint64_t number;
   struct raft_buffer result;  /* the call's result, as MessagePack */
+  struct raft_buffer body;    /* a copy of call.body */
   bool is_command;            /* started by real_client_propose */
 };
 

@@ -39,6 +39,9 @@ static void on_done (struct client_call *inner) {
       && inner->status == RAFT_OK) {
     inner->status = call->is_command ? RAFT_ERESULT_LOST : RAFT_ENOMEM;
   }
+  if (inner->body.size > 0) { /* without memory, the call is not repeated */
+    (void)raft_buffer_append (&call->body, inner->body.data, inner->body.size);
+  }
   inner->result.data = NULL;
   inner->result.size = 0;
   push_done (call);
@@ -62,6 +65,7 @@ struct real_call *real_call_new (struct real_client *caller,
       return NULL;
     }
     raft_buffer_init (&call->result, &raft_memory_plain);
+    raft_buffer_init (&call->body, &raft_memory_plain);
     call->call.done = on_done;
     call->caller = caller;
     caller->by_number[caller->calls] = call;
@@ -112,6 +116,9 @@ void real_client_recycle (struct real_client *caller,
   if (call->result.capacity > 4096) {
     raft_buffer_free (&call->result);
   }
+  if (call->body.capacity > 0) {
+    raft_buffer_free (&call->body);
+  }
   call->next = caller->spare;
   caller->spare = call;
 }
@@ -128,6 +135,7 @@ void real_call_abandon (struct real_client *caller, int status,
 static void free_calls (struct real_call *call) {
   while (call != NULL) {
     struct real_call *next = call->next;
+    raft_buffer_free (&call->body);
     raft_buffer_free (&call->result);
     free (call);
     call = next;

@@ -12,7 +12,9 @@ from .batches import _Queue
 from .lanes import _Threads, _run
 from ..client import Client
 from ..constants import _S, _T
+from ..errors import Refused, _has_met_index
 from ..holds import Hold, Job, Lease, Lock
+from ..keys import _GivenKey
 from ..streams import Watch, _Stream
 from ..threads import Cancel
 from ..values import _encode
@@ -152,16 +154,29 @@ class AsyncClient:
 
     async def propose(self, command: Any, *, wait: float | None = None,
                       key: str | None = None) -> Any:
-        if self._may_join and wait is None:
-            queue = self._batch_queue("write")
-            return await queue.propose(_encode(command), key)
-        return await self._run(wait, lambda cancel: self._client.propose(
+        waits = wait
+        if key and _GivenKey(self._client._members, key).first_ticket:
+            waits = self._client.timeout  # its earlier call has waited
+        if self._may_join and waits is None:
+            try:
+                queue = self._batch_queue("write")
+                return await queue.propose(_encode(command), key)
+            except Refused as error:
+                if not _has_met_index(error):
+                    raise
+            waits = self._client.timeout
+        return await self._run(waits, lambda cancel: self._client.propose(
             command, wait=wait, key=key, cancel=cancel), key=key)
 
     async def query(self, question: Any, *, wait: float = 0,
                     read: str = "linear", max_age: float | None = None) -> Any:
         if self._may_join and not wait and max_age is None:
-            return await self._batch_queue(read).query(_encode(question), read)
+            try:
+                queue = self._batch_queue(read)
+                return await queue.query(_encode(question), read)
+            except Refused as error:
+                if not _has_met_index(error):
+                    raise
         return await self._run(wait, lambda cancel: self._client.query(
             question, wait=wait, read=read, max_age=max_age, cancel=cancel),
             kind=read)
