@@ -3,10 +3,13 @@
 -- Tests raft.leases: leases in a user's service, and how tests search one.
 
 local Cluster = require "spec.real.cluster"
+local Parameters = require "raft.fuzz.search.parameters"
 local files = require "spec.lua.unit.files"
 local input = require "raft.support.input"
 local raft = require "raft"
+local random = require "raft.support.random"
 local search = require "raft.fuzz.search"
+local sim_command = require "spec.support.sim_command"
 
 local SHARDS, WORKER = assert(input.read "docs/services.md")
   :match "\n## Leases\n.-```lua\n(.-)```.-```lua\n(.-)```"
@@ -103,6 +106,14 @@ describe("a service with leases", function()
     end, "leases of the service: two parts")
   end)
 
+  it("passes luaraft test as the guide has it #slow #full", function()
+    local folder = sim_command.open()
+    finally(function() folder:close() end)
+    folder:write("shards.lua", SHARDS)
+    local code, out, err = folder:shell "luaraft test shards.lua"
+    assert.equal(0, code, out .. err)
+  end)
+
   it("serves the guide's worker #slow", function()
     local cluster = Cluster.new { count = 1, steady = true }
     finally(function() cluster:close() end)
@@ -119,7 +130,7 @@ describe("a service with leases", function()
 end)
 
 describe("the search of a service with leases #slow", function()
-  -- A shard passes four stages under one lease. Its owner must leave with it.
+  -- A shard passes seven stages under one lease. Its owner must leave with it.
   local SERVICE = [[
     local args, leases = require "raft.arguments", require "raft.leases"
     leases.define(S, "release")
@@ -129,7 +140,8 @@ describe("the search of a service with leases #slow", function()
       if self.owners[shard] then self:refuse "taken" end
       self.owners[shard], self.stages[shard] = lease, "claim"
     end
-    local NEXT = { claim = "load", load = "serve", serve = "drain" }
+    local NEXT = { claim = "load", load = "serve", serve = "freeze",
+      freeze = "copy", copy = "check", check = "drain" }
     for from, to in pairs(NEXT) do
       S.command[to] = function(self, shard, lease)
         leases.check(self, lease)
@@ -157,14 +169,15 @@ describe("the search of a service with leases #slow", function()
       return true
     end)]]
   local DECLARED = [[
-    for _, name in ipairs { "claim", "load", "serve", "drain" } do
+    for _, name in ipairs { "claim", "load", "serve", "freeze", "copy",
+                            "check", "drain" } do
       args.command(S, name, { shard = args.string() },
         { lease = args.string() })
     end]]
 
   local function run(bug, more)
     local report, searched = search.run { seed = 1, sandbox = true,
-      checks = "cheap", search_steps = 2000, machine = files.service(
+      checks = "cheap", search_steps = 6000, machine = files.service(
         ("local BUG = %q\n%s\n%s"):format(bug, SERVICE, more)) }
     searched.runner:close()
     return report.ended, (searched.runner.failure or {}).kind
@@ -181,7 +194,19 @@ describe("the search of a service with leases #slow", function()
     end
   end
 
-  it("passes without a bug", function()
+  it("mostly replaces a lease that has ended with one that lives", function()
+    local rows = { columns = {}, view = { has = {}, leases = { living = {} } } }
+    local parameters = Parameters.new(rows, random.new(1))
+    local counts = { living = 0, ended = 0 }
+    for _ = 1, 100 do
+      local id = parameters:fill({ name = "use", parameters = { "lease" } },
+        { "use", "ended" })[2]
+      counts[id] = counts[id] + 1
+    end
+    assert.is_true(counts.ended > 0 and counts.living > 3 * counts.ended)
+  end)
+
+  it("passes without a bug #full", function()
     assert.equal("steps", (run("none", DECLARED)))
   end)
 end)

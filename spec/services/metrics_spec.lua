@@ -68,8 +68,8 @@ describe("the gauges of a service", function()
       local families = exposition.read(metrics.gauges(read(unit)))
       assert.is_nil(families.service_bad)
       assert.equal(0, exposition.value(families, "service_locks", {}))
-      assert.equal(1, exposition.value(families, "raft_gauge_failed",
-        { gauge = "bad" }))
+      assert.equal(1, exposition.value(families, "raft_metric_failed",
+        { metric = "bad" }))
     end)
   end
 

@@ -300,10 +300,10 @@ function metrics.gauges(gauges)
       tables.append(out, samples)
     end
   end
-  header(out, "raft_gauge_failed", "gauge",
+  header(out, "raft_metric_failed", "gauge",
     "1 if a gauge's function has failed, else 0. The member's log says why.")
   for gauge, has_failed in ordered.pairs(gauges.failed) do
-    sample(out, "raft_gauge_failed", { { "gauge", gauge } }, has_failed)
+    sample(out, "raft_metric_failed", { { "metric", gauge } }, has_failed)
   end
   return table.concat(out, "\n") .. "\n"
 end

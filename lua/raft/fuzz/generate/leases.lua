@@ -12,7 +12,7 @@ local leases = { GRANT = "lease.grant" }
 
 local ID = { kind = "text", min = 1, max = 64, from = leases.GRANT }
 -- Short leases end by themselves, and long ones outlast most pauses.
-local TTL = { kind = "duration", min = 1000, max = 86400e6,
+local TTL = { kind = "duration", min = 20000, max = 86400e6,
   examples = { "2s", "1h", "1h" } }
 
 local TYPES = { [leases.GRANT] = { TTL }, ["lease.renew"] = { ID },
