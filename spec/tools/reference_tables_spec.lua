@@ -82,8 +82,8 @@ describe("the generated reference #once", function ()
       names.PLAIN, place, { "raft_log_x", "gauge", "x", "" }))
     assert.matches("no subject has the metric raft_x", failure("metrics",
       names.PLAIN, place, { "raft_x", "gauge", "x", "New." }))
-    assert.matches("no metric has the label outcome",
-      failure("metrics", names, "OUTCOMES", {}))
+    assert.matches("no metric has the label le",
+      failure("metrics", names, "HISTOGRAMS", {}))
     assert.matches("nothing explains the label x",
       failure("metrics", require "raft.node.metrics", "text", function ()
         return '# HELP raft_up Up.\n# TYPE raft_up gauge\nraft_up{x="1"} 1'
