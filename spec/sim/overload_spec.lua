@@ -121,7 +121,7 @@ describe("sim: an overloaded leader", function ()
         local other = cluster:client()
         local load = begin_load(cluster, 30, { rate = 60 })
         cluster:sleep "2s"
-        assert(other:propose { "acquire", "left", "me", 1 })
+        assert(other:propose { "acquire", "left", "me", "1us" })
         cluster:sleep "2s"
         assert.equal(0, other:query { "holder", "left" }.token)
         cluster:sleep "12s"
