@@ -257,8 +257,9 @@ export class Exchange {
     if (!isUnserved && !isFinal(status)) return;
     const { window } = queue, took = now() - this.sent;
     const queued = Number(headers["luaraft-queued"]) || 0;
+    let share = window.share(queued, took, timeout);
     // An unserved call has waited for all of its spare time.
-    const share = isUnserved ? 2 : window.share(queued, took, timeout);
+    if (isUnserved) share = Math.max(share, 2);
     window.onReport(this.load, share, took);
     if (share > 1) {
       queue.onLate();
