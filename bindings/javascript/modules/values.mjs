@@ -106,6 +106,8 @@ export function checkOptions(options, names) {
   if (!options || typeof options !== "object") {
     throw new TypeError(`expected an object of options, got ${options}`);
   }
+  // As with fetch, a controller may stand for { signal }.
+  if (options instanceof AbortController && names.includes("signal")) return;
   for (const name in options) {
     if (!names.includes(name)) {
       throw new TypeError(`unknown option ${name}; expected one of`
