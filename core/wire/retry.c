@@ -49,7 +49,9 @@ static size_t refusal_length (const char *text) {
   if (strncmp (text, not_ready, length) != 0) {
     return 0;
   }
-  length += strcspn (text + length, " "); /* the command's name */
+  while (text[length] != ' ' && text[length] != '\0') {
+    length++; /* the command's name */
+  }
   if (strncmp (text + length, words, sizeof words - 1) != 0) {
     return 0;
   }
