@@ -14,7 +14,7 @@ return S]]
 local RESTORES = [[function S.commands() return { "offer", "tea" } end
   function S:migrate(image) self:restore(image) %s end]]
 
-describe("the test of a service with a mirror", function()
+describe("the test of a service with a mirror #once #slow", function()
   local function report_of(more)
     local path = workshop.write(MARKET:format(more))
     local report = assert(lint.run { machine = path, commands = 30 })
