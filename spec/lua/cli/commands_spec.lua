@@ -102,12 +102,12 @@ describe("luaraft", function()
     assert.equal(1, select(2, help:gsub("\n   %-%-peers ADDRESSES", "")))
   end)
 
-  it("upgrade says that it includes no dry run", function()
+  it("upgrade prints the warnings of its trial", function()
+    fake.answers.upgrade = { true,
+      { changed = true, trial_warnings = { "no copy" } } }
+    local code, _, err = run("upgrade", "raft.kv", "--dir", "d")
+    assert.same({ 0, "luaraft upgrade: warning: no copy\n" }, { code, err })
     fake.answers.upgrade = { true, { changed = true } }
-    local code, out, err = run("upgrade", "raft.kv", "--dir", "d")
-    assert.same({ 0, '{"changed":true}\n' }, { code, out })
-    assert.matches("^luaraft upgrade: remark: only %-%-dry%-run tries", err)
-    fake.answers.upgrade = { true, { changed = false } }
     assert.equal("", select(3, run("upgrade", "raft.kv", "--dir", "d")))
   end)
 

@@ -51,7 +51,7 @@ describe("docs/upgrade.md #once", function()
     assert.matches("\nupgrade +passed ", out)
     assert.matches('\n  version 1: {"id":1,[^\n]*\n  %S+: {"currency":"EUR",',
       out)
-    assert.matches('"number":2}\n{"records":%[{"currency":"EUR","id":1,'
+    assert.matches('"number":2[^\n]*}\n{"records":%[{"currency":"EUR","id":1,'
       .. '"item":"pear","price":1200,', out)
     assert.matches("market.lua, version 2 %(%x+%) since entry %d+\n", out)
     assert.matches("0 of %d answers differ from version 2", out)

@@ -145,7 +145,11 @@ describe("the trial before an upgrade #once", function ()
   end)
 
   it("names an index that would close, which needs a flag", function ()
-    write("", 'from%("name"', 'from("name", "title"')
+    write([[service.invariant(S, "ann is listed", function(self)
+      return self.guests:by("by_tag", "ann"):count() == 1
+    end)
+    function S:migrate(image) self:restore(image) end]], "name:lower%(%)",
+      "name:lower():sub(1, 3)")
     local closes = "the index guests.by_tag would be closed"
     expect(0, closes, "--dry-run")
     assert.matches("--rebuild-indexes", expect(1, closes), 1, true)
