@@ -30,6 +30,10 @@ local function warnings_of(report)
     texts[#texts + 1] = ('the state breaks the invariant "%s", as it did before'
       .. " the upgrade"):format(name)
   end
+  for _, name in ipairs(report.unchecked_invariants or {}) do
+    texts[#texts + 1] = ('the invariant "%s" was not checked, since it exceeds'
+      .. " a limit or needs a closed index"):format(name)
+  end
   return texts
 end
 

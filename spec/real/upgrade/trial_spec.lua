@@ -154,7 +154,7 @@ describe("the trial before an upgrade #once", function ()
     expect(0, closes, "--dry-run")
     assert.matches("--rebuild-indexes", expect(1, closes), 1, true)
     assert.equal(1, version())
-    expect(0, '"changed":true', "--rebuild-indexes")
+    expect(0, '"ann is listed" was not checked', "--rebuild-indexes")
   end)
 
   it("needs no flag for a new index #full", function ()
