@@ -3,6 +3,7 @@
 -- Tests the gauges of a service, and the counts of its handlers.
 
 local Cluster = require "spec.real.cluster"
+local Commands = require "raft.fuzz.generate.commands"
 local exposition = require "spec.support.exposition"
 local input = require "raft.support.input"
 local metrics = require "raft.node.metrics"
@@ -72,6 +73,19 @@ describe("the gauges of a service", function()
         { metric = "bad" }))
     end)
   end
+
+  it("are among the generated calls, if the user has written one", function()
+    for lines, wanted in pairs { [""] = false,
+      ["service.gauge(S, 'one', function() return 1 end)"] = true } do
+      local commands = Commands.new(workshop.write([[
+        local service = require "raft.service"
+        local S = service.new((require "raft.services.lock"))
+        ]] .. lines .. "\nreturn S"), { seed = 1, sandbox = true })
+      assert.equal(wanted,
+        commands.handlers:find({ "service.metrics" }, "question") ~= nil)
+      commands:close()
+    end
+  end)
 
   it("need plain names, and are few", function()
     assert.error_matches(function()
