@@ -60,6 +60,15 @@ describe("a story", function()
       end]], { { "ship" } }))[1])
   end)
 
+  it("tells of leases, and not of the library's map", function()
+    local lines = lines_of(tell([[
+      require("raft.leases").define(S, "gone")
+      function S.timer:gone() end]], { { "lease.grant", "1s" }, 0, 2 }))
+    assert.matches(' grants the lease "[%d@]+"; sets the timer', lines[1])
+    assert.matches(' ends the lease "[%d@]+"', lines[2])
+    assert.not_matches("_service", table.concat(lines))
+  end)
+
   it("tells callers, refusals, rollbacks, timers and events", function()
     assert.same({
       'as ann: hold 7 --> 1 | held[7] = {by: "ann"}; sets the timer expire(7);'

@@ -99,6 +99,18 @@ local function add_timers(list, before, after, has_fired, is_shown)
   end
 end
 
+local function add_leases(list, before, after)
+  for id, old, new in differing(before, after) do
+    local verb = "renews"
+    if not old then
+      verb = "grants"
+    elseif not new then
+      verb = "ends"
+    end
+    add(list, "%s the lease %s", verb, words.value(id))
+  end
+end
+
 local function by_ticket(topics)
   local waiters = {}
   for _, queue in next, topics or NONE do
@@ -123,6 +135,10 @@ end
 local function take_own(state)
   local own = state[private.FIELD] or NONE
   state[private.FIELD] = { maps = own.maps, tokens = own.tokens }
+  if own.maps and own.maps[private.LEASES] then
+    own.leases = own.maps[private.LEASES]
+    own.maps[private.LEASES], own.tokens.leases = nil, nil
+  end
   return own
 end
 
@@ -143,6 +159,7 @@ function effects.of(before, after, deeds, has_fired)
   end
   local old, new = take_own(change.before), take_own(change.after)
   add_state(fields, change, deeds.built_in or NONE, is_shown)
+  add_leases(fields, old.leases, new.leases)
   for _, map in ipairs(after.large or NONE) do
     if not map.differences then
       add(fields, "(%s is too large to compare)", words.message(map.name))
