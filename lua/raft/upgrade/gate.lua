@@ -34,6 +34,9 @@ local function warnings_of(report)
     texts[#texts + 1] = ('the invariant "%s" was not checked, since it exceeds'
       .. " a limit or needs a closed index"):format(name)
   end
+  for _, one in ipairs(report.untried or {}) do
+    texts[#texts + 1] = "not tried on the copy: " .. one.text
+  end
   return texts
 end
 

@@ -157,6 +157,31 @@ describe("the trial before an upgrade #once", function ()
     expect(0, '"ann is listed" was not checked', "--rebuild-indexes")
   end)
 
+  it("takes a command that would wait for it for no other answer", function ()
+    local more = [[function S.command:find(tag)
+      return self.guests:by("by_tag", tag):count()
+    end]]
+    write(more)
+    expect(0, '"changed":true')
+    for _ = 1, 3 do
+      assert(client:propose { "find", "ann" })
+    end
+    write(more, "name:lower%(%)", "name:lower():sub(1, 3)")
+    local text = expect(0, "would wait for a closed index", "--rebuild-indexes")
+    assert.not_matches("another answer", text)
+  end)
+
+  it("blames migrate if the old state could not be checked #full", function ()
+    local listed = [[service.invariant(S, "ann is listed", function(self)
+      return self.guests:by("by_tag", "Ann"):count() == self.sold
+    end)
+    ]]
+    write(listed, "name:lower%(%)", "error(name)")
+    expect(0, '"changed":true', "--force")
+    write(listed .. LOSES_COUNT, "records%.from.-end%)", '"name"')
+    expect(1, 'breaks the invariant "ann is listed"')
+  end)
+
   it("needs no flag for a new index #full", function ()
     write("", "by_tag", "by_label")
     expect(0, '"changed":true')
