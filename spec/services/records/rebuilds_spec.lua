@@ -6,9 +6,11 @@ local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local listed = require "spec.services.records.listed"
+local raft = require "raft"
 local random = require "raft.support.random"
 local shell = require "raft.support.shell"
 local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
 
 local COUNT = 12
 local TASK = [[
@@ -329,6 +331,33 @@ describe("a closed index #slow", function()
     settle(rig)
     assert.same({ 1, 2, "free", "a" }, rig:ask("seen", "log"))
     assert.equal("a", rig:ask("timers.failed").timers[1].key)
+  end)
+
+  it("is outlasted by the clients of a scenario", function()
+    local function file(value)
+      return workshop.write(Rig.file_of(source_of(value, READERS)))
+    end
+    local result = raft.scenario { machine = file "n", run = function(cluster)
+      local client = cluster:client { timeout = "30s" }
+      client:propose { "put", { n = 1 } }
+      client:propose { "remind", "free" }
+      assert(cluster:upgrade(file "assert(n ~= 1)"))
+      assert.equal("indexing", select(3,
+        client:try("propose", { "note", "hasty" }, { timeout = "1s" })))
+      cluster:spawn(function()
+        cluster:sleep "1s"
+        assert(cluster:upgrade(file "-n"))
+      end)
+      local reader = cluster:spawn(function()
+        assert.equal(1, cluster:client { timeout = "30s" }
+          :query { "count", { "x" } })
+      end)
+      for _ = 1, 2 do
+        assert.equal(2, client:propose({ "note", "once" }, { key = "k" }))
+      end
+      reader:wait()
+    end }:run { seed = 1 }
+    assert.is_nil(result.violation, tostring(result))
   end)
 
   it("breaks no invariant", function()

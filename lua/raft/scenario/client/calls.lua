@@ -28,6 +28,7 @@ local Call = { __metatable = "call" }
 ---@class Request times are microseconds
 ---@field verb "propose"|"query"
 ---@field kind string "write", or a value of scenario_calls.READS, or "bounded"
+---@field read raft.ReadKind? the user's name for that
 ---@field value any the command or query
 ---@field timeout integer?
 ---@field max_age integer?
