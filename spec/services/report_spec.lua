@@ -249,6 +249,14 @@ describe("a service's warning", function ()
     assert.same({ SECONDS }, result.warnings)
   end)
 
+  it("is not given for a short duration that had a unit", function ()
+    local result = raft.scenario { machine = "raft.services", settle = false,
+      members = 1, run = function (cluster)
+        assert(cluster:client():propose { "lease.grant", "5ms" })
+      end }:run()
+    assert.same({}, result.warnings or {})
+  end)
+
   it("is printed once by sim and by lint, which pass #once", function ()
     local folder = sim_command.open()
     finally(function () folder:close() end)
