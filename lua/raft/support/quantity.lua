@@ -3,8 +3,8 @@
 -- quantity.lua - converts durations such as "150ms" and sizes such as "64MiB"
 -- to microseconds and bytes, and back.
 --
--- A duration without a unit is refused, and so is "64MB", which may mean a
--- power of 1000 or of 1024.
+-- A duration other than "0" needs a unit. "64MB" is refused, since it may mean
+-- a power of 1000 or of 1024.
 
 local messages = require "raft.support.messages"
 local units = require "raft.service.units"
@@ -30,7 +30,7 @@ end
 ---@return integer? microseconds
 ---@return string? message
 function quantity.duration(value)
-  local number = with_unit(value, DURATIONS)
+  local number = value == "0" and 0 or with_unit(value, DURATIONS)
   if not number then
     return expected('a duration such as "150ms", "5s" or "2min"', value)
   end

@@ -6,7 +6,7 @@ describe("quantity.duration", function ()
     for text, us in pairs {
       ["0s"] = 0, ["1us"] = 1, ["150ms"] = 150000, ["5s"] = 5000000,
       ["1.5s"] = 1500000, ["2min"] = 120000000, ["1h"] = 3600000000,
-      ["30d"] = 2592000000000, ["7 ms"] = 7000,
+      ["30d"] = 2592000000000, ["7 ms"] = 7000, ["0"] = 0,
     } do
       local value = quantity.duration(text)
       assert.equal(us, value)
