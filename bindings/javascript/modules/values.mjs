@@ -8,9 +8,12 @@ import { now } from "./clock.mjs";
 const NUMBERS = new Map([["nan", NaN], ["inf", Infinity], ["-inf", -Infinity]]);
 
 // Where the built-in commands have a condition or a value to store. null means
-// "no value" there, and a condition that is left out is not checked.
+// "no value" there, a condition that is left out is not checked, and a
+// selection that is left out selects all.
 const DECISIVE = new Map([["set", [[2]]], ["cas", [[2], [3]]],
   ["transact", [[1, "expect", "*"], [1, "set", "*"]]],
+  ["purge", [[2, "state"]]], ["revive", [[2, "job"]]],
+  ["timers.drop", [[1, "kind"], [1, "key"]]],
   ...["delete", "delete_prefix", "lease.revoke"].map((name) =>
     /** @type {[string, any]} */ ([name, [[2, "expect", "*"]]]))]);
 

@@ -238,6 +238,8 @@ for (const command of [["cas", key, undefined, 1], ["cas", key, 1, undefined],
   ["transact", { expect: { a: 0, [key]: undefined }, set: { [key]: 1 } }],
   ["transact", { expect: undefined, set: { [key]: 1 } }],
   ["transact", { set: { [key]: undefined } }], ["delete", key, undefined],
+  ["purge", key, { state: undefined }], ["revive", key, { job: undefined }],
+  ["timers.drop", { kind: "expire", key: undefined }],
   ["delete_prefix", key, { expect: { a: undefined } }]]) {
   await refuses(() => client.propose(command), /got undefined/);
 }
