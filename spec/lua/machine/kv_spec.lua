@@ -116,7 +116,7 @@ describe("raft.kv", function()
     local largest = rawget(math, "maxinteger") or 2 ^ 53
     local least = rawget(math, "mininteger") or -2 ^ 53
     for _, pair in ipairs { { largest, 1 }, { least, -1 }, { 1e308, 1e308 },
-        { 1, 0 / 0 }, { 1e20, 1 }, { least, least + 1 } } do
+        { 1, 0 / 0 }, { 1e20, 1 }, { 1, 1e20 }, { least, least + 1 } } do
       apply("set", "n", pair[1])
       assert.matches("^add: overflow", (select(2, apply("add", "n", pair[2]))))
       assert.equal(pair[1], query("get", "n"))
@@ -125,6 +125,7 @@ describe("raft.kv", function()
     assert.equal(largest, apply("add", "n", 10))
     apply("set", "n", 0.1)
     assert.equal(0.1 + 0.2, apply("add", "n", 0.2))
+    assert.equal(1e20, apply("add", "n", 1e20)) -- a fraction may be rounded
   end)
 
   it("refuses a value that no answer could hold", function()
