@@ -34,6 +34,17 @@ describe("an override", function()
     assert(rig:run("set", "k", 1) and rig:run("delete", "k"))
   end)
 
+  it("may also be a guard", function()
+    local rig = overriding({}, "function S.ready:set() return true end")
+    assert.same(CLOSED, { rig:run("transact", WRITE) })
+  end)
+
+  it("closes nothing for a part that the service lacks", function()
+    local rig = assert(Rig.new [[require "raft.services.store"
+      function S.query:get() end]])
+    assert.is_table(rig:ask("events", "changes"))
+  end)
+
   it("of get closes list, and the events of the store only", function()
     local rig = overriding { "store.question.get" }
     assert.same(CLOSED, { rig:ask "list" })

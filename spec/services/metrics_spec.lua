@@ -147,6 +147,35 @@ describe("a member of a service #slow", function()
     end
   end)
 
+  it("has series for 254 handlers, none with a long name", function()
+    local long = ("x"):rep(64)
+    start([[
+      local S = require("raft.service").new()
+      S.command[("x"):rep(64)] = function() end
+      for i = 1, 300 do S.query["q" .. i] = function() end end
+      return S]])
+    assert(client:propose { long })
+    for i = 1, 300 do
+      assert(client:query { "q" .. i })
+    end
+    local names, total
+    cluster:wait("all counts", function()
+      local calls = exposition.read((get("token", "/metrics")))
+        .raft_handler_calls_total
+      names, total = {}, 0
+      for _, one in ipairs(calls and calls.samples or {}) do
+        if one.value > 0 then
+          names[#names + 1] = one.labels.kind .. " " .. one.labels.handler
+          total = total + one.value
+        end
+      end
+      return total >= 301
+    end)
+    assert.is_true(#names > 200 and #names <= 256)
+    assert.matches("command (other)", table.concat(names, ","), 1, true)
+    assert.matches("query (other)", table.concat(names, ","), 1, true)
+  end)
+
   it("counts by handler, whatever names callers send", function()
     start [[
       local S = require("raft.service").new()

@@ -171,15 +171,15 @@ describe("the trial before an upgrade #once", function ()
     assert.not_matches("another answer", text)
   end)
 
-  it("blames migrate if the old state could not be checked #full", function ()
+  it("goes on if an invariant could not be checked before", function ()
     local listed = [[service.invariant(S, "ann is listed", function(self)
-      return self.guests:by("by_tag", "Ann"):count() == self.sold
+      return self.guests:by("by_tag", "Ann"):count() == 2
     end)
     ]]
     write(listed, "name:lower%(%)", "error(name)")
     expect(0, '"changed":true', "--force")
-    write(listed .. LOSES_COUNT, "records%.from.-end%)", '"name"')
-    expect(1, 'breaks the invariant "ann is listed"')
+    write(listed, "records%.from.-end%)", '"name"')
+    expect(0, 'the state breaks the invariant "ann is listed"')
   end)
 
   it("needs no flag for a new index #full", function ()

@@ -174,6 +174,20 @@ describe("an upgrade closes an index #slow", function()
     end)
   end
 
+  for how, head in pairs {
+    ["a metatable"] = "local T = setmetatable({}, { __index = { k = 1 } })"
+      .. "\nlocal function factor() return T.k end",
+    ["a method"] = "local T = { k = 1 }\nfunction T:get() return self.k end"
+      .. "\nlocal function factor() return T:get() end",
+    ["a key that is a table"] = "local K = {}\nlocal T = { [K] = { k = 1 } }"
+      .. "\nlocal function factor() return T[K].k end",
+  } do
+    it("if its function reaches an edit through " .. how, function()
+      local source = head .. "\n" .. edited(SOURCE, "/ STEP", "* factor()")
+      assert.is_true(closes(source, edited(source, "k = 1", "k = 2")))
+    end)
+  end
+
   it("if an option changes what its function reads", function()
     assert.is_true(closes(SOURCE, SOURCE, { mode = "strict" }))
   end)
@@ -293,6 +307,16 @@ describe("a closed index #slow", function()
       { rig:ask("seen", "log"), outcome(rig, "k") })
   end)
 
+  it("lets them go when an upgrade removes it", function()
+    local rig = closed()
+    rig:run("remind", "a")
+    tick(rig, 3)
+    assert.same({ "free" }, rig:ask("seen", "log"))
+    rig:upgrade(listed.source('indexes = { x = { "n" } }', TASK .. READERS))
+    settle(rig)
+    assert.same({ "free", "a" }, rig:ask("seen", "log"))
+  end)
+
   it("lets commands with a wait keep their order", function()
     local rig, tickets = closed(), {}
     for at, verb in ipairs { "guarded", "guarded", "note", "note" } do
@@ -316,6 +340,19 @@ describe("a closed index #slow", function()
     assert.matches("^refused%(indexing%).*retry_ms",
       raw_error(rig, { "note", 1 }))
     assert.is_string(rig:run("line.try", { "note", 1 }).ticket)
+  end)
+
+  it("gives no caller the ticket of another", function()
+    local rig = closed [[require("raft.callers").allow(S, { put = true,
+      remind = true, note = function(self) return count(self) > 0 end })]]
+    local function ticket_of(client, given)
+      rig.index = rig.index + 1
+      return rig.machine:apply { { command = { "line.try", { "note" }, given },
+        index = rig.index, time = rig.time, client = client } }[1].value.ticket
+    end
+    local ticket = ticket_of "ann"
+    assert.not_equal(ticket, ticket_of("bob", ticket))
+    assert.equal(ticket, ticket_of("ann", ticket))
   end)
 
   it("invites a repetition only of what was rolled back", function()
