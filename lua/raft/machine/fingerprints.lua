@@ -211,7 +211,7 @@ end
 ---@param options any those of the machine
 ---@return raft.records.Names
 function fingerprints.of_indexes(loader, options)
-  local host, sandbox = loader.host, loader.sandbox
+  local host, sandbox = loader.host, assert(loader.sandbox)
   local names, files, all = { [host.null] = "null" }, {}, {}
   name_sandbox(names, sandbox, sandbox.env, "")
   name_sandbox(names, sandbox, sandbox.ordered, "raft.ordered")

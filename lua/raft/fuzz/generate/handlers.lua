@@ -50,7 +50,7 @@ function Handlers.new(description)
   local self = setmetatable({ command = known.command,
     question = known.question, numbers = { 0 }, used = {} }, Handlers)
   if getmetatable(known) ~= Handlers then
-    leases.add_types(known)
+    leases.add_types(known --[[@as raft.machine.Description]])
   end
   local has_guesses = false
   for _, noun in ipairs { "command", "question" } do

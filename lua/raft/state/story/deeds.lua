@@ -40,11 +40,11 @@ end
 ---@return raft.story.Deeds
 function deeds.of(instance, since)
   local own, events = private.of(instance), {}
+  local mirrors = own and own.mirrors or {}
   for key, event in ordered.pairs(own and since and own.topics.events or {}) do
     local topic = string.sub(key, NUMBER_BYTES + 1)
     -- The events of a mirror only repeat which records have changed.
-    if event[2] >= since and #events < EVENTS_MAX
-       and not (own.mirrors and own.mirrors[topic]) then
+    if event[2] >= since and #events < EVENTS_MAX and not mirrors[topic] then
       table.insert(events, { topic = topic, value = event[4] })
     end
   end
