@@ -6,7 +6,9 @@ import { PAUSE, POLL } from "./constants.mjs";
 import { hasMetIndex, isPassing } from "./errors.mjs";
 import { encode } from "./values.mjs";
 
+/** @typedef {import("./calls.mjs").Call} Call */
 /** @typedef {import("./client.mjs").Client} Client */
+/** @typedef {import("./stop.mjs").Stop} Stop */
 
 const POLL_MIN = 1000; // the shortest such wait of a watch with onContact
 
@@ -31,8 +33,7 @@ class Stream {
   }
 
   /** Repeats a query for as long as an index is closed.
-   *  @param {import("./calls.mjs").Call} call
-   *  @param {import("./stop.mjs").Stop} stop @param {number} wait */
+   *  @param {Call} call @param {Stop} stop @param {number} wait */
   async send(call, stop, wait) {
     const { _members: members, timeout } = this.client;
     for (;;) {
