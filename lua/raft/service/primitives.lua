@@ -1,0 +1,31 @@
+-- SPDX-License-Identifier: MIT
+--
+-- primitives.lua - the functions in C with which the library stores its data
+-- (bindings/machine/compact/userdata.c). Their results and their steps belong
+-- to semantics 9.
+--
+-- The sandbox passes them to this file alone. Tools load parts of the library
+-- outside of a machine, where they are nil.
+
+local in_c = select(2, ...)
+if type(in_c) ~= "table" then
+  in_c = {}
+end
+
+return {
+  --- Does `map[key] = { ... }` for a compact map, without making the table. A
+  -- nil before the last value becomes null. Returns the bytes of the encoding.
+  ---@type fun(map: table, key: string|integer, ...: any): integer
+  put = in_c.put,
+
+  --- Returns the bytes of the encoding of `map[key]`, or nil without that key.
+  -- If the value is a list, its first 'count' elements follow, at most 19. The
+  -- others are not decoded.
+  ---@type fun(map: table, key: any, count: integer): integer?, any ...
+  peek = in_c.peek,
+
+  --- Returns an integer as 16 digits, which sort like the number, between two
+  -- strings. Any other number counts as the next lower one from 0 to 2^53.
+  ---@type fun(number: number, prefix: string?, suffix: string?): string
+  sortable = in_c.sortable,
+}
