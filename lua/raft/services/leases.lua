@@ -73,6 +73,7 @@ function leases.grant(self, ttl)
   local account = self[OWNER].account
   ttl = service.duration(ttl)
   service.check_room(self, account, leases.BYTES)
+  standard.check_timer(self, leases.TIMER)
   local id = tostring(self:token "leases") .. "@" .. tostring(self:time())
   start(self, id, ttl)
   service.add_bytes(self, account, leases.BYTES)

@@ -107,7 +107,7 @@ describe("rollback", function()
     assert.is_false(rolls_back(open("", { unversioned = true })))
   end)
 
-  it("is left out for raft.kv only where it runs alone", function()
+  it("is left out for a built-in machine only where it runs alone", function()
     local function steps_of(machine)
       return version.decode(version.collect({ machine = machine }, {})).atomic
     end
@@ -117,6 +117,9 @@ describe("rollback", function()
     assert.equal(1e7, steps_of(folder:write("kv.lua", text .. "-- edited")))
     assert.equal(1e7,
       steps_of(folder:write("m.lua", 'return (require "raft.kv")')))
-    assert.equal(1e7, steps_of "raft.services")
+    assert.is_nil(steps_of "raft.services")
+    assert.is_nil(steps_of "raft.services.queue")
+    assert.equal(1e7,
+      steps_of(folder:write("m.lua", 'return (require "raft.services")')))
   end)
 end)

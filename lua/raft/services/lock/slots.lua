@@ -12,6 +12,7 @@
 
 local service = require "raft.service"
 local sizes = require "raft.services.lock.sizes"
+local standard = require "raft.services.standard"
 local values = require "raft.service.values"
 
 -- An earlier library lacks this kind, so it refuses a state that has slots.
@@ -117,6 +118,7 @@ function slots.add(self, name, owner, ttl, count)
   if not self.locks[name] then
     remove_broken(self, name)
   end
+  standard.check_timer(self, slots.TIMER)
   local token = self:token()
   local key = prefix_of(name) .. values.sortable(token)
   self:after(ttl, slots.TIMER, key)
