@@ -71,7 +71,7 @@ describe("the counters of topics", function()
   end)
 
   for commit, semantics in pairs { c24d013f = 3, ["93dc9ac4"] = 4 } do
-    it("come from " .. commit .. " and go back #slow", function()
+    it("come from " .. commit .. " #slow", function()
       for _, count in ipairs { 16, 17 } do
         local rig = fill(first_library.rig(CHAT, nil, commit), count)
         rig:upgrade(HANDLERS, nil, semantics)
@@ -79,10 +79,7 @@ describe("the counters of topics", function()
         assert.equal("userdata", rig:ask "kind") -- as those builds expect
         rig:upgrade(HANDLERS, nil, 5)
         fill(rig, 1)
-        local back = first_library.rig(CHAT, nil, commit)
-        assert(back:restore(rig))
-        assert.matches("^3%-", back:run("say", "t16"))
-        assert.equal("userdata", back:ask "kind")
+        assert.matches("^3%-", rig:run("say", "t16"))
       end
     end)
   end
@@ -133,33 +130,5 @@ describe("the last timer of its kind", function()
     rig:run "start"
     assert.matches("broken", select(2, rig:apply { elapsed = 0 }))
     assert.equal(0, rig:ask "count")
-  end)
-end)
-
-describe("the keys of the library", function()
-  it("are those of 93dc9ac4, for timers, jobs and events #slow", function()
-    local source = [[S = service.new((require "raft.services"))
-      function S.question:stored()
-        local own = self._service
-        return { own.timers, own.topics.events, own.maps, self.free_jobs }
-      end]]
-    local function stored(rig)
-      for _, length in ipairs { 0, 1, 40, 41 } do
-        local name = ("n"):rep(length)
-        assert(rig:run("put_many", name, { 1, 2, 3, 4, 5 }))
-        assert(rig:run("set", name, 1, "1h"))
-        for _, ttl in ipairs { "1s", "1s", "1h" } do
-          assert(rig:run("take", name, ttl))
-        end
-        rig:pass(600000)
-        assert(rig:run("done", rig:run("take", name, "1s").receipt))
-      end
-      local all = assert(rig:ask "stored")
-      -- 93dc9ac4 lacks these maps, which are empty.
-      all[3]["lock.sizes"], all[3]["rate.used"] = nil, nil
-      return all
-    end
-    assert.same(stored(first_library.rig(source, nil, "93dc9ac4")),
-      stored(Rig.new(source)))
   end)
 end)

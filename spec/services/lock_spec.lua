@@ -365,37 +365,6 @@ describe("locks and the first library", function()
     assert.equal(bytes, crowd.rig:ask "bytes")
   end)
 
-  it("have a way back only without slots and claims", function()
-    local rig = Rig.new(SOURCE)
-    local function refusal()
-      return (select(2, first_library.rig(SOURCE):restore(rig)))
-    end
-    local ann = rig:run("acquire", "b", "ann", "1h")
-    local bob = take(rig, "bob", 2)
-    assert.matches("lock.slot", refusal())
-    rig:run("release", "a", bob)
-    rig:run("claim_period", "a", "cy", "1h")
-    assert.matches("lock.period", refusal())
-    rig:run("forget_period", "a")
-    local old, new = first_library.rig(SOURCE), Rig.new(SOURCE)
-    assert(old:restore(rig))
-    assert.is_true(old:run("renew", "b", ann, "1h"))
-    assert(new:restore(old))
-    assert(take(new, "bob", 2))
-    assert.same({ "bob holds a", "ann holds b" }, (listed(new)))
-  end)
-
-  it("let a waiter with a count fail after the way back", function()
-    local crowd = Crowd.new(SOURCE)
-    local ann = crowd.rig:run("acquire", "a", "ann", "1h")
-    local bob = crowd:join(slot("bob", 2))
-    local cy = crowd:join { "acquire", "a", "cy", "1h" }
-    crowd:move_to(first_library.rig(SOURCE))
-    crowd.rig:run("release", "a", ann)
-    assert.truthy(crowd:seconds_until(cy, 3))
-    assert.matches("expected a list", bob.code)
-  end)
-
   it("open no way round a user's checks", function()
     local rig = assert(Rig.new([[local Lock = require "raft.services.lock"
       function Lock.ready.acquire() return false, "never" end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Random clients of all services on one instance: they die, are slow and give
--- up, while the state is restored and passes through the first library.
+-- up, while the state is restored. Some runs begin in the first library.
 
 local Crowd = require "spec.services.crowd"
 local Rig = require "spec.services.rig"
@@ -56,6 +56,9 @@ local SOURCE = [[
       ["free "] = own.maps["queue.free_counts"] } do
       for key, count in pairs(counts) do kept[prefix .. key] = count end
     end
+    for key in pairs(kept) do
+      if key:find "luaraft 2.0" then kept[key] = nil end -- see layout.lua
+    end
     return { kept, counted }
   end
 ]]
@@ -107,12 +110,10 @@ function act.pass(run, random)
   run.crowd:pass(random:integer(0, 15) * 10 * MS)
 end
 
-function act.move(run, random)
+function act.move(run)
   local old = run.crowd.rig
-  run.is_first = random:boolean()
-  local new = assert(run.is_first and first_library.rig(SOURCE, OPTIONS)
-    or Rig.new(NEW, OPTIONS))
-  run.crowd:move_to(new)
+  run.is_first = false
+  run.crowd:move_to(assert(Rig.new(NEW, OPTIONS)))
   old.machine:close()
 end
 
@@ -148,7 +149,11 @@ end
 describe("random clients of services", function()
   it("are all served, and the counts stay right #long", function()
     helper.check(helper.full and 40 or 15, function(random)
-      local run = { crowd = Crowd.new(NEW, OPTIONS), clients = {} }
+      local run = { crowd = Crowd.new(NEW, OPTIONS), clients = {},
+        is_first = random:boolean() }
+      if run.is_first then
+        run.crowd:attach(first_library.rig(SOURCE, OPTIONS))
+      end
       for _ = 1, random:integer(1, 80) do
         act[random:one_in(25) and "move" or random:pick(STEPS)](run, random)
         if not run.is_first then

@@ -13,7 +13,6 @@ local SOURCE = [[
   function S.command:cancel(key) return self:cancel("ring", key) end
   function S.timer:ring(key) self.fired[#self.fired + 1] = key end
   function S.question:fired() return self.fired end
-  function S.question:kinds() return self._service.timers.kinds end
 ]]
 
 describe("timers with close numbers as keys", function()
@@ -42,18 +41,6 @@ describe("timers with close numbers as keys", function()
     assert.is_true(rig:run("cancel", A))
     rig:pass(S)
     assert.same({ B }, rig:ask "fired")
-  end)
-
-  it("have a kind that bars the way back, until the second one ends", function()
-    local rig = Rig.new(SOURCE)
-    rig:run("set", A)
-    rig:run("set", B)
-    assert.same({ ring = 2, ["timer.close_key"] = 1 }, rig:ask "kinds")
-    rig:run("cancel", B)
-    assert.same({ ring = 1 }, rig:ask "kinds")
-    local old = first_library.rig(SOURCE)
-    assert(old:restore(rig))
-    assert.is_true(old:run("cancel", A))
   end)
 
   it("stay failed if the handler has set the other one", function()

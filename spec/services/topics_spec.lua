@@ -158,12 +158,6 @@ describe("the events of a service", function()
       assert.same({ a = 2 }, rig:ask "stored")
       assert.same(LOST, { rig:ask("events", "b", "0-0") })
       assert.same({}, rig:ask("events", "b", last).events)
-
-      local back = first_library.rig(CHAT, nil, commit)
-      assert(back:restore(rig))
-      say(back, "c", 2)
-      back:upgrade(CHAT, { keep = { total = 350 } }, semantics)
-      assert.same({ a = 1, c = 2 }, back:ask "stored")
     end)
   end
 end)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A state passes between this library and that of commit c24d013f.
+-- This library takes over the states of commit c24d013f and of 1.10.
 
 local Crowd = require "spec.services.crowd"
 local Rig = require "spec.services.rig"
@@ -70,16 +70,11 @@ describe("a state of the first library", function()
     assert.same(clients, crowd.served)
   end)
 
-  it("has its timers counted by kind, also for a second time", function()
-    local function kinds()
-      crowd:move_to(Rig.new(SOURCE
-        .. "function S.question:kinds() return self._service.timers.kinds end"))
-      return crowd.rig:ask "kinds"
-    end
+  it("has its timers counted by kind", function()
     crowd.rig:run("acquire", "x", "ann", "1h")
-    assert.same({ unlock = 1 }, kinds())
-    crowd:move_to(first_library.rig(SOURCE))
-    assert.same({ unlock = 1 }, kinds())
+    crowd:move_to(Rig.new(SOURCE
+      .. "function S.question:kinds() return self._service.timers.kinds end"))
+    assert.equal(1, crowd.rig:ask("kinds").unlock)
   end)
 
   it("has its timer without a key found again", function()
@@ -99,45 +94,6 @@ describe("a state of the first library", function()
       crowd.rig:run("take", "q", "1s"))
     assert.is_false(crowd.rig:run("done", ("%.0f@0"):format(id)))
     assert.is_true(crowd.rig:run("done", id))
-  end)
-end)
-
-describe("the way back to the first library", function()
-  it("is open amid a roll call, and the waiters go on", function()
-    local crowd = Crowd.new(SOURCE)
-    crowd:join_dead(2, { "take", "q", "1h" })
-    local live = crowd:join { "take", "q", "1h" }
-    local other = crowd:join { "take", "r", "1h" }
-    crowd.rig:run("put", "q", "job")
-    crowd:pass(S / 2)
-    crowd:move_to(first_library.rig(SOURCE))
-    assert.is_number(crowd:seconds_until(live, 2))
-    crowd.rig:run("put", "r", "job")
-    assert.equal(0, crowd:seconds_until(other, 1))
-  end)
-
-  it("is open for waiters in groups, which keep their order", function()
-    local crowd, permit = Crowd.new(SOURCE), { "permit", "p", 1, "1s" }
-    crowd.rig:apply { command = permit }
-    crowd:join_dead(1, permit)
-    local clients = {}
-    for i = 1, 3 do
-      clients[i] = crowd:join(permit)
-    end
-    crowd:answer()
-    crowd:move_to(first_library.rig(SOURCE))
-    crowd:pass(5 * S)
-    assert.same(clients, crowd.served)
-  end)
-
-  it("is closed while permits share a timer", function()
-    local rig = Rig.new(SOURCE)
-    rig:run("permit", "few", 64, "1h")
-    rig:run("permit", "many", 65, "1s")
-    assert.matches("timers of the kind rate.refill",
-      (select(2, first_library.rig(SOURCE):restore(rig))))
-    rig:pass(S)
-    assert(first_library.rig(SOURCE):restore(rig))
   end)
 end)
 
@@ -201,11 +157,10 @@ describe("the library of 1.10", function()
     assert.equal(0, rig:run("permit", "a", 2, "1h"))
   end)
 
-  it("takes permits over, and hands on those that are left", function()
+  it("hands on the permits that are left", function()
     local rig, old = Rig.new(SOURCE), old_rig()
-    rig:run("permit", "a", 1, "1s")
-    rig:run("permit", "a", 100, "1h")
-    assert(old:restore(rig))
+    old:run("permit", "a", 1, "1s")
+    old:run("permit", "a", 100, "1h")
     old:pass(S)
     assert(rig:restore(old))
     assert.equal(0, rig:run("permit", "a", 1, "1s"))

@@ -67,7 +67,9 @@ local function places_of(timers, kind, step)
   local places = {}
   if not kind or not step then
     for _, place in starting_with(timers.places, kind and kind .. "\0" or "") do
-      places[#places + 1] = place
+      if place ~= "" then -- the barrier of service/layout.lua is no timer
+        places[#places + 1] = place
+      end
     end
     return places
   end

@@ -234,8 +234,9 @@ local function dropped_timers(first, codes, converted)
   local now = census.library_of(converted or convert_first(codes)) or old
   local kinds = {}
   for id, place in encoded.pairs(new.timers.places) do
-    if not old.timers.places[id] and not now.timers.places[id] then
-      kinds[new.timers.due[place][1]] = true
+    local timer = new.timers.due[place] -- none: see service/layout.lua
+    if timer and not old.timers.places[id] and not now.timers.places[id] then
+      kinds[timer[1]] = true
     end
   end
   return next(kinds) and sorted_keys(kinds, {})

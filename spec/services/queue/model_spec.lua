@@ -4,13 +4,11 @@
 
 local Model = require "spec.services.queue.model"
 local Rig = require "spec.services.rig"
-local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local mistakes = require "spec.services.mistakes"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
-local FIRST = 'S = service.new((require "raft.services.queue"))'
 local SOURCE = Model.SOURCE .. [[
   function S.command:recount() service.recount(self, "jobs") end
   function S.question:numbers()
@@ -32,7 +30,7 @@ local function end_purges(rig)
   until rig.next_tick ~= 0
 end
 
--- The state is restarted, counted anew, and passes through the first library.
+-- The state is restarted and counted anew.
 local function run_on_rig(seed)
   local random, rig = helper.random(seed), assert(Rig.new(SOURCE))
   local model = Model.new({
@@ -49,7 +47,6 @@ local function run_on_rig(seed)
       local numbers = rig:ask "numbers"
       assert.same({ #model.jobs, #model:select "q/dead" },
         { numbers[2], numbers[3] })
-      rig = moved(rig, first_library.rig(FIRST))
     elseif step % 200 == 0 then
       rig:run "recount"
     end

@@ -367,26 +367,4 @@ describe("the first library", function()
     rig:pass(0)
     assert.equal(1, rig:ask("counts", "q").dead)
   end)
-
-  it("refuses a state whose purged jobs are still stored", function()
-    local rig = Rig.new(SOURCE)
-    rig:run("put_many", "q", list_of(1000))
-    rig:run("put", "q", 1)
-    rig:run("purge", "q")
-    assert.matches("timers of the kind queue.sweep",
-      (select(2, first_library.rig(SOURCE):restore(rig))))
-    rig:pass(0)
-    assert(first_library.rig(SOURCE):restore(rig))
-  end)
-
-  it("ignores a maximum length, and keeps it", function()
-    local crowd = Crowd.new(SOURCE)
-    crowd.rig:run("set_max_length", "q", 0)
-    local producer = crowd:join { "put", "q", "job" }
-    crowd:move_to(first_library.rig(SOURCE))
-    assert.equal(0, crowd:seconds_until(producer, 1))
-    crowd:move_to(Rig.new(SOURCE))
-    assert.same({ free = 1, taken = 0, delayed = 0, dead = 0, max_length = 0 },
-      crowd.rig:ask("counts", "q"))
-  end)
 end)

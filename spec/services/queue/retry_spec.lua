@@ -149,13 +149,10 @@ describe("the time in the refusal of a permit", function()
   end)
 
   it("is missing for permits of the first library", function()
-    local rig, old = Rig.new(RATE), first_library.rig(RATE)
+    local old = first_library.rig(RATE)
     local permit = { "permit", "a", 1, "1s" }
-    rig:apply { command = permit }
-    assert(old:restore(rig))
-    old:pass(S)
     old:run("permit", "a", 1, "1h")
-    rig = Rig.new(RATE .. [[
+    local rig = Rig.new(RATE .. [[
       function S.question:refills() return service.map(self, "rate.refills") end
     ]])
     assert(rig:restore(old))

@@ -129,15 +129,6 @@ function Story:upgrade(is_same)
     self:catch_up()
   elseif not self.rig:ask "is_settled" then
     self.seen.interrupted = true
-  elseif self:pick(2) == 1 then
-    self:catch_up() -- the older version has no such timers
-    assert(listed.go_back(self.rig, listed.source(KEY)))
-    for _ = 1, 20 do
-      local new = self:record()
-      self.rig:run("delete", { new.org, self:id() })
-      assert(self.rig:run("put", new))
-    end
-    self.seen.older = true
   end
   if not is_same then
     self.shift, self.rest = self:pick(VALUES) - 1, rest
@@ -303,7 +294,7 @@ describe("a computed index", function()
     local seen = {}
     tell(1, 30, helper.full and 80 or 20, seen)
     tell(2, 400, helper.full and 20 or 4, seen)
-    assert.same({ interrupted = true, older = true, refused = true,
+    assert.same({ interrupted = true, refused = true,
       same = true, held = true, watcher_waits = true }, seen)
   end)
 

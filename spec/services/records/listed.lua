@@ -3,13 +3,9 @@
 -- listed.lua - the service of shop.lua, with a definition that has functions.
 
 local Rig = require "spec.services.rig"
-local first_library = require "spec.services.first_library"
 local shop = require "spec.services.records.shop"
-local version = require "raft.upgrade.version"
 
 local listed = {}
-
-local library -- the decoded code of a service of 1.2.0
 
 --- Returns the source for a Rig. 'definition' is the inside of a Lua table.
 function listed.source(definition, more)
@@ -56,21 +52,6 @@ function listed.ids(rig, by, options)
     assert(pages < 1000)
   until not page.cursor
   return list, pages
-end
-
---- As Rig:upgrade, but to the library of 1.2.0. Returns nil and a message if
---- the upgrade fails.
-function listed.go_back(rig, source)
-  library = library or first_library.read_code("1.2.0", "depot")
-  library.sources[""] = Rig.file_of(source)
-  library.semantics, library.atomic, library.options = 6, nil, nil
-  local ok, message = rig.machine:prepare { code = version.encode(library),
-    number = (rig.number or 1) + 1, index = rig.index + 1, time = rig.time }
-  if not ok then
-    return nil, message
-  end
-  rig.index, rig.number = rig.index + 1, (rig.number or 1) + 1
-  return rig.machine:switch()
 end
 
 return listed

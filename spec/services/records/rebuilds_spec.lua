@@ -3,6 +3,7 @@
 -- Which indexes an upgrade closes, and how everything else waits for them.
 
 local Rig = require "spec.services.rig"
+local core = require "raft.core"
 local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local listed = require "spec.services.records.listed"
@@ -41,12 +42,15 @@ local function migrate(body)
   return "function S:migrate(image) self:restore(image) " .. body .. " end"
 end
 
-local function filled(source)
-  local rig = assert(Rig.new(source))
+local function fill(rig)
   for n = 1, COUNT do
     assert(rig:run("put", { n = n, text = "Word" }))
   end
   return rig
+end
+
+local function filled(source)
+  return fill(assert(Rig.new(source)))
 end
 
 local function tick(rig, count)
@@ -102,12 +106,17 @@ local function read_1_10()
 end
 
 local libraries = {}
-local function go_back(rig, release, source)
+local function code_of(release, source)
   local library = libraries[release] or release == "1.10.0" and read_1_10()
     or first_library.read_code(release, "tracker")
   libraries[release] = library
   library.sources[""], library.options = Rig.file_of(source), nil
-  switch_to(rig, library)
+  return library
+end
+
+local function filled_by(release, source)
+  return fill(Rig.of(assert(core.machine_open({ machine = "raft.services" },
+    version.encode(code_of(release, source)), 1))))
 end
 
 local function is_closed(rig, index)
@@ -219,8 +228,7 @@ describe("an upgrade closes an index #slow", function()
   it("not for the same function in a version of 1.10", function()
     for source, wanted in pairs { [SOURCE .. "local other"] = false,
       [edited(SOURCE, "n - 1", "n - 2")] = true } do
-      local rig = filled(SOURCE)
-      go_back(rig, "1.10.0", SOURCE)
+      local rig = filled_by("1.10.0", SOURCE)
       settle(rig)
       rig:upgrade(source)
       assert.same({ wanted, false }, { is_closed(rig), is_closed(rig, "y") })
@@ -228,8 +236,8 @@ describe("an upgrade closes an index #slow", function()
   end)
 
   it("if 1.10 has not finished its rebuild", function()
-    local rig = filled(source_of "n")
-    go_back(rig, "1.10.0", source_of "-n")
+    local rig = filled_by("1.10.0", source_of "n")
+    switch_to(rig, code_of("1.10.0", source_of "-n"))
     tick(rig, 2)
     rig:run("start", "k")
     rig:upgrade(source_of "-n")
@@ -482,9 +490,7 @@ describe("a rebuild #slow", function()
     assert.is_false(rebuilds(PLAIN))
     assert.is_false(rebuilds(PLAIN, migrate "self.items:put { text = 1 }"))
     assert.is_true(rebuilds(PLAIN, migrate "self.items:put { text = { {} } }"))
-    rig:run("delete", { COUNT + 2 })
-    settle(rig)
-    go_back(rig, "1.3.0",
+    rig = filled_by("1.3.0",
       listed.source(WORDS:gsub("records.words", "tostring"), nil))
     settle(rig)
     assert.is_true(rebuilds(PLAIN))
@@ -493,8 +499,8 @@ describe("a rebuild #slow", function()
   it("continues the task and the half-built index of 1.3.0", function()
     local source = source_of("n"):gsub("indexes = {",
       '%0 y = { records.from("text", records.words) },')
-    local rig = filled(source_of "n")
-    go_back(rig, "1.3.0", source)
+    local rig = filled_by("1.3.0", source_of "n")
+    switch_to(rig, code_of("1.3.0", source))
     rig:run("start", "k")
     tick(rig, 3)
     local tasks = background(rig).tasks

@@ -3,7 +3,6 @@
 -- Tasks: their batches, failures and upgrades, and a plain loop as their model.
 
 local Rig = require "spec.services.rig"
-local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local path = require "raft.state.path"
 local random = require "raft.support.random"
@@ -318,28 +317,6 @@ describe("an upgrade while a task runs", function()
     settle(rig)
     assert.matches("an upgrade has changed the index n of items",
       rig:ask("progress", "k").error)
-  end)
-
-  it("to the library of 1.2.0 needs a handler for the timer", function()
-    local rig = started(source_of(), 9)
-    local function go_back(more)
-      local library = first_library.read_code("1.2.0", "depot")
-      library.sources[""] = Rig.file_of(ITEMS .. more)
-      library.atomic, library.options = nil, nil
-      rig.index = rig.index + 1
-      return rig.machine:prepare { code = version.encode(library), number = 2,
-        index = rig.index, time = rig.time }
-    end
-    tick(rig)
-    assert.matches("timers of the kind work are set", (select(2, go_back "")))
-    assert(go_back 'function S.timer:work() self.ends = "by hand" end')
-    assert(rig.machine:switch())
-    settle(rig)
-    assert.equal("by hand", rig:ask "ends")
-    rig.number = 2
-    rig:upgrade(source_of())
-    settle(rig)
-    assert.is_nil((rig:ask "progress"))
   end)
 end)
 

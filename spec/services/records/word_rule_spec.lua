@@ -50,7 +50,7 @@ describe("the rule for words #slow", function()
       end
       check(first, "")
       check(first, "-- again")
-      switch(rig, later.machine:code())
+      rig = later
       check(second, "")
       check(first, 'require "raft.records.words_1"')
       check(first, "")

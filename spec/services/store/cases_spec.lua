@@ -258,34 +258,12 @@ describe("the store", function()
   end)
 end)
 
-describe("a store and the library of commit c24d013f", function()
-  local rig
-
-  local function go_back()
-    local old = first_library.rig(STORE)
-    local ok, message = old:restore(rig)
-    return ok and old, message
-  end
-
-  before_each(function()
-    local old = first_library.rig(STORE)
+describe("a store of the library of commit c24d013f", function()
+  it("takes leases, and loses its keys to delete_prefix", function()
+    local old, rig = first_library.rig(STORE), Rig.new(STORE)
     old:run("set", "k/old", 1, "1h")
-    rig = Rig.new(STORE)
     assert(rig:restore(old))
-  end)
-
-  it("go back only when no lease lives and no key is hidden", function()
-    local id = rig:run("lease.grant", "1h")
-    fill(rig, id)
-    assert.matches("lease.expire", select(2, go_back()), 1, true)
-    rig:run("lease.revoke", id)
-    assert.matches("store.remove", select(2, go_back()), 1, true)
-    rig:pass(0)
-    local old = assert(go_back())
-    assert.equal(1, #old:ask("list").items)
-    assert.same({ nil, "invalid" }, { old:run("set", "k", 1, { lease = id }) })
-    rig = Rig.new(STORE)
-    assert(rig:restore(old))
+    assert.equal(1, rig:ask("get", "k/old").value)
     fill(rig, rig:run("lease.grant", "1h"))
     rig:run("delete_prefix", "k/")
     assert.same({ revision = 0 }, rig:ask("get", "k/old"))

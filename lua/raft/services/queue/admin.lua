@@ -17,7 +17,6 @@ local Admin = service.new()
 local PAGE, PAGE_BYTES = 1000, 256 * 1024
 local PURGED_MAX = 10000 -- jobs that one purge removes, unless it takes all
 local ROW_BYTES = 128 -- of a listed job or queue, besides its value or name
--- An earlier library lacks this kind, so it refuses a state with purged jobs.
 local SWEEP = "queue.sweep"
 
 local LIST_OPTIONS = { state = true, after = true, limit = true }
