@@ -3,9 +3,8 @@
 -- removals.lua - ends all keys of a lease or of a prefix at one entry, and then
 -- removes them in pages.
 --
--- Rule: a removal publishes an event in its first entry. That wakes mirrors,
---       and a mirror that knows a removal which a restore has undone loses its
---       position.
+-- Rule: a removal publishes an event in its first entry. So a mirror that knows
+--       a removal which a restore has undone loses its position.
 --
 -- One timer is set while removals are under way. They take turns, so that a
 -- large one does not delay the events of the others.
@@ -13,6 +12,7 @@
 local attempts = require "raft.service.attempts"
 local items = require "raft.services.store.items"
 local pages = require "raft.services.store.pages"
+local prefixes = require "raft.service.prefixes"
 local service = require "raft.service"
 local standard = require "raft.services.standard"
 local values = require "raft.service.values"
@@ -103,6 +103,7 @@ function removals.begin(self, removal, cause, count)
   if removal.after then
     set_hidden(self, removal, cause)
     all[values.sortable(removal.revision)] = removal
+    prefixes.end_round "changes" -- for the mirrors of keys without events yet
     if is_first then
       standard.after(self, 0, removals.TIMER)
     end
