@@ -48,9 +48,7 @@ describe("a service of version 1.3.0", function()
   end
 
   -- Each task must meet each issue of its owner exactly once.
-  local function finish_tasks(owners)
-    assert(client:propose { "close" })
-    assert(client:propose { "timers.retry", { kind = "vote" } })
+  local function await_tasks(owners)
     local ends = Cluster.now() + 60
     for _, name in ipairs(owners) do
       while not ask("votes", name).has_ended do
@@ -59,6 +57,11 @@ describe("a service of version 1.3.0", function()
       end
       assert.equal(("1"):rep(ISSUES), table.concat(ask("votes", name).each))
     end
+  end
+
+  local function retry_tasks()
+    assert(client:propose { "close" })
+    assert(client:propose { "timers.retry", { kind = "vote" } })
   end
 
   it("has a failed task and a running one in its snapshot", function()
@@ -86,15 +89,28 @@ describe("a service of version 1.3.0", function()
       assert.equal(member.known.unsavable,
         (select(2, client:propose { "spoil", "ann" })))
       check_indexes(OWNERS[source])
-      finish_tasks(OWNERS[source])
+      retry_tasks()
+      await_tasks(OWNERS[source])
     end)
 
-    it("keeps its tasks in an upgrade, from its " .. name, function()
+    -- That library has not noted its functions, so each counts as changed.
+    it("lets no task go on in a rebuilt index, from its " .. name, function()
       client = member:serve(source)
+      await_tasks { OWNERS[source][2], OWNERS[source][3] }
       member:upgrade()
       check_indexes(OWNERS[source])
-      finish_tasks(OWNERS[source])
-      check_indexes(OWNERS[source])
+      retry_tasks()
+      local task
+      for _ = 1, 3000 do
+        task = ask("timers.tasks").tasks[1]
+        if task.error then
+          break
+        end
+        client:sleep "20ms"
+      end
+      assert.matches("has changed the index words .* start the task again",
+        task.error)
+      assert.same({ "ann", CLOSED - 1 }, { task.key, task.done })
     end)
   end
 end)

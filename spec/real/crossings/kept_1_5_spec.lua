@@ -75,8 +75,13 @@ describe("a service of version 1.5.0", function()
       finish_tasks()
       rig:run "open"
       assert(rig:run("timers.retry", { kind = "count" }))
-      assert.same({ early = "has moved", late = "has moved" }, finish_tasks())
-      assert.same({ all = BOOKS, spared = BOOKS / 3 }, rig:ask("get", "visits"))
+      local errors = { early = "has moved", late = "has moved" }
+      local visits = { all = BOOKS, spared = BOOKS / 3 }
+      if how ~= "as it is" then -- they have read nothing, and use the new index
+        errors, visits.early, visits.late = {}, BOOKS / 3 - 1, BOOKS / 3 - 1
+      end
+      assert.same(errors, finish_tasks())
+      assert.same(visits, rig:ask("get", "visits"))
       assert.same({ 1, 0 }, { rig:ask("search", "և"), rig:ask("search", "եւ") })
     end)
   end

@@ -74,7 +74,7 @@ describe("workload.rw_register", function ()
 
   it("is inconclusive at its limit of states", function ()
     assert.matches("the workload's limit 'states'",
-      run(workload.rw_register { states = 1, pause = "5ms" }).unknown)
+      run(workload.rw_register { states = 1, pause = "1ms" }).unknown)
   end)
 
   it("says what it needs of a machine", function ()
