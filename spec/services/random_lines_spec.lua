@@ -43,6 +43,9 @@ local SOURCE = [[
     for _, timer in pairs(own.timers.due) do
       add(counted, "kind " .. timer[1])
     end
+    for _, timer in pairs(own.timers.unstarted or {}) do
+      add(counted, "kind " .. timer[1])
+    end
     for _, id in pairs(self.free_jobs) do
       add(counted, "free " .. self.jobs[id].queue)
     end

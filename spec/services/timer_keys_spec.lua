@@ -43,6 +43,21 @@ describe("timers with close numbers as keys", function()
     assert.same({ B }, rig:ask "fired")
   end)
 
+  it("are both taken over from 1.10, started or not #slow", function()
+    for _, has_started in ipairs { true, false } do
+      local old, rig = first_library.rig(SOURCE, nil, "1.10.0"), Rig.new(SOURCE)
+      old:run("set", A)
+      old:run("set", B)
+      if has_started then
+        old:pass(0)
+      end
+      assert(rig:restore(old))
+      assert.is_true(rig:run("cancel", A))
+      rig:pass(S)
+      assert.same({ B }, rig:ask "fired")
+    end
+  end)
+
   it("stay failed if the handler has set the other one", function()
     local rig = Rig.new(SOURCE .. ([[
       require "raft.no_rollback"

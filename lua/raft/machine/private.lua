@@ -80,6 +80,18 @@ function private.count_timers(instance, next)
   return counts
 end
 
+--- Returns all timers of a decoded state by their places. Those that have not
+--- started get a place of the clock "n" (service/timers.lua).
+---@param timers raft.service.Timers
+---@return table<string, table> due timers.due, to which it has added them
+function private.place_timers(timers)
+  local due = timers.due or {}
+  for _, timer in next, timers.unstarted or {} do
+    due[string.format("n%032.0f", timer[4])] = { timer[1], timer[2], timer[3] }
+  end
+  return due
+end
+
 --- Returns the time from the last tick until the next timer of a kind is due.
 ---@param state any a decoded one
 ---@param kind string
@@ -89,7 +101,7 @@ function private.time_left(state, kind)
   if not own then
     return nil
   end
-  for place, timer in next, own.timers.due or {} do
+  for place, timer in next, private.place_timers(own.timers) do
     local clock = place:sub(1, 1) -- see service/timers.lua
     local now = clock == "s" and own.timers.steady or own.timers.wall
     if timer[1] == kind and clock ~= "f" then
@@ -115,7 +127,8 @@ function private.hide_upgrade(state)
   local own, has_changes = private.of(state), false
   if own then
     has_changes = own.mirrors ~= nil
-    own.timers, own.rebuilds, own.mirrors = own.timers.due, nil, nil
+    own.timers = private.place_timers(own.timers)
+    own.rebuilds, own.mirrors = nil, nil
     for place, timer in next, own.timers do
       if timer[1] == "records.index" then
         own.timers[place], has_changes = nil, true
@@ -141,7 +154,7 @@ function private.add_parts(parts, own, watcher, has_waiters)
     end
   end
   if not has_waiters then
-    parts["the timers"] = own.timers.due
+    parts["the timers"] = { own.timers.due, own.timers.unstarted }
   elseif library then
     local counts = {}
     for kind, count in host.next, own.timers.kinds do

@@ -6,13 +6,7 @@
 -- So a timer gets that id, unless a timer with another number already has it.
 -- Only then are all digits added.
 
-local tally = require "raft.service.tally"
-
-local ids = {
-  -- Timers with all digits count under this kind too. An earlier library could
-  -- never remove them, and refuses a state with a kind that has no handler.
-  LONG = "timer.close_key",
-}
+local ids = {}
 
 local format, tostring, type = string.format, tostring, type
 
@@ -28,6 +22,9 @@ local EXACT = 2 ^ 53 -- tostring keeps all digits of smaller integers
 ---@return string
 function ids.of(all, kind, key, taken, taken_key, will_store)
   local key_type = type(key)
+  if key_type == "string" then
+    return kind .. "\0string" .. key
+  end
   local id = kind .. "\0" .. key_type .. tostring(key)
   if key_type ~= "number" or key ~= key or not all.has_fractions
      and key % 1 == 0 and key < EXACT and key > -EXACT then
@@ -36,27 +33,19 @@ function ids.of(all, kind, key, taken, taken_key, will_store)
     all.has_fractions = true -- from now on, an integer may find its id in use
   end
   local long_id = id .. " " .. format("%.17g", key + 0.0)
-  local place, holder = all.places[id], key
-  if place then
+  local unstarted, place, holder = all.unstarted or {}, all.places[id], key
+  if unstarted[id] then
+    holder = unstarted[id][2]
+  elseif place then
     holder = all.due[place][2]
   elseif id == taken then
     holder = taken_key
   end
-  if holder ~= key or long_id == taken or all.places[long_id] then
+  if holder ~= key or long_id == taken or all.places[long_id]
+     or unstarted[long_id] then
     return long_id
   end
   return id
-end
-
---- Counts a timer that is stored or removed, if its id has all digits.
----@param all raft.service.Timers
----@param id string
----@param kind string
----@param change integer
-function ids.count(all, id, kind, change)
-  if id:find("^number%S+ ", #kind + 2) then
-    tally.add(all.kinds, ids.LONG, change)
-  end
 end
 
 return ids

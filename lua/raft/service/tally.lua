@@ -79,7 +79,7 @@ end
 ---@param self raft.service.Timers
 ---@return boolean
 function tally.is_idle(self)
-  return self.count == sum_of(self.failed)
+  return self.count == (self.failed and sum_of(self.failed) or 0)
 end
 
 --- Returns whether a timer of a kind is set, and has not failed.

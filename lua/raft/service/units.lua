@@ -30,8 +30,12 @@ function units.read(text, factors)
   if not (unit and factors[unit]) then
     return nil
   end
-  local number = tonumber(whole .. fraction .. "e-" .. #fraction)
-  return math.floor(number * factors[unit] + 0.5)
+  local digits = whole
+  if fraction ~= "" then
+    digits = whole .. fraction .. "e-" .. #fraction
+  end
+  -- A product of integers could wrap around.
+  return math.floor((tonumber(digits) + 0.0) * factors[unit] + 0.5)
 end
 
 return units

@@ -15,7 +15,8 @@ local service = {}
 local NO_KEY = "(no key)"
 service.NO_KEY = NO_KEY
 local CLAIM = "line.claim" -- the kind of the library's own timers
-local STEADY, WALL, FAILED = "s", "w", "f" -- the first letters of places
+-- The first letters of places.
+local NEW, STEADY, WALL, FAILED = "n", "s", "w", "f"
 
 ---@class raft.state.Reading
 ---@field own raft.service.State
@@ -62,16 +63,20 @@ local function describe_timer(reading, place, timer)
     due = time.text(timers.wall + due - timers.steady) }
 end
 
--- Returns the places of the timers that a kind and a key may stand for.
-local function places_of(timers, kind, step)
-  local places = {}
+-- Returns the ids of the timers that a kind and a key may stand for.
+local function ids_of(timers, kind, step)
+  local ids = {}
   if not kind or not step then
-    for _, place in starting_with(timers.places, kind and kind .. "\0" or "") do
-      if place ~= "" then -- the barrier of service/layout.lua is no timer
-        places[#places + 1] = place
+    local prefix = kind and kind .. "\0" or ""
+    for id in starting_with(timers.places, prefix) do
+      ids[#ids + 1] = id
+    end
+    for id in next, timers.unstarted or {} do
+      if id:sub(1, #prefix) == prefix then
+        ids[#ids + 1] = id
       end
     end
-    return places
+    return ids
   end
   for _, key in ipairs(step) do
     local id = type(key) .. tostring(key)
@@ -79,21 +84,22 @@ local function places_of(timers, kind, step)
       id = "booleanfalse"
     elseif type(key) == "number" and (timers.has_fractions or key % 1 ~= 0
                                       or math.abs(key) > 2 ^ 46) then
-      return places_of(timers, kind) -- the sandbox has a tostring of its own
+      return ids_of(timers, kind) -- the sandbox has a tostring of its own
     elseif type(key) == "number" then
       id = string.format("number%.0f", key)
     end
-    places[#places + 1] = timers.places[kind .. "\0" .. id]
+    ids[#ids + 1] = kind .. "\0" .. id
   end
-  return places
+  return ids
 end
 
 -- Returns the timers that are set, or those that have failed, by kind and key.
 local function timers_of(reading, are_failed, kind_step, key_step)
   local timers, kinds = reading.own.timers, reading.map {}
-  for _, place in ipairs(places_of(timers, string_of(kind_step), key_step)) do
-    if (place:sub(1, 1) == FAILED) == are_failed then
-      local timer = timers.due[place]
+  for _, id in ipairs(ids_of(timers, string_of(kind_step), key_step)) do
+    local place = timers.places[id] or NEW
+    local timer = timers.due[place] or timers.unstarted and timers.unstarted[id]
+    if timer and (place:sub(1, 1) == FAILED) == are_failed then
       local kind, key = timer[1], timer[2] or NO_KEY
       if kind ~= CLAIM then
         kinds[kind] = kinds[kind] or {}

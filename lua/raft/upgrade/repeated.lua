@@ -76,12 +76,7 @@ function repeated.is_harmless(old, converted, now)
       return false
     end
   end
-  for id in encoded.pairs(own.timers.places) do
-    if not converted.timers.places[id] then
-      return false
-    end
-  end
-  return only_fills(old, now)
+  return not next(census.added_timers(own, converted)) and only_fills(old, now)
 end
 
 local function has_new_task(old, new)

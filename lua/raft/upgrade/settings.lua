@@ -232,13 +232,7 @@ local function dropped_timers(first, codes, converted)
     return nil
   end
   local now = census.library_of(converted or convert_first(codes)) or old
-  local kinds = {}
-  for id, place in encoded.pairs(new.timers.places) do
-    local timer = new.timers.due[place] -- none: see service/layout.lua
-    if timer and not old.timers.places[id] and not now.timers.places[id] then
-      kinds[timer[1]] = true
-    end
-  end
+  local kinds = census.added_timers(new, old, now)
   return next(kinds) and sorted_keys(kinds, {})
 end
 

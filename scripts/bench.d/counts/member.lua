@@ -33,6 +33,21 @@ if job == "set" then
   send(function(number)
     return { "set", "key-" .. 10000000 + number * STRIDE % load.KEYS, VALUE }
   end)
+elseif job == "lock" or job == "contend" then
+  for caller = 1, UNDER_WAY do
+    local name = job == "lock" and "lock-" .. caller or "lock"
+    client:go(function()
+      for _ = 1, count / UNDER_WAY do
+        local _, token = assert(client:propose({ "acquire", name, "", "1h" },
+          { wait = "1h" }))
+        if job == "lock" then
+          assert(client:propose { "renew", name, token, "1h" })
+        end
+        assert(client:propose { "release", name, token })
+      end
+    end)
+  end
+  client:run()
 elseif job == "book" then
   send(function(number) return { "book", "s" .. number, "n" .. number } end)
 elseif job == "pay" then
