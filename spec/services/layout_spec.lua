@@ -13,7 +13,6 @@ local HANDLERS = [[
   function S.question:kind() return type(self._service.topics.counters) end
 ]]
 local CHAT = 'require "raft.no_rollback"\n' .. HANDLERS
-local ATOMIC = 'require "raft.atomic"\n' .. HANDLERS
 local OWN_RESTORE = [[
   function S:restore(image)
     for name, value in pairs(image) do self[name] = value end
@@ -45,16 +44,28 @@ describe("the counters of topics", function()
   end)
 
   it("take equal steps after a restart #slow", function()
-    local rig, restarted = fill(Rig.new(ATOMIC), 2), Rig.new(ATOMIC)
-    assert(restarted:restore(rig))
-    assert.equal(steps_of(rig, "say", "t1"), steps_of(restarted, "say", "t1"))
+    for count, kind in pairs { [0] = "userdata", [2] = "table",
+                               [16] = "table", [17] = "userdata" } do
+      local rig, restarted = fill(Rig.new(HANDLERS), count), Rig.new(HANDLERS)
+      assert(restarted:restore(rig))
+      assert.same({ kind, kind }, { rig:ask "kind", (restarted:ask "kind") })
+      for _, topic in ipairs { "t1", "new" } do
+        assert.equal(steps_of(rig, "say", topic),
+          steps_of(restarted, "say", topic))
+      end
+    end
   end)
 
   it("pass through a migrate #slow", function()
-    local rig = fill(Rig.new(CHAT), 1)
-    rig:upgrade(CHAT .. "function S:migrate(old) self:restore(old) end", nil, 5)
-    assert.matches("^2%-", rig:run("say", "t1"))
-    assert.equal("table", rig:ask "kind")
+    for _, source in ipairs { CHAT, HANDLERS } do
+      for _, body in ipairs { "self:restore(old)",
+        "self:restore(old) self._service.topics.events = {}" } do
+        local rig = fill(Rig.new(source), 1)
+        rig:upgrade(source .. "function S:migrate(old) " .. body .. " end")
+        assert.matches("^2%-", rig:run("say", "t1"))
+        assert.equal("table", rig:ask "kind")
+      end
+    end
   end)
 
   it("are nothing that a restore would change #slow", function()
@@ -70,15 +81,12 @@ describe("the counters of topics", function()
     end
   end)
 
-  for commit, semantics in pairs { c24d013f = 3, ["93dc9ac4"] = 4 } do
+  for _, commit in ipairs { "c24d013f", "93dc9ac4" } do
     it("come from " .. commit .. " #slow", function()
       for _, count in ipairs { 16, 17 } do
         local rig = fill(first_library.rig(CHAT, nil, commit), count)
-        rig:upgrade(HANDLERS, nil, semantics)
+        rig:upgrade(HANDLERS)
         assert.matches("^2%-", rig:run("say", "t16"))
-        assert.equal("userdata", rig:ask "kind") -- as those builds expect
-        rig:upgrade(HANDLERS, nil, 5)
-        fill(rig, 1)
         assert.matches("^3%-", rig:run("say", "t16"))
       end
     end)

@@ -14,7 +14,7 @@ local classes = {
   -- Set by the member: the image that is being restored has each compact map
   -- where the state had it.
   is_exact = false,
-  -- A restore makes a compact map here, which the next event unpacks again.
+  -- A restore makes a compact map here, which topics.lua unpacks again.
   MAY_BE_PLAIN = "state._service.topics.counters",
 }
 

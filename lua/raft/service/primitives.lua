@@ -24,6 +24,11 @@ return {
   ---@type fun(map: table, key: any, count: integer): integer?, any ...
   peek = in_c.peek,
 
+  --- Returns how many fields the record `map[key]` has, or nil without that
+  -- key, and then service.size of its field 'name'. It decodes nothing.
+  ---@type fun(map: table, key: any, name: string): integer?, integer?
+  measure = in_c.measure,
+
   --- Returns an integer as 16 digits, which sort like the number, between two
   -- strings. Any other number counts as the next lower one from 0 to 2^53.
   ---@type fun(number: number, prefix: string?, suffix: string?): string
