@@ -78,7 +78,8 @@ static int feed (struct handle *handle, const char *data, size_t size,
   }
   if (status == RAFT_OK && data == NULL && handle->order != ORDER_FILE
       && (handle->order == ORDER_TIME
-          || history_goes_far_back (&handle->history))) {
+          || (!handle->history.is_indexed
+              && history_goes_far_back (&handle->history)))) {
     status = history_sort (&handle->history, &handle->is_sorted);
   }
   return status;
@@ -286,7 +287,6 @@ static int method_ignored (lua_State *L) {
     set_line (L, "unnamed_line", field->unnamed_line);
     set_line (L, "nil_line", field->nil_line);
     set_line (L, "keyless_line", field->keyless_line);
-    field_set_boolean (L, "always_rises", field->rises == ignored->events);
     field_set_boolean (L, "varies", field->varies);
     field_set_boolean (L, "is_beside_value", field->is_beside_value);
     field_set_boolean (L, "is_in_read_call", field->is_in_read_call);
@@ -313,9 +313,10 @@ static int method_begins_with_zero (lua_State *L) {
 ** the data that it may return.
 **
 ** 'is_sorted' says whether the events were sorted by time, and 'can_sort'
-** whether they can be. If the times in the file jump backwards, 'back_us' is
-** the size of the jump, 'back_line' is its line, and 'is_far' says whether it
-** exceeds a thousandth of the history's duration. */
+** whether they can be. If the times in the file jump backwards, and no index
+** gives the order, 'back_us' is the size of the jump, 'back_line' is its line,
+** and 'is_far' says whether it exceeds a thousandth of the history's
+** duration. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;
@@ -326,7 +327,7 @@ static int method_counts (lua_State *L) {
   field_set_boolean (L, "has_ages", history->has_ages);
   field_set_boolean (L, "is_sorted", handle->is_sorted);
   field_set_boolean (L, "can_sort", history_can_sort (history));
-  if (history->clock.back > 0) {
+  if (history->clock.back > 0 && !history->is_indexed) {
     lua_pushnumber (L, (lua_Number)history->clock.back);
     lua_setfield (L, -2, "back_us");
     field_set_number (L, "back_line", history->clock.line);

@@ -40,15 +40,12 @@ static void note_field (struct ignored_field *field,
     field->keyless_sum = sum;
     note_first (&field->keyless_line, true, event->line);
   }
-  field->rises += field->rises == 0 || sum > field->last_sum;
-  field->last_sum = sum;
   field->is_beside_value |= event->has_value;
   field->is_in_read_call |= event->is_call && event->is_read;
 }
 
 void ignored_note (struct ignored *ignored, const struct ignored_event *event,
                    const struct ignored_set *set) {
-  ignored->events++;
   ignored->has_output
     |= event->needs_value && event->is_read && event->has_value;
   for (size_t i = 0; i < ignored->names.count; i++) {

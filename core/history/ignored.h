@@ -37,8 +37,6 @@ struct ignored_field {
   uint32_t nil_line;     /* a read that returns nil */
   uint32_t keyless_line; /* a call without a key */
   uint64_t keyless_sum;
-  uint64_t last_sum;
-  size_t rises;          /* events in which the sum exceeds the last one */
   bool varies;           /* among the calls without a key */
   bool is_beside_value;  /* occurs in an event that has a value */
   bool is_in_read_call;
@@ -47,7 +45,6 @@ struct ignored_field {
 struct ignored {
   struct raft_pool names;
   struct ignored_field fields[IGNORED_MAX]; /* by the number of the name */
-  size_t events;
   bool has_output;                          /* a read has returned a value */
 };
 

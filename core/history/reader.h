@@ -59,7 +59,7 @@ int reader_feed (struct reader *reader, const void *data, size_t size,
 enum reader_field {
   FIELD_PROCESS, FIELD_TYPE, FIELD_F, FIELD_KEY, FIELD_VALUE, FIELD_TIME,
   FIELD_AGE, FIELD_REASON, FIELD_ERROR, FIELD_MESSAGE, FIELD_LOGGER,
-  FIELD_PROCESS_NAME, FIELD_COUNT
+  FIELD_PROCESS_NAME, FIELD_INDEX, FIELD_COUNT
 };
 struct reader_event {
   struct { /* offsets in reader->values; 'end' is 0 for a missing field */

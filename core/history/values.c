@@ -131,7 +131,8 @@ static bool has_pairs (const struct history *history) {
     read_elements (history, operation->input, &elements);
     if (operation->key != HISTORY_NONE
         || !(elements.count == 2
-             || (elements.count == 3 && is_word (history, operation, "cas")))) {
+             || (elements.count == 3 && is_word (history, operation, "cas")))
+        || is_nil (&elements.at[0])) { /* a version, and not a key */
       return false;
     }
     has_read = has_read || is_nil (&elements.at[1])
@@ -181,6 +182,12 @@ static int split (struct history *history,
     operation->output = HISTORY_NONE; /* a pair is no list of steps */
   }
   read_elements (history, operation->output, &output);
+  if (output.count > 0
+      && (output.at[0].size != input.at[0].size
+          || memcmp (output.at[0].data, input.at[0].data, input.at[0].size)
+               != 0)) {
+    output.count = 0; /* without the key, the whole list is the result */
+  }
   status = number_of (history, &input.at[0], &operation->key);
   if (status == RAFT_OK) {
     status = input.count == 2

@@ -14,7 +14,7 @@ local VALUES = set_of [[value values val v arg args argument input output out
   result res ret return returned response data payload]]
 local KEYS = set_of "key k register reg object obj variable var path"
 -- Fields that loggers add, and that are never the value or the key.
-local HARMLESS = set_of [[index node thread client host id op_id timestamp ts
+local HARMLESS = set_of [[node thread client host id op_id timestamp ts
   latency duration exception]]
 
 -- Returns the first line in which a field seems to stand for "value".

@@ -41,23 +41,12 @@ local function feed(record, path, handle, progress)
   return true
 end
 
--- Returns whether the field "index" confirms the order of the file.
-local function is_indexed(record)
-  for _, field in ipairs((record:ignored())) do
-    if field.name == "index" then
-      return field.always_rises
-    end
-  end
-  return false
-end
-
 -- Adds a warning if the timestamps of a history go backwards, which happens
 -- when the files of several clients were concatenated.
 local function note_times(self, path, record)
   local counts = record:counts()
   if not counts.is_far then
     self.has_two_orders = counts.back_us and counts.can_sort
-      and not is_indexed(record)
     return
   end
   local place = ("%s:%d: the times go back by %.6g s"):format(path,

@@ -4,7 +4,6 @@
 -- file is checked. The choice depends on the names of the operations, and on
 -- the values of one sample operation with each name.
 
-local accounts = require "raft.check.accounts"
 local NIL = require("raft.core").null
 
 local guess = {}
@@ -32,7 +31,7 @@ local TRANSACTIONS = 'expected operations on one object each, got'
 --- Guesses the model of a history from the names and values of its operations.
 --- For example, "enqueue" suggests a queue.
 ---@param record raft.core.History
----@return string|table? model
+---@return string? model
 ---@return string? message why no model fits
 ---@return integer? number of the operation that no model fits
 function guess.model(record)
@@ -60,9 +59,7 @@ function guess.model(record)
   elseif words.enqueue or words.dequeue then
     return "queue"
   elseif words.transfer then
-    local input = first.transfer and first.transfer.input
-    return type(input) == "table" and #input == 3
-      and first.transfer.key ~= nil and accounts.MODEL or "bank"
+    return "bank"
   elseif words.acquire or words.release then
     return "mutex"
   elseif words.cas or words.write then

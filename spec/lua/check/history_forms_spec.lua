@@ -239,6 +239,35 @@ describe("values", function ()
     end
   end)
 
+  it("of a cas that failed count by the whole reason", function ()
+    for reason, verdict in pairs { CASMismatch = "not", ["not equal"] = "not",
+      ["cluster ID mismatch"] = "linearizable",
+      ["cas failed: no leader"] = "linearizable",
+      ["cas failed: 503"] = "linearizable",
+      ["terms are not equal"] = "linearizable" } do
+      assert.equal(verdict, (verdict_of(edn_of { { "write", "1" },
+        { "cas", "[1 2]", ('[1 2], :error "%s"'):format(reason), "fail" } })),
+        reason)
+    end
+  end)
+
+  it("of a cas that failed count if only its call has the name", function ()
+    for f, outcome in pairs { cas = "ok", ["cas_register.cas"] = "ok",
+                              orcas = "fail" } do
+      local h = assert(read(edn_of {
+        { f, "[1 2]", "[1 2], :error :not-equal", "fail" }
+      }:gsub(":fail, :f :[^,]*", ":fail")))
+      assert.equal(outcome, h:operation(1).outcome, f)
+    end
+  end)
+
+  it("of a completion lose only the key of their call", function ()
+    assert.equal("not", (verdict_of(edn_of { { "write", "[:a 1]" },
+      { "read", "[:a nil]", "[:b 1]" } })))
+    assert.equal("linearizable", (verdict_of(edn_of { { "add", "[:a 1]" },
+      { "add", "[:a 2]" }, { "read", "[:a nil]", "[1 2]" } })))
+  end)
+
   it("of a cas that failed may have an error and a reason", function ()
     local function failed(fields)
       return edn_of { { "write", "1" },
@@ -277,6 +306,16 @@ describe("times", function ()
       h:events()[2].f, h:events()[3].f, h:events()[4].f })
     verdict, h = verdict_of(CLIENT_2 .. CLIENT_1)
     assert.same({ "not" }, { verdict, h.notes })
+  end)
+
+  it("that go far back do not count beside a rising index", function ()
+    for indexes, expected in pairs { ["0 1 5 6"] = "linearizable",
+      ["0 1 0 1"] = "not", ["0 1 1 2"] = "not", ["0 1 2 null"] = "not" } do
+      local next_index = indexes:gmatch "%S+"
+      local verdict, h = verdict_of(((CLIENT_1 .. CLIENT_2):gsub("}",
+        function () return ',"index":' .. next_index() .. "}" end)))
+      assert.same({ expected, expected == "not" }, { verdict, h.notes ~= nil })
+    end
   end)
 
   it("that cannot sort the events are noted by line", function ()

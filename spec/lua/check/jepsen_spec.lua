@@ -79,6 +79,47 @@ describe("a bank of Jepsen", function ()
     expect(1, BAD, json .. json:gsub("9", "8"))
   end)
 
+  it("fails only if neither numbering of a list fits", function ()
+    for seen, start in pairs { ["[7 13 10]"] = GOOD, ["[10 7 13]"] = GOOD,
+                               ["[7 10 13]"] = BAD } do
+      expect(start == GOOD and 0 or 1, start, edn_of {
+        { "read", "nil", "[10 10 10]" }, { "transfer", move(1, 2, 3) },
+        { "read", "nil", seen } })
+    end
+  end)
+
+  it("has any balances, also with keys and transfers as lists", function ()
+    expect(0, GOOD, edn_of { { "transfer", "[1 2 30]", key = 1 },
+      { "read", "nil", "[70 130]", key = 1 } })
+  end)
+
+  it("begins with the balances of --initial", function ()
+    local text = edn_of { { "transfer", move(0, 1, 3) },
+      { "read", "nil", "{0 7, 1 3}" } }
+    assert.equal(0, (check(text, "--initial", '{"0":10}')))
+    assert.equal(1, (check(text, "--initial", '{"0":11}')))
+    assert.equal(2, (check(text, "--initial", "7")))
+  end)
+
+  it("refuses only for lack of money, also before its first read", function ()
+    local refusal = { "transfer", move(0, 1, 5), "false" }
+    expect(1, BAD, edn_of { refusal, { "read", "nil", "{0 5, 1 0}" } })
+    expect(0, GOOD, edn_of { refusal, { "read", "nil", "{0 4, 1 0}" } })
+    expect(0, GOOD, edn_of { refusal, { "transfer", move(1, 0, 3) },
+      { "read", "nil", "{0 7, 1 0}" } })
+    expect(1, BAD, edn_of { refusal, { "transfer", move(0, 1, 5) } })
+    expect(1, BAD, edn_of { { "transfer", move(1, 0, 5) }, refusal })
+  end)
+
+  it("may get its balances from a stale read", function ()
+    local h = history.new { model = "bank" }
+    h:ok(h:invoke(1, "read", nil, nil, 10), { a = 5 }, 20)
+    local stale = h:invoke(2, "read", nil, nil, 30)
+    h:allow_age(stale, 30)
+    h:ok(stale, { a = 6 }, 40)
+    assert.equal("not", h:check().verdict)
+  end)
+
   it("lets no account go below zero", function ()
     expect(1, BAD, edn_of { { "read", "nil", "{0 2, 1 0}" },
       { "transfer", move(0, 1, 3) } })
@@ -114,6 +155,13 @@ describe("a register of Jepsen", function ()
       { "read", "nil", "7" } })
     expect(0, "FILE: linearizable (register from 7,", edn_of {
       { "read", "nil", "7" } }, "--initial", "7")
+  end)
+
+  it("may count its versions without a key", function ()
+    for seen, code in pairs { ["[1 3]"] = 0, ["[2 3]"] = 1 } do
+      assert.equal(code, (check(edn_of { { "write", "[nil 3]", "[1 3]" },
+        { "read", "[nil nil]", seen } })), seen)
+    end
   end)
 
   it("may count its versions", function ()
