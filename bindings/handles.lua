@@ -156,6 +156,7 @@
 ---@field operation fun(self, part: integer, at: integer): integer, integer
 ---@field list function
 ---@field place function
+---@field action fun(self, part: integer, at: integer): string, string, integer?
 ---@field search fun(self, part: integer, options: table): raft.core.Search?
 ---@field bytes fun(self): integer
 ---@field close fun(self)

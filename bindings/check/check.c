@@ -359,6 +359,10 @@ int binding_check_action (lua_State *L, int index) {
   return luaL_checkoption (L, index, NULL, action_words);
 }
 
+const char *binding_check_action_name (int action) {
+  return action_words[action];
+}
+
 /* ---- methods ----------------------------------------------------------- */
 
 /* run (budget) visits up to 'budget' more search nodes. It returns the verdict

@@ -31,5 +31,6 @@ int binding_check_push (lua_State *L, int options, uint32_t count,
 
 /* Returns the enum check_action named by the string at stack index 'index'. */
 int binding_check_action (lua_State *L, int index);
+const char *binding_check_action_name (int action);
 
 #endif

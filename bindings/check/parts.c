@@ -12,6 +12,7 @@
 #include "bindings/check/parts.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/panic.h"
@@ -23,6 +24,7 @@
 #include "history/history.h"
 
 #define PARTS "raft.parts"
+#define SET_ID 4 /* bytes of an element of a set, see CHECK_INSERT */
 #define PANICKED 1 /* distinct from all error codes, which are negative */
 
 struct handle {
@@ -219,6 +221,27 @@ static int method_operation (lua_State *L) {
   return 2;
 }
 
+/* action (part, position) returns the action of an operation, its first operand
+** and its chain, or nil for none. It is only for models that run in C. */
+static int method_action (lua_State *L) {
+  const struct handle *handle = parts_handle (L);
+  uint32_t part;
+  const struct parts_range *range = check_part (L, handle, &part);
+  const struct parts_operation *operation = parts_get (
+    &handle->parts, part, check_number (L, 3, range->member_count));
+  const struct raft_pool_entry *first;
+  luaL_argcheck (L, operation->first < handle->parts.values.count, 3,
+                 "expected an operation whose operand is a string");
+  first = raft_pool_get (&handle->parts.values, operation->first);
+  lua_pushstring (L, binding_check_action_name ((int)operation->action));
+  lua_pushlstring (L, (const char *)first->data, first->size);
+  if (operation->chain == 0) {
+    return 2;
+  }
+  lua_pushinteger (L, (lua_Integer)operation->chain);
+  return 3;
+}
+
 /* list (part, first, last) returns the part's events from position 'first' to
 ** 'last' as a list of numbers, where n is the start of the part's nth operation
 ** and -n is its return. */
@@ -305,16 +328,40 @@ static int parts_new (lua_State *L) {
   return 1;
 }
 
+static int compare_ids (const void *one, const void *other) {
+  return memcmp (one, other, SET_ID);
+}
+
+/* sorted_set (ids) -> the state of a set with the elements in the string 'ids'.
+** Sorting them in Lua would take most of the time of a set's check. */
+static int sorted_set (lua_State *L) {
+  size_t size, kept = 0;
+  const char *ids = luaL_checklstring (L, 1, &size);
+  char *set = lua_newuserdata (L, size);
+  luaL_argcheck (L, size % SET_ID == 0, 1, "expected ids of 4 bytes");
+  memcpy (set, ids, size);
+  qsort (set, size / SET_ID, SET_ID, compare_ids);
+  for (size_t at = 0; at < size; at += SET_ID) {
+    if (kept == 0 || compare_ids (set + kept - SET_ID, set + at) != 0) {
+      memmove (set + kept, set + at, SET_ID);
+      kept += SET_ID;
+    }
+  }
+  lua_pushlstring (L, set, kept);
+  return 1;
+}
+
 void binding_parts_open (lua_State *L) {
   static const luaL_Reg methods[] = {
     { "add", method_add },         { "event", method_event },
     { "events", method_events },   { "finish", method_finish },
     { "operation", method_operation }, { "list", method_list },
-    { "place", method_place },
+    { "place", method_place },     { "action", method_action },
     { "search", method_search },   { "bytes", method_bytes },
     { "close", method_close },
     { NULL, NULL },
   };
   binding_define_class (L, PARTS, methods, method_close);
   field_set_function (L, "parts", parts_new);
+  field_set_function (L, "sorted_set", sorted_set);
 }

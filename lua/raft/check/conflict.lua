@@ -15,8 +15,9 @@ local copy_of, steps_of = counterexample.copy_of, counterexample.steps_of
 --- contradict each other.
 ---@param part Part
 ---@param positions integer[] of these operations in the part
+---@param blocked integer? the position to blame; default: the last to return
 ---@return Counterexample
-function conflict.unordered(part, positions)
+function conflict.unordered(part, positions, blocked)
   local made = { operations = {}, earlier = 0, order = {}, skipped = 0,
     others = -#positions, is_unordered = true }
   for _, event in ipairs(part:list(1, (part:events(1)))) do
@@ -30,6 +31,9 @@ function conflict.unordered(part, positions)
     if (copy.finish or 0) > (made.blocked and made.blocked.finish or 0) then
       made.blocked = copy
     end
+  end
+  if blocked then
+    made.blocked = copy_of(part:operation(blocked), true)
   end
   return made
 end

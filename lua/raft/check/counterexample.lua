@@ -310,6 +310,7 @@ end
 ---@field skipped integer how many steps were omitted from the start of 'order'
 ---@field state any the state after the last operation in 'order'
 ---@field is_unordered boolean? no search has run, so 'order' is empty
+---@field summary string? what a queue has done wrong
 ---@field lost any[]? elements of a set that its last read lacks
 ---@field unexpected any[]? elements of a set that were read, but never added
 

@@ -4,6 +4,7 @@
 
 local check_counterexample = require "raft.check.counterexample"
 local check_parts = require "raft.check.parts"
+local check_queue = require "raft.check.queue"
 local check_search = require "raft.check.search"
 local check_set = require "raft.check.set"
 local conflict = require "raft.check.conflict"
@@ -103,8 +104,8 @@ end
 
 ---@class Suspect where another order of the same history has failed
 ---@field index integer? of the part
----@field elements table<string, true>? of a queue: the element that could not
---- be dequeued, and the first few that the queue held
+---@field elements table<string, true>? of a queue: those of the counterexample,
+--- or the one that could not be dequeued and the first few that the queue held
 
 local HEAD, ELEMENT_BYTES = 4, 4
 
@@ -143,6 +144,14 @@ local function refute_queue(part, setting)
   end
 end
 
+-- Returns nil if the queue needs a search.
+local function solve_queue(part, setting)
+  local verdict, counterexample, elements = check_queue.decide(part, setting)
+  setting.suspect.elements = elements or setting.suspect.elements
+  return verdict and { verdict = verdict, counterexample = counterexample,
+    states = 0, peak_bytes = 0 }
+end
+
 -- Searches all parts of the history (normally one part per key). Every part
 -- first gets a short search, so that a difficult part does not delay finding an
 -- obvious violation in another part. The searches begin at the suspect part.
@@ -158,7 +167,9 @@ local function search_all(parts, model, setting)
     if has_run_out(total, part, setting) then
       return total
     end
-    local one = check_search.solve(part, model, setting, true)
+    local one = model == models.queue and not parts.is_united
+      and solve_queue(part, setting)
+      or check_search.solve(part, model, setting, true)
     local proof = one.reason == "states" and refute_queue(part, setting)
     if proof then
       add(total, part, { verdict = "not", counterexample = proof,

@@ -34,7 +34,7 @@ end
 --- set, so that a model's state can store each element in 4 bytes.
 ---@return table ids
 function models.new_ids()
-  return { of = {}, values = {}, count = 0 }
+  return { of = {}, of_scalar = {}, values = {}, count = 0 }
 end
 
 local function element(ids, value)
@@ -50,18 +50,26 @@ local function element(ids, value)
       floor(number / 2 ^ 16) % 256, floor(number / 256) % 256, number % 256)
     ids.of[bytes], ids.values[id] = id, value
   end
+  -- Each read of a set repeats its elements, so this saves most encodings.
+  if type(value) == "string"
+     or type(value) == "number" and math.abs(value) < 2 ^ 53 then
+    ids.of_scalar[value] = id
+  end
   return id
 end
 
-local function elements(ids, list)
+local function sequence(ids, list)
   if list == nil or list == core.null then
     list = {}
   elseif type(list) ~= "table" then
     return messages.expected("a list", list)
   end
-  local parts = {}
+  local parts, of_scalar = {}, ids.of_scalar
   for i, value in ipairs(list) do
-    local id, message = element(ids, value)
+    local id, message = of_scalar[value], nil
+    if not id then
+      id, message = element(ids, value)
+    end
     if not id then
       return nil, message
     end
@@ -70,27 +78,12 @@ local function elements(ids, list)
   if messages.count(list) > #parts then
     return nil, "expected a list, got a map, or a list with holes"
   end
-  return parts
-end
-
-local function sequence(ids, list)
-  local parts, message = elements(ids, list)
-  return parts and table.concat(parts), message
+  return table.concat(parts)
 end
 
 local function collection(ids, list)
-  local parts, message = elements(ids, list)
-  if not parts then
-    return nil, message
-  end
-  table.sort(parts)
-  local unique = {}
-  for i, id in ipairs(parts) do
-    if id ~= parts[i - 1] then
-      unique[#unique + 1] = id
-    end
-  end
-  return table.concat(unique)
+  local bytes, message = sequence(ids, list)
+  return bytes and core.sorted_set(bytes), message
 end
 
 -- Converts a whole number to 8 bytes, little-endian, in two's complement.

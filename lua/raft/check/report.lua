@@ -171,6 +171,9 @@ function check_report.text(result)
   end
   local earlier = counterexample.earlier or 0
   elements(lines, counterexample)
+  if counterexample.summary then
+    lines[#lines + 1] = counterexample.summary
+  end
   lines[#lines + 1] = ("%s%sno order of %d operation%s explains what was"
     .. " seen:"):format(
     result.key ~= nil and "key " .. shown(result.key) .. ": " or "",

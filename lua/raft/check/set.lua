@@ -8,9 +8,6 @@
 -- first that has it. That fixes the order up to swaps that change nothing. Each
 -- operation then gets the earliest moment that this order and its call allow.
 -- The history is linearizable if no operation has returned before its moment.
---
--- Moments are positions in the list of events. A "step" is an operation with
--- its 'position' in the part and the moments of its 'call' and 'finish'.
 
 local tables = require "raft.support.tables"
 
@@ -20,23 +17,16 @@ local ID = 4 -- bytes of an element's id, see models.new_ids
 
 -- Returns the reads, sorted by size, and the steps that add each element.
 local function steps_of(part)
-  local steps, reads, adds, ids = {}, {}, {}, {}
-  for moment, event in ipairs(part:list(1, (part:events(1)))) do
-    if event < 0 then
-      local step = steps[-event]
-      step.finish = moment
-    else
-      local entry = part:entry(event)
-      local step = { position = event, call = moment, finish = math.huge,
-        bytes = entry.first }
-      steps[event] = step
-      if entry.action == "read" then
-        reads[#reads + 1] = step
-      elseif adds[step.bytes] then
-        table.insert(adds[step.bytes], step)
-      else
-        adds[step.bytes], ids[#ids + 1] = { step }, step.bytes
-      end
+  local reads, adds, ids = {}, {}, {}
+  local steps, events = part:steps()
+  for _, event in ipairs(events) do
+    local step = steps[event] -- nil for a return
+    if step and step.action == "read" then
+      reads[#reads + 1] = step
+    elseif step and adds[step.bytes] then
+      table.insert(adds[step.bytes], step)
+    elseif step then
+      adds[step.bytes], ids[#ids + 1] = { step }, step.bytes
     end
   end
   table.sort(reads, function (a, b)
@@ -80,47 +70,52 @@ local function early_add(adds, floor)
   end
 end
 
--- Orders the additions of the elements that 'read' is the first to have.
--- Returns the new floor, or nil and a proof.
-local function add_new(read, present, adds, floor)
+-- Lists the ids that the set 'bytes' has beyond the set 'before'. Returns nil
+-- if it lacks one. Both are sorted, so equal stretches are skipped as a whole.
+local function beyond(bytes, before)
+  local new, at, from, size = {}, 1, 1, ID
+  while at <= #bytes do
+    local stretch = bytes:sub(at, at + size - 1)
+    if stretch == before:sub(from, from + size - 1) then
+      at, from, size = at + #stretch, from + #stretch, 2 * size
+    elseif size > ID then
+      size = ID
+    else
+      new[#new + 1], at = stretch, at + ID
+    end
+  end
+  return from > #before and new or nil
+end
+
+-- Orders the additions of the elements 'new', which 'read' is the first to
+-- have. Returns the new floor, or nil and a proof.
+local function add_new(read, new, adds, floor)
   local next_floor = floor
-  for id in each_id(read.bytes) do
-    if not present[id] then
-      present[id] = true
-      local proof = adds[id] and early_add(adds[id], floor)
-      if proof or not adds[id] then
-        return nil, proof or { read }
-      elseif adds[id][1].call > next_floor.moment then
-        next_floor = { moment = adds[id][1].call, adds = adds[id] }
-      end
+  for _, id in ipairs(new) do
+    local proof = adds[id] and early_add(adds[id], floor)
+    if proof or not adds[id] then
+      return nil, proof or { read }
+    elseif adds[id][1].call > next_floor.moment then
+      next_floor = { moment = adds[id][1].call, adds = adds[id] }
     end
   end
   next_floor.proof = next_floor.proof or joined(next_floor.adds, read)
   return next_floor
 end
 
-local function contains(bytes, subset)
-  local set = set_of(bytes)
-  for id in each_id(subset) do
-    if not set[id] then
-      return false
-    end
-  end
-  return true
-end
-
 -- Returns steps that no order explains, or nil if there is an order.
 local function contradiction(reads, adds, ids, initial)
-  local present, last = set_of(initial), nil
+  local last
   local floor = { moment = 0, proof = {} } ---@type table
   local group_floor = floor -- equal reads may come in any order
   for _, read in ipairs(reads) do
     local before = last and last.bytes or initial
     if read.bytes ~= before then
-      if not contains(read.bytes, before) then
+      local new = beyond(read.bytes, before)
+      if not new then
         return { read, last }
       end
-      local raised, proof = add_new(read, present, adds, floor)
+      local raised, proof = add_new(read, new, adds, floor)
       if not raised then
         return proof
       end
@@ -133,6 +128,7 @@ local function contradiction(reads, adds, ids, initial)
     end
     last = read
   end
+  local present = set_of(last and last.bytes or initial)
   for _, id in ipairs(ids) do
     local proof = not present[id] and early_add(adds[id], floor)
     if proof then

@@ -34,13 +34,14 @@ local BANK = {
 }
 
 describe("history:check", function ()
-  it("decides a queue with many timed-out enqueues", function ()
+  it("searches a queue with many timed-out enqueues", function ()
     local function verdict(last)
       local h = history.new { model = "queue" }
       for i = 1, 12 do
         h:invoke(100 + i, "enqueue", nil, 100 + i)
         h:invoke(200 + i, "dequeue")
       end
+      h:invoke(300, "enqueue", nil, 101) -- a repeated element needs a search
       for i = 1, 11, 2 do
         local a, b = h:invoke(1, "enqueue", nil, i),
           h:invoke(2, "enqueue", nil, i + 1)

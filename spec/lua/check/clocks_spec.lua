@@ -31,6 +31,7 @@ describe("a coarse clock", function ()
     ["a counter"] = { model = "counter", values = 2 },
     ["a list"] = { model = "append", values = 2 },
     ["a queue"] = { model = "queue", values = 2 },
+    ["a queue of unique values"] = { model = "queue" },
     ["a model in Lua"] = { model = "counter", values = 2, is_own = true },
   } do
     it("gives the verdicts of brute force for " .. name, function ()
@@ -243,7 +244,8 @@ describe("times that go back a little", function ()
   end)
 
   -- Concurrent enqueues take effect in the reverse of the file's order. If
-  -- 'is_lost', a dequeue without an answer takes an earlier element.
+  -- 'is_lost', a dequeue without an answer takes an earlier element. The
+  -- element 1 is enqueued once more, so that the queue needs a search.
   local function reversed(keys, is_lost, initial)
     local h = history.new { model = "queue", initial = initial }
     for key = 1, keys do
@@ -257,6 +259,7 @@ describe("times that go back a little", function ()
       for value = initial and 9 or 8, 1, -1 do
         h:ok(h:invoke(9, "dequeue", key, nil, 3 * key + 2), value, 3 * key + 2)
       end
+      h:ok(h:invoke(9, "enqueue", key, 1, 3 * key + 2), nil, 3 * key + 2)
     end
     h.has_two_orders = true
     return h
