@@ -232,6 +232,14 @@ describe("times that go back a little", function ()
     end
   end)
 
+  it("refute a queue that breaks only the order of a process", function ()
+    local h = crowded(1, 12)
+    h:operation(13).output = 7 -- process 1 has enqueued 1 before 7
+    h:operation(19).output = 1
+    local result = h:check { states = 20000 }
+    assert.same({ "not" }, { result.verdict, result.warning })
+  end)
+
   it("get a short search if the file's order passes", function ()
     local progress = 0
     local result = assert(check.try(crowded(3, 12), { partition = true,
