@@ -282,6 +282,7 @@ paths:
                   cluster_name: {type: string}
                   clock_us: {type: integer, format: int64, description: The monotonic clock of this member.}
                   waiting_for: {type: string, description: Why a host without a log waits.}
+                  address: {type: string, description: The address of a host without a log.}
                   members:
                     type: array
                     items:

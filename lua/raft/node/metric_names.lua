@@ -233,7 +233,8 @@ names.PEERS = {
   { "raft_peer_match_index", "match",
     "Leader only: last log entry that the other member is known to have." },
   { "raft_peer_lag_entries", "lag",
-    "Leader only: log entries that the other member does not have yet." },
+    "Leader only: log entries that the other member does not have yet. Absent"
+    .. " for a silent member that has never answered this leader." },
   { "raft_peer_inflight_messages", "inflight_messages",
     "Leader only: messages to the other member that are not answered yet." },
   { "raft_peer_inflight_bytes", "inflight_bytes",

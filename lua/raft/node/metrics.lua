@@ -157,7 +157,9 @@ local function peers(out, list)
     local is_headed = false
     for _, status in ipairs(list) do
       for _, peer in ipairs(status.members) do
-        if peer[row[2]] ~= nil and peer.id ~= status.id then
+        -- A member that has never answered this leader may lack nothing.
+        local is_unknown = row[2] == "lag" and peer.match == 0 and peer.silent
+        if peer[row[2]] ~= nil and peer.id ~= status.id and not is_unknown then
           if not is_headed then
             header(out, row[1], "gauge", row[3])
             is_headed = true

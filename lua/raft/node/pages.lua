@@ -117,7 +117,8 @@ function pages.cluster(input, settings)
     end
     cached.text = json.encode { id = status.id, cluster_name = status.name,
       clock_us = now, members = member_rows(status, settings, is_trusted),
-      events = events, waiting_for = status.waiting_for } .. "\n"
+      events = events, waiting_for = status.waiting_for,
+      address = status.founding and status.founding.address } .. "\n"
     cached.expires = core.now() + CACHE_US
   end
   return cached.text

@@ -110,6 +110,11 @@ describe("luaraft members", function ()
     assert.equal(0, (members("--add", "4=h:6"))) -- corrects a failed --add
   end)
 
+  it("knows no lag of a member that has confirmed nothing", function ()
+    now.members[3].match, now.members[3].lag = 0, 7
+    assert.matches("\n3 [^\n]* lag unknown\n", (select(2, members())))
+  end)
+
   it("shows who is silent", function ()
     kill(3, 3e6, true)
     now.members[3].unreachable = "connection refused"

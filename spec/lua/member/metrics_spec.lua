@@ -45,6 +45,16 @@ describe("raft.node.metrics", function ()
     assert.is_nil(read.raft_links_up, "what is not said is no metric")
   end)
 
+  it("has no lag for a silent member that has confirmed nothing", function ()
+    local read = exposition.read(metrics.text { status(1, { members = {
+      { id = 2, match = 0, lag = 12, silent = true },
+      { id = 3, match = 0, lag = 12, silent = false } } }) })
+    assert.is_nil(exposition.value(read, "raft_peer_lag_entries",
+      { peer = "2" }))
+    assert.equal(12, exposition.value(read, "raft_peer_lag_entries",
+      { peer = "3" }))
+  end)
+
   it("names the slow part of a member, which is no trouble", function ()
     local read = exposition.read(metrics.text { status(1, { slow = "disk" }) })
     assert.equal(1, exposition.value(read, "raft_slow", { part = "disk" }))

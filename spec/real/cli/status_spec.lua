@@ -181,6 +181,16 @@ describe("the status of members #once", function ()
     end
   end)
 
+  it("knows no lag of a member that has confirmed nothing", function ()
+    local row, text = cluster:status(leader), nil
+    row.members[leader % 3 + 1].match = 0
+    require("raft.cli.inspect.status.report").status(
+      { out = function (printed) text = printed end },
+      { status = function () return true, row end },
+      { to = { "a:1" }, long = true }, {})
+    assert.matches("voter, lag unknown, ", text)
+  end)
+
   it("metrics are valid for reachable and unreachable members",
     function ()
       local code, text = luaraft("metrics --timeout 2s --to %s,%s:9 2>%s/err",

@@ -54,8 +54,14 @@ TROUBLES = """{
     { name: "disk_full", severity: "critical", text: "the disk is full" }];
   view.members[2].status.applied = 123456789012;
   view.members[0].status.members[1].lag = 1234567;
+  Object.assign(view.members[0].status.members[2], { match: 0, lag: 7654321 });
   show(view);
 }"""
+
+# Renders the view of a host that waits for its peers.
+WAITING = """show({ id: 0, address: "host:7101", waiting_for: "b is silent",
+  cluster_name: "shop", clock_us: samples.at(-1).clock_us, members: [],
+  events: [] })"""
 
 browser = Browser(folder)
 seen = {"overflows": [], "contrast": 21, "backgrounds": {}}
@@ -111,12 +117,16 @@ try:
     look("troubles", "disk full")
     seen["banner"] = browser.value("summary.className")
     seen["images"] = browser.value("document.images.length")
+    browser.value(WAITING)
+    look("waiting", "no log yet")
     browser.press("Enter", 13, "\r")
     for member, state, words in ((3, "unreachable", "3 is unreachable. One"),
                                  (1, "leaderless", "1 and 3 are unreachable"),
                                  (2, "gone", "2 does not answer")):
         kill(member, words)
         look(state, words)
+    seen["links"] = browser.value(
+        "[...document.querySelectorAll('#others a')].map(link => link.href)")
 finally:
     browser.close()
 seen["urls"] = sorted({event["params"]["request"]["url"]

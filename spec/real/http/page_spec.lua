@@ -37,6 +37,23 @@ describe("the live page #once #all", function ()
     assert.matches("figures below are from %d", seen.gone)
   end)
 
+  it("shows a lag only if the leader knows it", function ()
+    assert.matches("1,234,567 entries.*123,456,789,012%s+unknown",
+      seen.troubles)
+  end)
+
+  it("links to the other members once its own is dead", function ()
+    assert.not_matches("Open member", seen.leaderless)
+    assert.matches("Open member 1 at .*Open member 3 at ", seen.gone)
+    assert.same({ "http://" .. cluster.addresses[1] .. "/",
+      "http://" .. cluster.addresses[3] .. "/" }, seen.links)
+  end)
+
+  it("names a waiting host by its address, and has no figures", function ()
+    assert.matches("seen from host host:7101", seen.waiting)
+    assert.not_matches("Leader", seen.waiting)
+  end)
+
   it("says what has stopped, and repeats the members' troubles", function ()
     assert.matches("Writes and linear reads have stopped", seen.leaderless)
     assert.matches("Every write fails. Member 1: 27 of 27 ", seen.troubles)

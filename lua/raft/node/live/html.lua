@@ -26,6 +26,7 @@ return [[
 </header>
 <main>
 <p id="summary" role="status">Loading…</p>
+<nav id="others" aria-label="Other members" hidden></nav>
 <noscript><p>This page needs JavaScript. The links above do not.</p></noscript>
 <div id="data" hidden>
 <section class="tiles" aria-label="Overview">

@@ -60,8 +60,13 @@ function growth(members, earlier, key) {
 
 // ---- what is wrong
 
-const lagOf = (id, leader) => !leader || id === leader.id ? undefined
-  : (leader.members.find(m => m.id === id) || {}).lag;
+// Only a leader knows a lag, and only once the member has confirmed an entry.
+function lagOf(id, leader) {
+  if (leader && id === leader.id) return NONE;
+  const peer = leader && leader.members.find(m => m.id === id);
+  return peer && peer.match > 0 ? several(peer.lag, "entry", "entries")
+    : "unknown";
+}
 
 // A member without troubles may send {} instead of [].
 const troublesOf = status => Array.from(status && status.troubles || []);
@@ -190,7 +195,6 @@ function cellsOf(member, members, leader) {
   const status = statusOf(member);
   const wrong = troubles(status, members, leader);
   const names = new Set(wrong.map(({ name }) => name.replaceAll("_", " ")));
-  const lag = lagOf(member.id, leader);
   const role = member.learner ? "learner"
     : status.witness && status.role === "follower" ? "witness"
     : status.role && status.role.replace("_", "-");
@@ -202,7 +206,7 @@ function cellsOf(member, members, leader) {
         wrong.some(isCritical) ? "error" : "warn"],
     [count(status.term)],
     [count(status.applied)],
-    [lag === undefined ? NONE : several(lag, "entry", "entries")],
+    [lagOf(member.id, leader)],
     [bound(quantile(growth([member], samples[0], "sync_us"), 0.99))],
     [bytes(status.log_bytes)],
     status.disk_bytes
@@ -243,6 +247,21 @@ function showEvents(view) {
   });
 }
 
+// A host that waits for its peers is no member yet, and has the id 0.
+const nameOf = view => view.id ? `Member ${view.id}`
+  : `Host ${textOf(view.address || location.host)}`;
+
+// Links to the pages of the other members, which serve HTTP at their addresses.
+function showOthers(view) {
+  const others = view.members.filter(m => m.id !== view.id);
+  resize(byId("others"), others.length, list => add(list, "a"));
+  others.forEach(({ id, address }, i) => {
+    const link = byId("others").children[i];
+    link.href = `${location.protocol}//${address}/`;
+    put(link, `Open member ${id} at ${address}`);
+  });
+}
+
 function show(view) {
   const leader = view.members.map(m => m.status)
     .filter(status => status && status.role === "leader")
@@ -252,15 +271,18 @@ function show(view) {
   updated = new Date().toLocaleTimeString("sv");
   document.title = `${textOf(view.cluster_name)} – luaraft`;
   put(byId("name"), textOf(view.cluster_name));
-  put(byId("source"), `luaraft cluster, seen from member ${view.id}`);
-  byId("data").hidden = false;
+  put(byId("source"),
+    `luaraft cluster, seen from ${nameOf(view).toLowerCase()}`);
+  byId("others").hidden = true;
+  byId("data").hidden = !view.id;
   byId("data").className = "";
-  if (view.waiting_for) {
+  if (!view.id) {
     put(byId("summary"), "This host has no log yet, and waits for its peers: "
-      + textOf(view.waiting_for), "error");
-  } else {
-    showSummary(view.members, leader);
+      + textOf(view.waiting_for || "starting"), "error");
+    return;
   }
+  showSummary(view.members, leader);
+  showOthers(view);
   showTiles(view, leader);
   showMembers(view.members, leader);
   showEvents(view);
@@ -268,14 +290,14 @@ function show(view) {
 
 function showOutdated(why, kind) {
   byId("data").className = "outdated";
-  put(byId("summary"),
-    why + (updated ? ` The figures below are from ${updated}.` : ""), kind);
+  put(byId("summary"), byId("data").hidden ? why
+    : `${why} The figures below are from ${updated}.`, kind);
 }
 
 // ---- asking
 
 async function update() {
-  const member = samples.length ? `Member ${samples[0].id}` : "This member";
+  const member = samples.length ? nameOf(samples.at(-1)) : "This member";
   let view, why = `${member} does not answer.`;
   try {
     // A relative URL would inherit the page's password, which fetch refuses.
@@ -289,8 +311,9 @@ async function update() {
     // 'why' already says that the member does not answer.
   }
   if (paused) return;
-  if (view) show(view);
-  else showOutdated(why, "error");
+  if (view) return show(view);
+  showOutdated(why, "error");
+  byId("others").hidden = false;
 }
 
 async function repeat() {

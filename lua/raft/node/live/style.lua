@@ -39,6 +39,8 @@ button, #summary, .tiles > div, table, ol {
   margin: 1rem 0; padding: 0.7rem 0.9rem; font-weight: 600;
   border-left: 6px solid currentColor;
 }
+#others { flex-wrap: wrap; margin-bottom: 1rem; overflow-wrap: anywhere; }
+#others[hidden] { display: none; }
 .note, small, time, thead th, .tiles h2, td::before {
   color: var(--note); font-size: 0.85rem; font-weight: 400;
 }
