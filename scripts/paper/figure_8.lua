@@ -30,12 +30,12 @@ return require "raft".scenario {
     local client = cluster:client(s1, { only = true, session = false })
     local call = client:start("propose", { "set", "x", 1 })
     cluster:await("raft.append", s2)
+    cluster:note(("(b) S%d loses power; a member without x = 1 is elected, and"
+      .. " loses power before it has sent its first entry"):format(s1))
     cluster:crash(s1)
     local _, s5 = cluster:await "to=leader"
     local rest = cluster:others(s1, s2, s5)
     local s3, s4 = rest[1], rest[2]
-    cluster:note(("(b) S%d loses power; S%d and S%d elect S%d, which loses"
-      .. " power before it has sent its first entry"):format(s1, s3, s4, s5))
     cluster:partition({ s5 }, { s3, s4 })
     cluster:sleep "30ms" -- S5 syncs its entry, which reaches no follower
     cluster:crash(s5)
@@ -49,9 +49,9 @@ return require "raft".scenario {
     cluster:note(("x = 1 is on S%d, S%d and S%d: a majority, but not"
       .. " committed"):format(s1, s2, s3))
     cluster:sleep "30ms" -- the leader knows that S3 has stored x = 1
+    cluster:note(("(d) S%d loses power and S%d restarts; S%d and S%d vote for"
+      .. " S%d: its log is newer"):format(leader, s5, s3, s4, s5))
     cluster:crash(leader)
-    cluster:note(("(d) S%d restarts; S%d and S%d vote for it: its log is"
-      .. " newer"):format(s5, s3, s4))
     cluster:heal()
     cluster:partition({ s1, s2 }, cluster:others(s1, s2))
     cluster:restart(s5)

@@ -156,7 +156,7 @@ describe("the paper's stories #long", function()
   -- Headers and docs/learning.md say S1 for member 1. If a change of the
   -- simulator gives the roles to others, find another seed for the story.
   for name, notes in ordered.pairs {
-    figure_8 = "^%(a%) S1 writes .* S2\n%(b%) S1 .* S3 and S4 elect S5,",
+    figure_8 = "^%(a%) S1 writes .* S2\n%(b%) S1 .* S3 and S4 vote for S5:",
     figure_13 = "^S1 is cut off.*\nS2 leads",
     membership_bug = "^S1 adds S5 .* elect S2; .* only S3\n",
   } do

@@ -15,6 +15,7 @@
 #define FULL_EVERY 500 /* descriptions; a reader can begin at a full one */
 #define RUNS_MAX 16    /* the latest terms of a log that are described */
 #define VALUE_MAX 256  /* bytes; of a larger value only the size is kept */
+#define ERROR_MAX 4096 /* the same for the message of an error */
 
 typedef unsigned long long number;
 
@@ -74,10 +75,10 @@ static void put_number (struct sim_steps *steps, const char *name,
 
 /* Ends an item with an encoded value, in hexadecimal. */
 static void end_with_value (struct sim_steps *steps, const uint8_t *data,
-                            size_t size) {
+                            size_t size, size_t most) {
   put_number (steps, "size", size);
   append (steps, ",\"value\":\"");
-  for (size_t i = 0; i < size && size <= VALUE_MAX; i++) {
+  for (size_t i = 0; i < size && size <= most; i++) {
     put (steps, "%02x", data[i]);
   }
   append (steps, "\"}");
@@ -194,7 +195,7 @@ void sim_steps_call (struct simulation *sim, const struct sim_client *client,
   put_number (steps, "client", client->number);
   put_number (steps, "member", client->is_pinned ? client->home : 0);
   put (steps, ",\"kind\":\"%s\"", sim_operation_words[operation->kind]);
-  end_with_value (steps, bytes.data, bytes.size);
+  end_with_value (steps, bytes.data, bytes.size, VALUE_MAX);
 }
 
 void sim_steps_answer (struct simulation *sim,
@@ -203,7 +204,8 @@ void sim_steps_answer (struct simulation *sim,
   begin_item (steps, "answer");
   put_number (steps, "id", operation->number);
   put (steps, ",\"code\":\"%s\"", raft_error_name (operation->status));
-  end_with_value (steps, operation->bytes, operation->size);
+  end_with_value (steps, operation->bytes, operation->size,
+                  operation->status == RAFT_OK ? VALUE_MAX : ERROR_MAX);
 }
 
 /* ---- members and links ------------------------------------------------- */
@@ -286,7 +288,7 @@ static void describe_entries (struct sim_steps *steps,
     put_number (steps, "index", index);
     put_number (steps, "term", status->term);
     put_number (steps, "kind", entry.kind);
-    end_with_value (steps, entry.payload, entry.payload_size);
+    end_with_value (steps, entry.payload, entry.payload_size, VALUE_MAX);
   }
   known->led = status->term;
   known->added = status->last;

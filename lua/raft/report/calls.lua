@@ -25,23 +25,27 @@ report_calls.style = [==[
 #calls th, #calls td { position: static; text-align: right; font: inherit; }
 #calls tr { cursor: auto; }
 #calls .text { text-align: left; white-space: normal; min-width: 12ch; }
-#calls .scroll { overflow-x: auto; }
+#calls > div:last-child { display: flex; flex-wrap: wrap; }
+#calls .scroll { flex: auto; overflow-x: auto; }
 #calls td:not(.text) { white-space: nowrap; }
 .chart { display: block; width: 100%; cursor: pointer; }
 .chart text { fill: var(--soft); font-size: 11.5px; }
 .chart .name { fill: var(--faultline); font-size: 10.5px; }
 .chart .grid { stroke: var(--faint); }
+.chart .pause { stroke: var(--soft); stroke-dasharray: 2 3; }
 .chart .shade { fill: var(--faultline); opacity: .17; }
 .chart .seen { fill: var(--pick); }
 #calls .write, #calls .median { color: var(--ok); }
 #calls .read, #calls .p95 { color: var(--append); }
 #calls .unknown, #calls .p99 { color: var(--unknown); }
+#calls .refused { color: var(--soft); }
 #calls .fail, #calls .max { color: var(--bad); }
 #calls .marks { fill: currentColor; opacity: .8; }
 #calls .marks.fail, #calls .line { fill: none; stroke: currentColor;
   stroke-width: 1.5; stroke-linecap: round; stroke-linejoin: round; }
 #calls .line.read, #calls .line.p95 { stroke-dasharray: 6 3; }
 #calls .line.unknown, #calls .line.p99 { stroke-dasharray: 6 3 1 3; }
+#calls .line.refused { stroke-dasharray: 3 3; }
 #calls .line.fail, #calls .line.max { stroke-dasharray: 1 3; }
 ]==]
 
@@ -63,12 +67,14 @@ local function table_of(rows, text)
 end
 
 local function counts_table(measured)
-  local rows = { { "call", "ok", "failed", "unknown" } }
+  local rows = { { "call", "ok", "refused", "failed", "unknown" } }
   local function add(name, counts)
-    local row = { name, counts.ok, counts.fail, counts.unknown }
+    local refused = counts.refused or 0
+    local row = { name, counts.ok, refused, counts.fail - refused,
+      counts.unknown }
     for i, quantile in ipairs(statistics.QUANTILES) do
-      rows[1][4 + i] = quantile[1]
-      row[4 + i] = counts.latency_us
+      rows[1][5 + i] = quantile[1]
+      row[5 + i] = counts.latency_us
         and statistics.time_text(counts.latency_us[quantile[1]]) or ""
     end
     rows[#rows + 1] = row
@@ -81,7 +87,7 @@ local function counts_table(measured)
 end
 
 local function errors_table(measured)
-  local rows = { { "times", "commonest errors" } }
+  local rows = { { "times", "commonest errors and refusals" } }
   for i = 1, math.min(#measured.errors, ERRORS_SHOWN) do
     rows[i + 1] = { measured.errors[i].count, measured.errors[i].text }
   end
@@ -93,6 +99,9 @@ local function summary(measured)
   local percent = statistics.percent(measured.writes)
   parts[#parts + 1] = percent and ("%.1f%% of the writes acknowledged"):format(
     math.floor(percent * 10) / 10)
+  if measured.writes.refused then
+    table.insert(parts, ("%d refused"):format(measured.writes.refused))
+  end
   for _, name in ipairs { "outage", "recovery" } do
     local us = measured[name .. "_us"]
     parts[#parts + 1] = us and ("longest %s %s"):format(name,
@@ -109,10 +118,15 @@ function report_calls.section(run)
     return ""
   end
   local measured = statistics.of(run.calls, run.faults or {})
+  local remarks = "An outage lasts until a write succeeds."
+  if statistics.periods(run.calls)[2] then
+    remarks = remarks .. " Pauses of the clients are left out, at the dotted"
+      .. " lines."
+  end
   return ('<section class="box" id="calls" aria-labelledby="callshead">\n'
-    .. '<h2 id="callshead">Clients <small>%s. Faults are shaded; click a chart'
-    .. " to see that time in the lanes.</small></h2>\n<div>%s</div>\n"
-    .. "<div>%s%s</div></section>"):format(summary(measured),
+    .. '<h2 id="callshead">Clients <small>%s. %s Faults are shaded; click a'
+    .. " chart to see that time in the lanes.</small></h2>\n<div>%s</div>\n"
+    .. "<div>%s%s</div></section>"):format(summary(measured), remarks,
     charts.figures(run.calls, run.faults or {}, run.fates),
     counts_table(measured), errors_table(measured))
 end

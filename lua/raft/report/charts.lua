@@ -17,12 +17,14 @@ local SPOT = 3 -- distance of two marks that are both drawn
 local STEPS = 50 -- the most points on a line
 local CALLS_PER_STEP = 12 -- fewer would make a line mere noise
 local SHADES_MAX = 400
+local LABEL = 70 -- the least distance of two labels of pauses
 
 -- Each series has its own mark and dashes, so that colour is not the only sign.
 local SERIES = {
   { "read", "reads ok", mark = "m-1.3 -1.3h2.6v2.6h-2.6z" },
   { "write", "writes ok", mark = "m0 -2l2 2l-2 2l-2 -2z" },
   { "fail", "failed", mark = "m-2.5 -2.5l5 5m0 -5l-5 5" },
+  { "refused", "refused", mark = "m-2.5 -.7h5v1.4h-5z" },
   { "unknown", "unknown", mark = "m0 -3l3 5h-6z" },
 }
 
@@ -36,6 +38,9 @@ local function fate_of(write)
 end
 
 local function series_of(call)
+  if call.is_refused then
+    return "refused"
+  end
   return call.outcome ~= "ok" and call.outcome
     or call.is_write and "write" or "read"
 end
@@ -61,16 +66,48 @@ local function time_label(us)
   return us >= 1e6 and ("%g s"):format(us / 1e6) or ("%g ms"):format(us / 1000)
 end
 
--- An axis has a function 'place' from values to coordinates, and its 'ticks'.
-local function time_axis(from, to)
-  local step, ticks = round_step((to - from) / 7), {}
-  for us = math.ceil(from / step) * step, to, step do
-    ticks[#ticks + 1] = { us, time_label(us) }
+-- Returns the ticks of a time without pauses, or else one after each pause
+-- that has room for its label.
+local function time_ticks(periods, place)
+  local ticks, from, to = {}, periods[1].from, periods[1].to
+  if not periods[2] then
+    local step = round_step((to - from) / 7)
+    for us = math.ceil(from / step) * step, to, step do
+      ticks[#ticks + 1] = { us, time_label(us) }
+    end
+    return ticks
   end
-  return { ticks = ticks, from = from, to = to, place = function(us)
-    us = math.max(from, math.min(us, to))
-    return LEFT + (us - from) / (to - from) * (RIGHT - LEFT)
-  end }
+  local free = 0
+  for _, period in ipairs(periods) do
+    local at = place(period.from)
+    if at >= free and at <= WIDTH - LABEL / 2 then
+      free = at + LABEL
+      ticks[#ticks + 1] = { period.from, statistics.time_text(period.from) }
+    end
+  end
+  return ticks
+end
+
+-- An axis has a function 'place' from values to coordinates, and its 'ticks'.
+-- That of time joins the periods in which clients called, which last 'us'.
+local function time_axis(calls)
+  local periods, length = statistics.periods(calls)
+  local function share(us)
+    local passed = 0
+    for _, period in ipairs(periods) do
+      if us <= period.from then
+        break
+      end
+      passed = passed + math.min(us, period.to) - period.from
+    end
+    return passed / length
+  end
+  local function place(us)
+    return LEFT + share(us) * (RIGHT - LEFT)
+  end
+  return { ticks = time_ticks(periods, place), periods = periods, us = length,
+    from = periods[1].from, to = periods[#periods].to, share = share,
+    place = place }
 end
 
 local function latency_axis(calls)
@@ -121,6 +158,10 @@ local function grid(x, y)
     parts[#parts + 1] = ('<path class="grid" d="M%s %dv4"/><text x="%s" y="%d"'
       .. ' text-anchor="%s">%s</text>'):format(whole(at), BOTTOM, whole(at),
       BOTTOM + 17, at > RIGHT - 15 and "end" or "middle", tick[2])
+  end
+  for i = 2, #x.periods do
+    parts[#parts + 1] = ('<path class="pause" d="M%s %dV%d"/>'):format(
+      whole(x.place(x.periods[i].from)), TOP, BOTTOM)
   end
   return table.concat(parts)
 end
@@ -201,8 +242,7 @@ local function line(class, label, values, steps, y)
 end
 
 local function step_of(x, steps, us)
-  return math.min(math.floor((us - x.from) / (x.to - x.from) * steps) + 1,
-    steps)
+  return math.min(math.floor(x.share(us) * steps) + 1, steps)
 end
 
 local function quantiles(calls, x, y, steps)
@@ -229,7 +269,7 @@ end
 
 -- Returns the lines of the rates, and their axis.
 local function rates(calls, x, steps)
-  local one, by_series, most = steps * 1e6 / (x.to - x.from), {}, 0
+  local one, by_series, most = steps * 1e6 / x.us, {}, 0
   for _, call in ipairs(calls) do
     if call.to then
       local name, step = series_of(call), step_of(x, steps, call.to)
@@ -252,8 +292,8 @@ end
 -- ---- figures --------------------------------------------------------------
 
 local FIGURE = '<figure><figcaption><b>%s</b>%s</figcaption><svg class="chart"'
-  .. ' viewBox="0 0 %d %d" role="img" aria-label="%s over time" data-from="%s"'
-  .. ' data-to="%s" data-left="%d" data-right="%d">%s%s%s'
+  .. ' viewBox="0 0 %d %d" role="img" aria-label="%s over time"'
+  .. ' data-periods="[%s]" data-left="%d" data-right="%d">%s%s%s'
   .. '<rect class="seen" y="%d" height="3"/></svg></figure>\n'
 
 --- Draws three figures: the latency of each call, the quantiles of the latency,
@@ -264,16 +304,19 @@ local FIGURE = '<figure><figcaption><b>%s</b>%s</figcaption><svg class="chart"'
 ---@param fates table[]? as in a Run
 ---@return string html
 function charts.figures(calls, faults, fates)
-  local x, latency = time_axis(statistics.span(calls)), latency_axis(calls)
+  local x, latency = time_axis(calls), latency_axis(calls)
   local steps = math.min(math.ceil(#calls / CALLS_PER_STEP), STEPS)
-  local shaded = shades(x, faults)
+  local shaded, periods = shades(x, faults), {}
+  for i, period in ipairs(x.periods) do
+    periods[i] = ("[%s,%s]"):format(whole(period.from), whole(period.to))
+  end
   local function figure(title, list, y)
     local legend, svg = {}, {}
     for i, series in ipairs(list) do
       legend[i], svg[i] = series.legend, series.svg
     end
     return FIGURE:format(title, table.concat(legend), WIDTH, HEIGHT, title,
-      whole(x.from), whole(x.to), LEFT, RIGHT, grid(x, y), shaded,
+      table.concat(periods, ","), LEFT, RIGHT, grid(x, y), shaded,
       table.concat(svg), BOTTOM + 1)
   end
   local writes = ""

@@ -38,6 +38,7 @@ local reader = require "raft.report.film.reader"
 ---@field cuts integer[][]? all blocked directions, as { from, to }
 ---@field calls FilmCall[]? each replaces the call with the same id
 ---@field note string? from cluster:note
+---@field is_past_point true? the step of the latest note has ended
 ---@field violation { name: string, text: string, rule: string? }?
 ---@field solved string? how a challenge was met
 
@@ -79,8 +80,8 @@ local reader = require "raft.report.film.reader"
 ---@field member integer the only member that the client asks; 0: any
 ---@field kind string "write", "read", "stale" and so on
 ---@field text string
----@field outcome "open"|"ok"|"error"|"fail"|"unknown" "error": the machine
---- has raised one
+---@field outcome "open"|"ok"|"refused"|"error"|"fail"|"unknown" "refused": by
+--- a service. "error": the machine has raised one
 ---@field result string?
 ---@field mark "wrong"|"suspect"|nil its part in the counterexample
 

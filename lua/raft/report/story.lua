@@ -96,7 +96,8 @@ report_story.style = [==[
 #told tr { cursor: auto; }
 #told th { position: static; }
 #told td { font: 13px/1.5 ui-monospace, "DejaVu Sans Mono", monospace;
-  text-align: left; white-space: normal; padding: 4px 28px 4px 8px; }
+  text-align: left; white-space: normal; padding: 4px 28px 4px 8px;
+  overflow-wrap: anywhere; }
 #told .fault td { color: var(--faultline); }
 #told .failure { color: var(--bad); font-weight: 600; margin: 8px;
   overflow-wrap: anywhere; }
@@ -106,10 +107,11 @@ report_story.style = [==[
 -- The lanes measure their width, which they lack while they are folded.
 local PAGE = [==[
 <section class="box" id="told"><h1>$title</h1>
+<p class="failure">$failure</p>
 <table><thead><tr><th scope="col">$heading</th>
 <th scope="col">what it changed</th></tr></thead><tbody>
 $rows</tbody></table>
-<p class="failure">$failure</p>$remark</section>
+$remark</section>
 <details id="raft" ontoggle="window.dispatchEvent(new Event('resize'))"
 $open><summary>Raft: the members and messages of the whole run</summary>
 $body</details>]==]

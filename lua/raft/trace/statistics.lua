@@ -14,15 +14,19 @@ local statistics = {}
 ---@field from integer
 ---@field to integer? nil: it has not ended
 ---@field outcome "ok"|"fail"|"unknown" "fail": it certainly had no effect
+---@field is_refused boolean? it has failed because a service refused it
 ---@field error string? the message and the code, if it did not succeed
 ---@field status integer? of the response to an HTTP request
 ---@field waits integer? how often the run had waited a fixed time for a service
 --- before the call. Such a wait is no part of an outage.
+---@field pauses integer? how often the run had stopped all clients before the
+--- call, to let time pass. Such a pause is no part of any figure.
 
 ---@class CallCounts
 ---@field ok integer how many calls succeeded
 ---@field fail integer how many calls
 --- [failed](docs/reference/scenarios.md#statistics)
+---@field refused integer? how many of those a service has refused, if any
 ---@field unknown integer how many commands may or may not have had an effect
 ---@field latency_us table<string, integer>? 'median', 'p95', 'p99' and 'max' of
 --- the successful calls, if there are any
@@ -76,6 +80,8 @@ local function counts_of(calls)
     made[call.outcome] = made[call.outcome] + 1
     if call.outcome == "ok" then
       latencies[#latencies + 1] = call.to - call.from
+    elseif call.is_refused then
+      made.refused = (made.refused or 0) + 1
     end
   end
   made.latency_us = statistics.quantiles(latencies)
@@ -150,8 +156,9 @@ local function outages_of(writes)
   local list, acknowledged = {}, 0
   for _, call in ipairs(ended) do
     local from, last = math.max(call.from, acknowledged), list[#list]
-    if not last or last.is_over or last.waits ~= call.waits then
-      last = { from = from, waits = call.waits }
+    if not last or last.is_over or last.waits ~= call.waits
+       or last.pauses ~= call.pauses then
+      last = { from = from, waits = call.waits, pauses = call.pauses }
       list[#list + 1] = last
     end
     last.from, last.to = math.min(last.from, from), call.to
@@ -208,17 +215,25 @@ end
 
 -- ---- the whole run --------------------------------------------------------
 
---- Returns when the first call began and when the last one ended.
+--- Lists the times in which clients called: from the first call to the end of
+--- the last one, without the run's pauses.
 ---@param calls CountedCall[] in the order in which they began
----@return integer from
----@return integer to above 'from'
-function statistics.span(calls)
-  local from = calls[1] and calls[1].from or 0
-  local to = from + 1
+---@return { from: integer, to: integer }[] periods
+---@return integer us their sum, at least 1
+function statistics.periods(calls)
+  local periods, us = {}, 0
   for _, call in ipairs(calls) do
-    to = math.max(to, call.to or call.from)
+    local last = periods[#periods]
+    if not last or last.pauses ~= call.pauses and last.to < call.from then
+      last = { from = call.from, to = call.from + 1 }
+      table.insert(periods, last)
+    end
+    last.to, last.pauses = math.max(last.to, call.to or call.from), call.pauses
   end
-  return from, to
+  for _, period in ipairs(periods) do
+    us = us + period.to - period.from
+  end
+  return periods, math.max(us, 1)
 end
 
 --- Sums up the calls of a run.
@@ -230,8 +245,8 @@ function statistics.of(calls, faults)
   for _, call in ipairs(calls) do
     writes[#writes + 1] = call.is_write and call or nil
   end
-  local from, to = statistics.span(calls)
-  made.rate = made.ok * 1e6 / (to - from)
+  local _, us = statistics.periods(calls)
+  made.rate = made.ok * 1e6 / us
   made.writes, made.has_recovered = counts_of(writes), false
   made.operations, made.errors = operations_of(calls), errors_of(calls)
   add_outages(made, writes, faults)
@@ -268,8 +283,10 @@ function statistics.text(self)
   local lines = {}
   for i, row in ipairs(self and self.operations or {}) do
     local latency = row.latency_us
-    lines[i] = ("  %s: %d ok, %d failed, %d unknown%s\n"):format(row.name,
-      row.ok, row.fail, row.unknown, latency and ("; median %s, p99 %s"):format(
+    lines[i] = ("  %s: %d ok, %s%d failed, %d unknown%s\n"):format(row.name,
+      row.ok, row.refused and row.refused .. " refused, " or "",
+      row.fail - (row.refused or 0), row.unknown,
+      latency and ("; median %s, p99 %s"):format(
         statistics.time_text(latency.median),
         statistics.time_text(latency.p99)) or "")
   end

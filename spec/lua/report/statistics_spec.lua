@@ -39,6 +39,15 @@ describe("statistics", function()
     assert.is_nil(made.recovery_us)
   end)
 
+  it("leave out the pauses of a run", function()
+    local calls = { write(0, 100), write(100, 200, "fail"),
+      write(9e10, 9e10 + 300) }
+    calls[3].pauses = 1
+    local made = statistics.of(calls, { { from = 0, to = 1 } })
+    assert.same({ 300, 300, 4000 },
+      { made.outage_us, made.recovery_us, made.rate })
+  end)
+
   it("add up the time between faults in which writes fail", function()
     local made = statistics.of({ write(0, 90), write(90, 1000) },
       { { from = 500, to = 900 }, { from = 100, to = 400 },
@@ -87,6 +96,17 @@ describe("the section on clients", function()
     assert.matches('<path class="marks write" d="M54 ', page, 1, true)
     assert.matches("50.0% of the writes acknowledged", page, 1, true)
     assert.not_matches('id="calls"', page_of(19, "kill"), 1, true)
+  end)
+
+  it("charts the time before and after a pause side by side", function()
+    local calls = { write(0, 1e6), write(9e10, 9e10 + 1e6, "fail") }
+    calls[2].pauses, calls[2].is_refused = 1, true
+    local figures = charts.figures(calls, {})
+    for _, part in ipairs { '<path class="pause" d="M262 ', ">90000.00 s<",
+      '<path class="marks refused" d="M262 ',
+      'data-periods="[[0,1000000],[90000000000,90001000000]]"' } do
+      assert.matches(part, figures, 1, true)
+    end
   end)
 
   it("shows names and errors as text", function()

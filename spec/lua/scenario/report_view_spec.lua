@@ -293,8 +293,26 @@ describe("the HTML report in a browser #once #all", function()
     assert.same({}, complaints)
     assert.same({ 0, "Step 1 of 6", "true" },
       { found.below, found.step, found.moved })
-    assert.matches("^2223 2223 %d+ 33333$", found.seventh)
+    assert.matches("^2223 2223 %d+ 22333$", found.seventh)
     assert.matches("^[%d.]+ s%d discards entry 7", found.cut)
+  end)
+
+  it("a click in a chart leads to the time after a pause", function()
+    local run = { nodes = 1, records = {}, now = 9e9 + 1e6, calls = {} }
+    for i = 0, 19 do
+      local pauses = math.floor(i / 10)
+      local from = pauses * 9e9 + i % 10 * 1e5
+      run.calls[i + 1] = { f = "get", from = from, to = from + 1e5,
+        outcome = "ok", pauses = pauses }
+    end
+    run.faults = { { name = "kill", targets = { 1 }, from = 0, to = 1 } }
+    local found, complaints = open(run, [[
+      const { svg, left, right } = CHARTS[0], box = svg.getBoundingClientRect();
+      svg.dispatchEvent(new MouseEvent("click", { clientX: box.left
+        + (left + 0.75 * (right - left)) * box.width / 480 }));
+      out.middle = (view.from + view.to) / 2;]])
+    assert.same({}, complaints)
+    assert.near(9e9 + 5e5, tonumber(found.middle), 2e4)
   end)
 
   it("a link leads to its moment, and moving renews the link", function()

@@ -267,6 +267,7 @@ local function perform_sleep(self, step)
   local us = assert(quantity.duration(step[2]))
   self.current.verb, self.current.value = "advance", us
   await_all(self)
+  self.cluster.pauses = self.cluster.pauses + 1
   self.current.state = read_state(self, step)
   self.script:resolve(self.current, self.current.state)
   if self.cluster.handle.kind == "simulator" then

@@ -28,7 +28,8 @@ local words = require "raft.report.film.words"
 ---@field members integer
 ---@field is_program boolean?
 ---@field operations table[]? those of the Run, by id
----@field notes { step: integer, time: integer, text: string }[]?
+---@field notes { step: integer, time: integer, text: string,
+--- last_step: integer?, last_record: integer? }[]? see Cluster:end_note
 ---@field records fun(first: integer, last: integer): table[]
 ---@field judge (fun(event: FilmEvent): string?)? returns a text if a challenge
 --- is met
@@ -129,7 +130,9 @@ local function outcome_of(call, item, is_program)
   if item.code == "ok" then
     return "ok", words.encoded(item, is_program)
   elseif item.code == "apply_failed" then
-    return "error", words.error(item)
+    local text = words.error(item)
+    local reason = refusal.reason(text, item.code)
+    return reason and "refused" or "error", reason or text
   end
   return (call.kind ~= "write" or refusal.is_certain(item.code)) and "fail"
     or "unknown", item.code
@@ -250,6 +253,13 @@ local function event_of(self, step)
   return event
 end
 
+-- Returns whether the latest note has made its point before this step.
+local function is_past_point(self, step)
+  local note = (self.source.notes or {})[self.notes_read] or {}
+  return step.step > (note.last_step or math.huge)
+    or step.first > (note.last_record or math.huge)
+end
+
 --- Reads the description of the next step. It makes one frame or none.
 ---@param text string
 function Reader:read(text)
@@ -278,6 +288,7 @@ function Reader:read(text)
     self.is_solved = frame.solved ~= nil
   end
   frame.quiet = not frame.solved and frame.quiet or nil
+  frame.is_past_point = is_past_point(self, step) or nil
   if frame.text or frame.set or frame.sent or frame.ended or frame.solved then
     push(self, frame, step.step)
   end

@@ -106,6 +106,7 @@ end
 
 local OUTCOMES = {
   ok = "The client's “%s” returns %s",
+  refused = "The client's “%s” is refused (%s)",
   error = "The client's “%s” makes the machine raise an error: %s",
   fail = "The client's “%s” fails (%s) and has had no effect",
   unknown = "The client's “%s” ends with %s: it may or may not take effect",

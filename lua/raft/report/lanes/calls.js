@@ -6,13 +6,16 @@
 /* global view, setView, canvas */
 /* exported markCharts */
 
+/* A chart joins the periods in which clients called, each as [from, to]. */
 const CHARTS = Array.from(document.querySelectorAll("svg.chart"), svg => ({
-  svg, from: Number(svg.dataset.from), to: Number(svg.dataset.to),
+  svg, periods: JSON.parse(svg.dataset.periods),
   left: Number(svg.dataset.left), right: Number(svg.dataset.right) }));
+const chartedBefore = (c, t) => c.periods.reduce(
+  (sum, [from, to]) => sum + Math.max(0, Math.min(t, to) - from), 0);
 function markCharts() {
   for (const c of CHARTS) {
     const x = t => c.left + (c.right - c.left)
-      * Math.max(0, Math.min(1, (t - c.from) / (c.to - c.from)));
+      * chartedBefore(c, t) / chartedBefore(c, Infinity);
     const bar = c.svg.querySelector(".seen");
     bar.setAttribute("x", x(view.from));
     bar.setAttribute("width", Math.max(2, x(view.to) - x(view.from)));
@@ -20,10 +23,14 @@ function markCharts() {
 }
 for (const c of CHARTS) {
   c.svg.addEventListener("click", e => {
-    const box = c.svg.getBoundingClientRect(), part = (c.to - c.from) / 20;
+    const box = c.svg.getBoundingClientRect();
+    const length = chartedBefore(c, Infinity);
     const x = (e.clientX - box.left) / box.width * c.svg.viewBox.baseVal.width;
-    const t = c.from + (x - c.left) / (c.right - c.left) * (c.to - c.from);
-    const half = Math.min(view.to - view.from, 2 * part) / 2;
+    const charted = (x - c.left) / (c.right - c.left) * length;
+    const [start] = c.periods.findLast(
+      ([from]) => chartedBefore(c, from) <= charted) || c.periods[0];
+    const t = start + charted - chartedBefore(c, start);
+    const half = Math.min(view.to - view.from, length / 10) / 2;
     setView(t - half, t + half);
     canvas.scrollIntoView({ block: "nearest" });
   });

@@ -248,12 +248,15 @@ function requestOf(o) {
   return [o.f, o.key, o.value].filter(v => v !== undefined).map(word)
     .join(" ");
 }
+const reasonOf = text => typeof text === "string" ? text : word(text);
 function answerOf(o) {
   const nothing = o.is_read ? "nil" : "ok";
   if (o.wrong) return "wrong: " + bodyOf(o.result);
   if (o.outcome === "ok") return (o.result === undefined ? nothing
     : (D.program ? bodyOf : word)(o.result))
     + (o.member ? " (" + laneOf(o.member) + ")" : "");
+  if (o.refusal) return "refused: " + reasonOf(o.refusal);
+  if (o.code === "apply_failed") return "error: " + reasonOf(o.result || "");
   return (o.outcome === "unknown" ? "unknown: " : "failed: ")
     + (o.code || "no answer");
 }

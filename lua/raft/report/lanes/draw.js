@@ -292,7 +292,8 @@ function drawOperation(c, o) {
   const end = o.to === undefined ? D.to : o.to;
   if (end < view.from || o.from > view.to) return;
   const [x0, x1] = span(o), y = c.y + o.row * 20;
-  const colour = o.wrong || o.outcome === "fail" ? colours.bad
+  const colour = o.refusal && !o.wrong ? colours.soft
+    : o.wrong || o.outcome === "fail" ? colours.bad
     : o.outcome === "ok" ? colours.ok : colours.unknown;
   const width = Math.max(o.marked ? 4 : 2, x1 - x0);
   ctx.globalAlpha = o.marked ? 0.4 : 0.14;

@@ -50,7 +50,8 @@ function pairsOf(item) {
     if (item.got >= 0) list.push(["received", ms(item.t1) + " ms"]);
   } else if (item.client !== undefined) {
     list.push(["client", item.client], ["request", requestOf(item)],
-      ["answer", answerOf(item)], ["outcome", item.outcome],
+      ["answer", answerOf(item)],
+      ["outcome", item.refusal ? "refused" : item.outcome],
       ["answered by", item.member && laneOf(item.member)]);
     if (item.to !== undefined) {
       list.push(["after", ms(item.to - item.from) + " ms"]);

@@ -127,6 +127,7 @@ class Film {
     this.told = [];
     this.loud = [];
     this.notes = [];
+    this.points = []; // by step, if it ends before the next note
     this.actions = [];
     this.solved = this.violated = 0;
     this.hasLogs = false;
@@ -155,6 +156,7 @@ class Film {
     if (isMajor || frame.text) this.told.push(count);
     if (isMajor || frame.text && !frame.quiet) this.loud.push(count);
     if (frame.note) this.notes.push(count);
+    if (frame.is_past_point) this.points[this.notes.length - 1] ??= count - 1;
     if (frame.action) this.actions.push(count);
     if (frame.violation) this.violated = count;
     if (frame.solved && !this.solved) this.solved = count;
@@ -213,8 +215,10 @@ class Film {
     return this.allIds().filter(id => !this.used.size || this.used.has(id));
   }
 
-  /** Where the step of a story ends: before the next note or the violation. */
+  /** Where the step of a story ends: at its point, or else before the next
+   *  note or the violation. */
   stepEnd(number) {
+    if (this.points[number]) return this.points[number];
     return number + 1 < this.notes.length ? this.notes[number + 1] - 1
       : this.frames.length - Number(this.violated > this.notes[number]);
   }

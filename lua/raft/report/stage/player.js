@@ -50,6 +50,12 @@ class Player {
     return countWhile(this.film.notes, count => count <= this.count) - 1;
   }
 
+  /** Whether the last step of a story has ended, and no violation follows. */
+  isStoryOver() {
+    const { film } = this;
+    return !film.violated && this.count >= film.stepEnd(film.notes.length - 1);
+  }
+
   isAtEnd() {
     return this.count === this.film.frames.length && this.t >= this.film.to;
   }

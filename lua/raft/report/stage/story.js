@@ -33,7 +33,8 @@ function drawSentence(stage) {
     text = textOf(frame.text);
   } else if (step >= 0) {
     above = [h("b", `Step ${step + 1} of ${film.notes.length}`), " ",
-      textOf(film.frames[film.notes[step] - 1].note)];
+      textOf(film.frames[film.notes[step] - 1].note),
+      player.isStoryOver() && h("b.end", "The end")];
     text = textOf(frame.text);
   }
   return h("div.sentence", { role: "status",
@@ -78,7 +79,7 @@ function drawSteps(stage) {
   return h("div.steps", { role: "group", "aria-label": "steps of the story" },
     h("div.turn",
       keyButton("Next step", "n", () => player.forwardInStory(),
-        { class: "primary" }),
+        { class: "primary", disabled: player.isStoryOver() }),
       keyButton("Previous", "b", () => player.backInStory())),
     h("div.cards", Array.from({ length: Math.min(count, MOST_STEPS) },
       (_, i) => drawStep(player, first + i))));
