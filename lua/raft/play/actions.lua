@@ -7,7 +7,7 @@
 -- before it changes anything, or returns a function that performs it.
 
 local core = require "raft.core"
-local json = require "raft.support.json"
+local line = require "raft.machine.line"
 local tables = require "raft.support.tables"
 
 local actions = {}
@@ -164,31 +164,23 @@ end
 
 -- ---- commands ---------------------------------------------------------------
 
--- Reads JSON, or else words: "set x 1" is { "set", "x", 1 }.
-local function command_of(text)
-  if type(text) ~= "string" or not text:find "%S" or #text > COMMAND_MAX then
-    refuse("Expected a command of 1 to %d bytes, such as: set x 1", COMMAND_MAX)
+-- Reads a line as luaraft dev does. Returns the call, and its kind, which the
+-- name of a query or a sign may change.
+local function call_of(handlers, typed, kind)
+  if type(typed) ~= "string" or not typed:find "[^%s!?]" or #typed > COMMAND_MAX
+  then
+    refuse("Expected a command of 1 to %d bytes.", COMMAND_MAX)
   end
-  local is_json, whole_value = json.decode(text)
-  if is_json then
-    return whole_value
-  elseif text:find '^%s*[%[{"]' then
-    refuse("%s", whole_value)
+  local sign, text = typed:match "^%s*([!?]?)%s*(.-)%s*$"
+  local forced = line.NOUNS[sign] or kind ~= "write" and "question" or nil
+  local noun, handler = line.find_handler(handlers, line.name(text), forced)
+  local ok, value = line.parse(text, handler and handler.types)
+  if not ok then
+    refuse("%s", value)
+  elseif (forced or noun) ~= "question" then
+    return value, "write"
   end
-  local command = {}
-  for word in text:gmatch "%S+" do
-    local value, message = json.read_word(word)
-    if message then
-      refuse("%s", message)
-    elseif word:find '^[%[{"]' then
-      local ok, decoded = json.decode(word)
-      if ok then
-        value = decoded
-      end
-    end
-    command[#command + 1] = value
-  end
-  return command
+  return value, kind == "write" and "read" or kind
 end
 
 ---@class PlayClient
@@ -210,9 +202,10 @@ local function idle_client(run, clients, member, home)
 end
 
 function ACTIONS.command(run, request, session)
-  local subject, kind = session.subject, request.kind or "write"
+  local subject = session.subject
   local member = whole(request.member or 0, "a member", 0, #run.reader.members)
-  local command = command_of(request.text)
+  local command, kind = call_of(subject.handlers, request.text,
+    request.kind or "write")
   local ok, bytes = core.encode(command)
   local home = member > 0 and member or run.handle:leader()
   local number = idle_client(run, session.clients, member, home)

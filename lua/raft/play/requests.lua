@@ -204,7 +204,8 @@ local function setup_of(self)
   return { title = film.title, members = film.members, program = film.program,
     from = film.from, delay = subject.delay_us, about = subject.about,
     can = { members = subject.has_operator, reads = subject.reads },
-    example = "set x 1", stories = stories.list(), story = self.choice.story,
+    example = subject.example, usages = subject.usages,
+    stories = stories.list(), story = self.choice.story,
     challenges = menu, challenge = subject.challenge and subject.challenge.name,
     bugs = bugs, bug = subject.bug, has_file = self.given.file ~= nil }
 end

@@ -6,9 +6,11 @@
 local files = require "raft.machine.files"
 local kind = require "raft.scenario.kind"
 local limits = require "raft.support.user_code.limits"
+local line = require "raft.machine.line"
 local picture = require "raft.scenario.result.picture"
 local program = require "raft.program"
 local scenario = require "raft.scenario"
+local scenario_machine = require "raft.scenario.machine"
 local shell = require "raft.support.shell"
 local sim = require "raft.sim"
 local source = require "raft.support.user_code.source"
@@ -41,6 +43,9 @@ local words = require "raft.report.film.words"
 ---@field challenge PlayChallenge?
 ---@field delay_us integer of a message
 ---@field reads string[] the kinds of reads that a client may use
+---@field handlers raft.machine.Description empty, unless they are known
+---@field example string a command for the form, or ""
+---@field usages string[] how each handler of a service is called
 ---@field has_operator boolean whether members and leader change on request
 ---@field head table<string, string> how a saved file names what members run, as
 --- Lua source for options of raft.scenario
@@ -73,9 +78,36 @@ local function quoted(text)
   return (("%q"):format(text):gsub("\\\n", "\\n"))
 end
 
+local function handlers_of(made)
+  local read = made:resolved()
+  local machine = scenario_machine.of(read, made.folder, made.place)
+  if machine and machine.machine == "raft.kv" then
+    return line.KV
+  end
+  return machine and test_subject.describe(machine)
+    or { command = {}, question = {} }
+end
+
+-- Lists how the handlers are called, the machine's own before built-in ones.
+local function usages_of(handlers)
+  local own, built_in = {}, {}
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(handlers[noun]) do
+      table.insert(handler.is_built_in and built_in or own, line.usage(handler))
+    end
+  end
+  return tables.append(own, built_in)
+end
+
 local function complete(subject, choice)
   local options = subject.schedule.options
   local is_program = subject.scenario:resolved().program ~= nil
+  subject.handlers = handlers_of(subject.scenario)
+  subject.usages = usages_of(subject.handlers)
+  subject.example = subject.usages[1] or ""
+  if is_program or subject.handlers == line.KV then
+    subject.example, subject.usages = "set x 1", {}
+  end
   subject.bug = choice.bug or subject.bug
   subject.delay_us = math.max(options.delay_min_us or 200, 200)
   subject.has_operator = not is_program

@@ -94,6 +94,22 @@ describe("a story #once", function()
     assert.same(player.frames, ok and decoded)
   end)
 
+  it("ends each step at its point", function()
+    local points, step = {}, 0
+    for _, frame in ipairs(open { story = "figure_8" }.frames) do
+      if frame.note then
+        step = step + 1
+      elseif not (frame.quiet or frame.is_past_point) then
+        points[step] = frame.text
+      end
+    end
+    for i, point in ipairs { "^2 appends entry 7", "^5 loses power",
+      "^3 appends entry 7", "does not commit entry 7", "^3 discards entry 7",
+      "“get x” returns 0" } do
+      assert.matches(point, points[i])
+    end
+  end)
+
   it("loses its later notes and faults if the player acts", function()
     local player = open { story = "figure_8" }
     local first = player.go.frame
@@ -132,6 +148,31 @@ describe("a machine", function()
     local player = open { file = "docs/examples/locks.lua", members = 1 }
     player:await "commits"
     assert.equal("ok", player:call "acquire a ann 1s".outcome)
+  end)
+
+  it("reads a line as luaraft dev does, and lists its calls #once", function()
+    local player = open { members = 1, file = file [[
+      local args = require "raft.arguments"
+      local Seats = require("raft.service").new()
+      local TEXT = args.string {}
+      args.command(Seats, "book", { seat = TEXT }, { name = TEXT })
+      function Seats.command:book(seat, name)
+        if self[seat] then
+          self:refuse("taken", ("no"):rep(200))
+        end
+        self[seat] = name
+      end
+      function Seats.query:owners() return self["007"] end
+      return Seats]] }
+    assert.equal("book SEAT NAME", player.setup.example)
+    assert.same({ "book SEAT NAME", "owners" }, player.setup.usages)
+    player:await "commits"
+    assert.equal('book "007" "Ann Lee"', player:call ' book 007 "Ann Lee"'.text)
+    local read, refused = player:call "owners", player:call "book 007 'B b'"
+    assert.same({ "read", '"Ann Lee"' }, { read.kind, read.result })
+    assert.same({ "refused", "taken: " .. ("no"):rep(200) },
+      { refused.outcome, refused.result })
+    assert.equal("write", player:call "!owners".kind)
   end)
 
   it("says why a service does not load", function()

@@ -5,7 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
-local line = require "raft.cli.begin.dev.line"
+local line = require "raft.machine.line"
 local null = require("raft").null
 local shell = require "raft.support.shell"
 

@@ -35,7 +35,7 @@ describe("the page of luaraft play #once #all", function()
 
   lazy_setup(function()
     dir = Cluster.folder()
-    visits = visit("figure_8", "keyboard", "hostile")
+    visits = visit("figure_8", "keyboard", "narrow", "hostile")
   end)
 
   lazy_teardown(function()
@@ -113,6 +113,26 @@ describe("the page of luaraft play #once #all", function()
         assert.matches(":8: " .. seen.markup, text, 1, true)
       end
       has(seen.program, '<img> "<img src=x>"', "1 → 2: __proto__")
+    end)
+  end)
+
+  describe("in a narrow window", function()
+    it("stops each step of a story at its point, and marks the end", function()
+      local steps = visits.narrow.steps
+      has(steps[4], "does not commit entry 7")
+      has(steps[5], "3 discards entry 7")
+      assert.not_matches("The end", steps[5])
+      has(steps[6], "The end", "“get x” returns 0")
+    end)
+
+    it("keeps sentences, errors and controls in view", function()
+      for i = 1, 6 * 3 + 2 do
+        assert.is_true(visits.narrow.in_view[i], i)
+      end
+    end)
+
+    it("plays on after a refused action", function()
+      assert.is_true(visits.narrow.plays_on)
     end)
   end)
 

@@ -179,6 +179,34 @@ def motion(page):
     return seen
 
 
+# Whether nothing covers or clips an element, at its top and at its bottom.
+IN_VIEW = """(box => e.scrollHeight <= e.clientHeight + 1
+  && [box.top + 3, box.bottom - 3].every(y => e.contains(
+    document.elementFromPoint(box.x + box.width / 2, y))))
+  (e.getBoundingClientRect())"""
+
+
+def narrow(page):
+    """Steps through a story on a phone, and then makes a mistake."""
+    page.screen(400, 800)
+    page.play("figure_8")
+    seen = {"steps": [], "in_view": []}
+    for _ in range(6):
+        page.keys("n")
+        seen["steps"].append(page.text(".sentence"))
+        seen["in_view"] += page.all(".sentence, .ring, [data-key=n]", IN_VIEW)
+    page.value("stage.player.isPlaying = true;"
+               "stage.act({ do: 'command', text: '[1' })")
+    page.wait(".status", lambda text: "invalid JSON" in text)
+    seen["plays_on"] = page.value("stage.player.isPlaying")
+    page.keys(" ", "1")
+    page.value("stage.act({ do: 'command', text: '[1' })")
+    page.idle()
+    seen["in_view"] += page.all(".status.error, [data-key=c]", IN_VIEW)
+    page.screen(1280, 720)
+    return seen
+
+
 def hostile(page):
     story, program = page.folder / "story.lua", page.folder / "program.lua"
     story.write_text(HOSTILE_STORY)

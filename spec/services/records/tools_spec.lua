@@ -4,7 +4,7 @@
 
 local input = require "raft.support.input"
 local json = require "raft.support.json"
-local line = require "raft.cli.begin.dev.line"
+local line = require "raft.machine.line"
 local lint = require "spec.support.brief_lint"
 local listed = require "spec.services.records.listed"
 local path = require "raft.state.path"

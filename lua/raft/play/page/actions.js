@@ -96,6 +96,17 @@ function matchKind({ text, kind }) {
     : text.value.replace(/^set (\S+) .*$/, "get $1");
 }
 
+/** Lists the machine's calls. A click puts one into the form. */
+function drawUsages(usages) {
+  const choose = ({ elements: { text, kind } }, usage) => {
+    text.value = textOf(usage);
+    kind.value = "write"; // the server knows which names are queries
+  };
+  return usages.length > 0 && h("details", h("summary", "Commands and queries"),
+    usages.map(usage => h("button.item", { type: "button",
+      onclick: event => choose(event.target.form, usage) }, textOf(usage))));
+}
+
 function drawCommandForm(stage) {
   const { film } = stage.player;
   const option = (value, label) => h("option", { value }, label);
@@ -113,7 +124,8 @@ function drawCommandForm(stage) {
   ["write", ...listOf(stage.can().reads)].map(kind =>
     option(kind, /^(write|read)$/.test(kind) ? kind : kind + " read"))),
   h("select", { name: "member", "aria-label": "receiver" },
-    option(0, "to the leader"), film.ids().map(id => option(id, "to " + id))));
+    option(0, "to the leader"), film.ids().map(id => option(id, "to " + id))),
+  drawUsages(listOf(film.setup.usages)));
 }
 
 /** Starts the spare members that are added, and asks for the change. */

@@ -5,7 +5,7 @@
 
 /* global ACTING_KEYS, drawBugMenu, drawCalls, drawChallenge, drawChoiceActions,
    drawClusterActions, drawCommandForm, drawLibrary, drawMembersForm, Film, h,
-   keyButton, listOf, prefersStill, Server, Stage, textOf */
+   keyButton, listOf, prefersStill, Refusal, Server, Stage, textOf */
 
 // How far the film is kept ahead of the playhead, in real milliseconds. An
 // action behind the end of the film costs the server a replay.
@@ -54,7 +54,7 @@ class LiveStage extends Stage {
   /** Queues a job that talks to the server, and shows its failure. */
   run(job) {
     return this.server.enqueue(job).catch(error => {
-      this.player.pause();
+      if (!(error instanceof Refusal)) this.player.pause();
       this.progress = undefined;
       this.notice = { text: error.message, isError: true };
     }).then(() => this.draw());

@@ -2,7 +2,10 @@
 //
 // server.js - the page's requests to luaraft play, one at a time.
 
-/* exported Server */
+/* exported Refusal, Server */
+
+/** The server works, but has refused a request. */
+class Refusal extends Error {}
 
 class Server {
   /** 'receive' is called with each answer, and returns the frames it holds. */
@@ -41,7 +44,7 @@ class Server {
     this.take = answer.take;
     this.have = this.receive(answer);
     if (answer.more || "busy" in answer) await this.ask({ do: "look" });
-    if (answer.error) throw new Error(answer.error);
+    if (answer.error) throw new Refusal(answer.error);
   }
 
   /** Downloads "save" or "share". Returns the name of the file. */

@@ -6,7 +6,7 @@ local advice = require "raft.machine.advice"
 local checks = require "raft.cli.begin.dev.checks"
 local core = require "raft.core"
 local json = require "raft.support.json"
-local line = require "raft.cli.begin.dev.line"
+local line = require "raft.machine.line"
 local messages = require "raft.support.messages"
 local words = require "raft.cli.begin.dev.words"
 
@@ -14,23 +14,7 @@ local calls = {}
 
 local WAIT = "24h" -- of a command that is not ready
 local LOG_US = 30 * 1000 -- for what a call has printed to reach the logs
-local NOUNS = { ["!"] = "command", ["?"] = "question" }
 local MEANT = { exit = "quit", reset = ":reset", restart = "start" }
-
----@param session raft.dev.Session
----@param name any
----@param only string? "command" or "question"
----@return string? noun "command" or "question"
----@return raft.machine.Handler?
-local function find_handler(session, name, only)
-  for _, noun in ipairs { "command", "question" } do
-    for _, handler in ipairs(session.handlers[noun]) do
-      if handler.name == name and noun == (only or noun) then
-        return noun, handler
-      end
-    end
-  end
-end
 
 ---@param session raft.dev.Session
 local function is_plain(session)
@@ -102,7 +86,7 @@ end
 local function send(session, forced, text)
   session:ask_version() -- luaraft upgrade may have changed the handlers
   local name = line.name(text)
-  local noun, handler = find_handler(session, name, forced)
+  local noun, handler = line.find_handler(session.handlers, name, forced)
   if not noun and session.handlers.closed then
     noun = session.handlers.closed[name] -- so that the user sees the refusal
   end
@@ -143,13 +127,14 @@ function calls.run(session, typed)
     return
   elseif text == "" then
     words.help(session, "")
-  elseif NOUNS[sign] then
-    send(session, NOUNS[sign], text)
+  elseif line.NOUNS[sign] then
+    send(session, line.NOUNS[sign], text)
   elseif sign == ":" and not words[word] then
     session.terminal:fail("error: there is no :%s; type :help", word)
   elseif sign == ":" then
     words[word](session, argument)
-  elseif not words[word] or word == "reset" or find_handler(session, word)
+  elseif not words[word] or word == "reset"
+     or line.find_handler(session.handlers, word)
      or word == "as" and is_plain(session) then
     send(session, nil, text) -- a plain machine may have these words itself
   else

@@ -9,6 +9,7 @@ local bare = require "raft.machine.bare"
 local checks = require "raft.cli.begin.dev.checks"
 local client = require "raft.client"
 local core = require "raft.core"
+local line = require "raft.machine.line"
 local version = require "raft.upgrade.version"
 
 ---@class raft.dev.Session
@@ -37,21 +38,6 @@ Session.__index = Session
 
 local TIMEOUT = "10s" -- of a call
 
--- raft.kv is a plain machine, but its names are known.
-local KV = { command = {}, question = {} }
-for noun, calls in pairs {
-  command = { "set key value", "delete key", "cas key old new",
-    "append key text", "add key number" },
-  question = { "get key", "size", "keys after count" },
-} do
-  for i, call in ipairs(calls) do
-    KV[noun][i] = { name = call:match "%S+", parameters = {} }
-    for name in call:gmatch " (%S+)" do
-      table.insert(KV[noun][i].parameters, name)
-    end
-  end
-end
-
 ---@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,
 --- source: raft.dev.Source, add_rollback: boolean? }
 ---@return raft.dev.Session
@@ -68,7 +54,7 @@ end
 ---@return raft.machine.Description
 local function handlers_of(code)
   if version.decode(code).module == "raft.kv" then
-    return KV
+    return line.KV
   end
   return bare.read({ commands = true }, { code = code }, bare.describe)
     or { command = {}, question = {} }

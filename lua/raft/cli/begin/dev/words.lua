@@ -4,6 +4,7 @@
 -- (session, argument), where 'argument' is the rest of the line.
 
 local json = require "raft.support.json"
+local line = require "raft.machine.line"
 local names = require "raft.cert.names"
 local state = require "raft.state"
 local state_path = require "raft.state.path"
@@ -52,9 +53,7 @@ function words.help(session)
         session.terminal:say(noun == "command" and "The commands:"
           or "The queries:")
       end
-      local parameters = table.concat(handler.parameters, " "):upper()
-      session.terminal:say("  %s", (handler.name .. " " .. parameters)
-        :match "^(.-) ?$")
+      session.terminal:say("  %s", line.usage(handler))
       for at, wanted in ipairs(handler.types or {}) do
         show_type(session.terminal, handler.parameters[at], wanted)
       end

@@ -1,10 +1,54 @@
 -- SPDX-License-Identifier: MIT
 --
 -- line.lua - turns a typed line into a value: book A3 "Ann Lee" {"paid": true}
+--
+-- luaraft dev and luaraft play both read their calls with it.
 
 local json = require "raft.support.json"
 
 local line = {}
+
+--- raft.kv is a plain machine, but its names are known.
+---@type raft.machine.Description
+line.KV = { command = {}, question = {} }
+for noun, calls in pairs {
+  command = { "set key value", "delete key", "cas key old new",
+    "append key text", "add key number" },
+  question = { "get key", "size", "keys after count" },
+} do
+  for i, call in ipairs(calls) do
+    line.KV[noun][i] = { name = call:match "%S+", parameters = {} }
+    for name in call:gmatch " (%S+)" do
+      table.insert(line.KV[noun][i].parameters, name)
+    end
+  end
+end
+
+--- What a sign before a line makes of it.
+line.NOUNS = { ["!"] = "command", ["?"] = "question" }
+
+---@param handlers raft.machine.Description
+---@param name any
+---@param only string? "command" or "question"
+---@return string? noun "command" or "question"
+---@return raft.machine.Handler?
+function line.find_handler(handlers, name, only)
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(handlers[noun]) do
+      if handler.name == name and noun == (only or noun) then
+        return noun, handler
+      end
+    end
+  end
+end
+
+--- Returns how a handler is called: "book SEAT NAME".
+---@param handler raft.machine.Handler
+---@return string
+function line.usage(handler)
+  local parameters = table.concat(handler.parameters, " "):upper()
+  return (handler.name .. " " .. parameters):match "^(.-) ?$"
+end
 
 -- Reads the shortest JSON text that is followed by a space, or by the end.
 ---@param text string
