@@ -11,7 +11,6 @@
 local service = require "raft.service"
 local values = require "raft.service.values"
 
--- An earlier library lacks this kind, so it refuses a state that has claims.
 local periods = { TIMER = "lock.period" }
 
 local EARLY_US = 30 * 1000 * 1000

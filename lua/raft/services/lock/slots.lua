@@ -15,7 +15,6 @@ local sizes = require "raft.services.lock.sizes"
 local standard = require "raft.services.standard"
 local values = require "raft.service.values"
 
--- An earlier library lacks this kind, so it refuses a state that has slots.
 local slots = { TIMER = "lock.slot" }
 
 local SLOT_BYTES = 560 -- of memory with its timer, besides name and owner
