@@ -163,7 +163,7 @@ describe("the library of 1.10", function()
     old:run("permit", "a", 100, "1h")
     old:pass(S)
     assert(rig:restore(old))
-    assert.equal(0, rig:run("permit", "a", 1, "1s"))
+    assert.equal(0, rig:run("permit", "a", 2, "1s")) -- that of "1h" counts too
     assert.equal(98, rig:run("permit", "a", 100, "1h"))
   end)
 
