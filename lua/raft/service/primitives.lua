@@ -29,6 +29,16 @@ return {
   ---@type fun(map: table, key: any, name: string): integer?, integer?
   measure = in_c.measure,
 
+  --- Returns fields of the table `map[key]`, or nothing without that key. Their
+  -- names must be sorted. The later fields are not even read.
+  ---@type fun(map: table, key: any, ...: string): any ...
+  fields = in_c.fields,
+
+  --- Replaces an integer field of the table `map[key]`, and leaves the others
+  -- as they are stored.
+  ---@type fun(map: table, key: integer, name: string, value: integer)
+  patch = in_c.patch,
+
   --- Returns an integer as 16 digits, which sort like the number, between two
   -- strings. Any other number counts as the next lower one from 0 to 2^53.
   ---@type fun(number: number, prefix: string?, suffix: string?): string

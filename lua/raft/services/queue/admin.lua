@@ -7,6 +7,7 @@
 local attempts = require "raft.service.attempts"
 local forms = require "raft.service.forms"
 local jobs = require "raft.services.queue.jobs"
+local primitives = require "raft.service.primitives"
 local queues = require "raft.services.queue.queues"
 local service = require "raft.service"
 local standard = require "raft.services.standard"
@@ -103,8 +104,8 @@ end
 
 -- Returns a job as it is listed, and the bytes that were read for it.
 local function row_of(id, job, state)
-  local row = { id = id, receipt = jobs.receipt_of(id, job), state = state,
-    attempt = job.attempt, attempts = job.attempts,
+  local row = { id = id, receipt = jobs.receipt_of(id, job.put),
+    state = state, attempt = job.attempt, attempts = job.attempts,
     bytes = service.size(job.value) }
   if row.bytes <= PAGE_BYTES then
     row.value = job.value
@@ -134,20 +135,20 @@ end
 -- their state. So a selection is removed in this entry, or not at all.
 local function purge_some(self, name, states, options)
   local after, ids = read_page(self, options, LIST_OPTIONS).after, {}
-  local limit = values.unquoted(options.limit)
+  local limit, bytes = values.unquoted(options.limit), 0
   local id = next_job(self, states, name, after)
   while id and #ids ~= limit do
     if #ids == PURGED_MAX then
       self:refuse("too_large", "expected to select at most " .. PURGED_MAX
         .. " jobs; give the option limit, and repeat purge until it answers 0")
     end
-    ids[#ids + 1] = id
+    ids[#ids + 1], bytes = id, bytes + jobs.size_of(self, id)
     id = next_job(self, states, name, id)
   end
+  standard.check_read(bytes, "jobs")
   for _, selected in ipairs(ids) do
-    local job = self.jobs[selected]
-    if job and job.queue == name then
-      jobs.remove(self, selected, job)
+    if primitives.fields(self.jobs, selected, "queue") == name then
+      jobs.remove(self, name, selected)
     else -- a user's handler has deleted or moved it
       jobs.leave(self, name, selected)
     end
@@ -207,15 +208,15 @@ local function revive(self, id, job, name)
     job.allowed = job.allowed or job.attempt
     job.attempts = job.attempt + job.allowed
   end
-  jobs.set_free(self, id, job, name)
+  jobs.move(self, id, job, name)
 end
 
 local function revive_one(self, name, receipt)
-  local job, id = jobs.find(self, receipt)
-  if not (job and jobs.is_free(self, name .. queues.DEAD, id)) then
+  local id = jobs.find(self, receipt)
+  if not (id and jobs.is_free(self, name .. queues.DEAD, id)) then
     return { count = 0 }
   end
-  revive(self, id, job, name)
+  revive(self, id, self.jobs[id], name)
   return { count = 1 }
 end
 
