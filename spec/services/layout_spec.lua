@@ -108,7 +108,8 @@ describe("a set of the store", function()
       assert.equal(long.machine:digest(), short.machine:digest())
       return result[2]
     end
-    for _, value in ipairs { 1, 2, "longer", false, { a = { 1 } } } do
+    for _, value in ipairs { 1, 2, "longer", false, { a = { 1 } }, "é",
+                             { ("x"):rep(99), { ["ü"] = "é" } }, 1 } do
       assert.is_nil(set("a", value))
     end
     assert.equal("full", set("a", ("x"):rep(200000)))
@@ -126,6 +127,35 @@ describe("a set of the store", function()
     assert.is_true(short:run("delete_prefix", "k").more)
     long:run("delete_prefix", "k")
     set("k2100", 2)
+  end)
+
+  it("gives a large table to the item, the event and a user's publish",
+  function()
+    local value = { ("x"):rep(99), { a = "é" } }
+    local store = 'S = service.new((require "raft.services.store"))\n'
+    local plain, wrapped = Rig.new(store), Rig.new(store .. [[
+      local publish = S.publish
+      function S:publish(topic, event)
+        assert(event.value[2].a)
+        publish(self, topic, event)
+      end]])
+    for _, rig in ipairs { plain, wrapped } do
+      assert(rig:run("set", "a", value))
+      assert(rig:run("set", "b", value, "1h"))
+      assert.same(value, rig:ask("get", "b").value)
+      local event = rig:ask("events", "changes", "0-0").events[1]
+      assert.same(value, event.value.value)
+    end
+    assert.equal(wrapped.machine:digest(), plain.machine:digest())
+  end)
+
+  it("works on the plain table that a migrate has left #slow", function()
+    local store = 'S = service.new((require "raft.services.store"))\n'
+    local rig, value = Rig.new(store), { ("x"):rep(99) }
+    rig:upgrade(store .. [[
+      function S:migrate(old) self:restore(old) self.items = {} end]])
+    assert(rig:run("set", "a", value))
+    assert.same(value, rig:ask("get", "a").value)
   end)
 end)
 

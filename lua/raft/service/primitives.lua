@@ -39,6 +39,12 @@ return {
   ---@type fun(map: table, key: integer, name: string, value: integer)
   patch = in_c.patch,
 
+  --- Encodes a value that is to be stored more than once. The result stands for
+  -- it within up to two tables, in a compact map and in service.size. It must
+  -- reach no user's code. A value that it cannot encode in 1 MiB is returned.
+  ---@type fun(value: any): any
+  pack = in_c.pack,
+
   --- Returns an integer as 16 digits, which sort like the number, between two
   -- strings. Any other number counts as the next lower one from 0 to 2^53.
   ---@type fun(number: number, prefix: string?, suffix: string?): string
