@@ -4,6 +4,7 @@
 
 #include "bindings/machine/links/traverse.h"
 
+#include "bindings/machine/call/call.h"
 #include "bindings/machine/inside.h"
 #include "bindings/machine/memory/collector.h"
 
@@ -49,7 +50,12 @@ void machine_links_call_unlimited (lua_State *L, struct lua_machine *self,
   uint64_t limit = self->limit, instructions = self->options.instructions;
   uint64_t counted = self->instructions, spent = self->spent;
   uint64_t negligible = self->bytes + limit / GARBAGE_SHARE;
+  /* Any hook makes Lua twice as slow, but only a hook can cancel the call. */
+  bool drops_hook = self->cancelled == NULL && lua_gethook (L) != NULL;
   int status;
+  if (drops_hook) {
+    lua_sethook (L, NULL, 0, 0);
+  }
   self->limit = UINT64_MAX;
   self->options.instructions = 0;
   status = lua_pcall (L, arguments, results, 0);
@@ -61,6 +67,9 @@ void machine_links_call_unlimited (lua_State *L, struct lua_machine *self,
   self->options.instructions = instructions;
   self->instructions = counted;
   self->spent = spent;
+  if (drops_hook) {
+    machine_reset_hook (L, self);
+  }
   if (status != LUA_OK) {
     (void)lua_error (L);
   }

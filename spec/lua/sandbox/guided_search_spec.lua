@@ -219,10 +219,14 @@ describe("the guided search #slow", function()
       args.command(S, "go",
         { all = args.list(args.boolean(), { min = 200, max = 200 }) })]],
     ["many small rows"] = [[
-      function S:init()
+      function S.command:fill()
         self.all = {}
         for i = 1, 2000 do self.all[i] = 0 end
       end]],
+    ["sorting many keys"] = [[
+      local all = {}
+      for i = 1, 20000 do all[-i] = true end
+      service.invariant(S, "sorts", function() pairs(all) end)]],
     ["many handlers"] = "for i = 1, 800 do S.question['q' .. i] = print end",
   } do
     it("counts the work of " .. name, function()
@@ -232,6 +236,38 @@ describe("the guided search #slow", function()
       assert.is_true(report.calls < 100, report.calls)
     end)
   end
+
+  it("finds the odd one among many rows of init", function()
+    local report = run([[
+      function S:init()
+        self.seats = {}
+        for i = 1, 500 do
+          self.seats["s" .. i] = { step = "free", is_vip = i == 317 }
+        end
+      end
+      function S.command:hold(seat)
+        local row = self.seats[seat]
+        if not row or row.step ~= "free" then self:refuse "wrong" end
+        row.step, self.is_wrong = "held", row.is_vip
+      end]] .. HOLDS, 100)
+    assert.equal("failure", report.ended)
+  end)
+
+  it("makes each of many commands succeed #full", function()
+    local report = run [[
+      for i = 1, 100 do
+        S.command["open" .. i] = function(self, name)
+          self[i .. name] = true
+        end
+        S.command["close" .. i] = function(self, name)
+          if not self[i .. name] then self:refuse "closed" end
+          self[i .. name] = nil
+        end
+      end]]
+    for i = 1, 100 do
+      assert.truthy(report.succeeded.command["close" .. i], i)
+    end
+  end)
 
   it("says that a state is too large to read", function()
     assert.is_true(assert_passes([[

@@ -23,6 +23,31 @@ local function news_of(versions)
   return news
 end
 
+describe("the rows of the first state", function()
+  it("are read in turn if they are many, or once they have changed", function()
+    local rows, seats = Rows.new { fields = {}, strings = {} }, {}
+    local function read()
+      rows:read(select(2, core.encode { seats = seats }))
+      return rows.view.by_key
+    end
+    for i = 1, 100 do
+      seats[i] = { n = 1 }
+    end
+    read()
+    seats[50].n = 2
+    local is_seen = {}
+    for round = 1, 25 do
+      rows.round = round
+      assert.truthy(read()[50])
+      assert.is_true(rows.view.size < 20)
+      for key in pairs(rows.view.by_key) do
+        is_seen[key] = true
+      end
+    end
+    assert.equal(100, #is_seen)
+  end)
+end)
+
 describe("the features of the guided search", function()
   it("tell the values of a small counter apart", function()
     assert.same({ true, true, true }, news_of {

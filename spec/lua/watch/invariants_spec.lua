@@ -44,6 +44,18 @@ describe("an invariant", function ()
     end)
   end
 
+  it("sees the first state, but none again after a rollback", function ()
+    local REFUSE = 'function S.command:no() self.n = 9 self:refuse "no" end'
+    local machine = watched.open(counter("return self.n > 0", REFUSE))
+    machine:propose "no"
+    assert.matches("is broken after entry 1", machine:broken())
+    machine = watched.open(counter("for _ = 1, 1e6 do end", REFUSE))
+    machine:propose "no"
+    local before = machine.handle:executed()
+    machine:propose "no"
+    assert.is_true(machine.handle:executed() - before < 1e5)
+  end)
+
   it("may not change the state without rollback", function ()
     local machine = watched.open(
       counter("self.n = 0 return true", workshop.NO_ROLLBACK))

@@ -113,6 +113,20 @@ end)
 describe("a guessed argument", function()
   after_each(files.remove)
 
+  it("keeps its type where many commands use up the names", function()
+    local commands = Commands.new(files.service [[
+      function S:init() self.owners = {} end
+      for i = 1, 200 do
+        S.command["book" .. i] = function(self, seat)
+          if self.owners[seat] then self:refuse "taken" end
+          self.owners[seat] = true
+        end
+      end]], { seed = 1, sandbox = true })
+    for _ = 1, 1000 do
+      assert.is_string(commands:next()[2])
+    end
+  end)
+
   it("changes its type, unlike those that the handler ignores", function()
     assert.equal("string number string", types_of(WITHDRAW, "withdraw"))
   end)

@@ -12,6 +12,7 @@ local tables = require "raft.support.tables"
 ---@class raft.fuzz.Handlers
 ---@field command raft.machine.Handler[]
 ---@field question raft.machine.Handler[]
+---@field by_name table<string, table<string, raft.machine.Handler>> by noun
 ---@field numbers number[] from the latest results: tokens and ids
 ---@field leases string[]? the ids of the latest leases
 ---@field used table<string, any[]> the latest arguments, by parameter name
@@ -48,13 +49,15 @@ local FIRST_GUESS_ODDS = 4 -- where it may succeed in a rare state
 function Handlers.new(description)
   local known = description or { command = {}, question = {} }
   local self = setmetatable({ command = known.command,
-    question = known.question, numbers = { 0 }, used = {} }, Handlers)
+    question = known.question, numbers = { 0 }, used = {},
+    by_name = { command = {}, question = {} } }, Handlers)
   if getmetatable(known) ~= Handlers then
     leases.add_types(known --[[@as raft.machine.Description]])
   end
   local has_guesses = false
   for _, noun in ipairs { "command", "question" } do
     for _, handler in ipairs(known[noun]) do
+      self.by_name[noun][handler.name] = handler
       if handler.types then
         self.samples = self.samples or Samples.new()
       elseif noun == "command" and handler.parameters[1] then
@@ -71,10 +74,8 @@ end
 ---@param noun "command"|"question"|nil
 ---@return raft.machine.Handler?
 function Handlers:find(command, noun)
-  for _, handler in ipairs(self[noun or "command"]) do
-    if type(command) == "table" and command[1] == handler.name then
-      return handler
-    end
+  if type(command) == "table" then
+    return self.by_name[noun or "command"][command[1]]
   end
 end
 
@@ -183,6 +184,18 @@ function Handlers:note(command, result, caller)
   end
 end
 
+local guessed = {} -- rows of GUESSES, by the parameter's name
+
+local function guess_for(parameter)
+  for _, row in ipairs(GUESSES) do
+    for _, pattern in ipairs(row[1]) do
+      if parameter:find(pattern) then
+        return row
+      end
+    end
+  end
+end
+
 -- A question asks about what commands have used.
 local function candidates_of(self, noun, parameter)
   if noun == "question" and self.used[parameter] then
@@ -190,13 +203,8 @@ local function candidates_of(self, noun, parameter)
   elseif self.leases and leases.is_name(parameter) then
     return self.leases
   end
-  for _, row in ipairs(GUESSES) do
-    for _, pattern in ipairs(row[1]) do
-      if parameter:find(pattern) then
-        return row[2] or self.numbers
-      end
-    end
-  end
+  guessed[parameter] = guessed[parameter] or guess_for(parameter)
+  return guessed[parameter][2] or self.numbers
 end
 
 --- Returns a call of a random handler.

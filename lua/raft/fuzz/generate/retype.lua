@@ -16,6 +16,7 @@ local retype = {}
 
 local CALLS_MAX, WORK_MAX = 2000, 600000 -- see run/work.lua
 local FIRST_SHARE = 0.2 -- of both; these calls use only the first guesses
+local FIRST_TRIES = 8 -- and so do the first calls of each handler
 local SEQUENCE_CALLS, PAUSE_ODDS, PAUSE_MAX_US = 100, 12, 86400 * 1000000
 
 local known = {} -- the latest result for each machine, which all seeds share
@@ -28,6 +29,7 @@ local known = {} -- the latest result for each machine, which all seeds share
 ---@class raft.fuzz.Suspect: raft.fuzz.Retyped
 ---@field noun "command"|"question"
 ---@field handler raft.machine.Handler has accepted no first guess so far
+---@field tries integer
 
 -- Lists the author's handlers whose arguments are guessed.
 ---@return raft.fuzz.Suspect[]
@@ -37,7 +39,7 @@ local function suspects_of(commands)
     for _, handler in ipairs(commands.handlers[noun]) do
       if handler.parameters[1] and not handler.types
          and not tables.contains(commands.open or {}, handler.name) then
-        table.insert(suspects, { noun = noun, handler = handler })
+        table.insert(suspects, { noun = noun, handler = handler, tries = 0 })
       end
     end
   end
@@ -107,9 +109,27 @@ local function try(commands, runner, suspect, types, by_name)
   return false
 end
 
+-- Many handlers soon use up the few names, and then only other types are still
+-- free. So each begins with a call on a new state.
+local function refusing_at_once(commands, runner)
+  local suspects = {}
+  for _, suspect in ipairs(suspects_of(commands)) do
+    if runner.work < WORK_MAX then
+      runner:reset()
+      commands:forget()
+      if try(commands, runner, suspect) then
+        suspect.handler.retyped = nil
+      else
+        table.insert(suspects, suspect)
+      end
+    end
+  end
+  return suspects
+end
+
 -- Returns the suspects that remain, with the types that have succeeded.
 local function run_trials(commands, runner)
-  local suspects, by_name = suspects_of(commands), {}
+  local suspects, by_name = refusing_at_once(commands, runner), {}
   local generator, own = commands.generator, commands:own()
   for calls = 0, CALLS_MAX - 1, 2 do
     local share = math.max(calls / CALLS_MAX, runner.work / WORK_MAX)
@@ -126,7 +146,8 @@ local function run_trials(commands, runner)
         math.min(runner:until_tick(), PAUSE_MAX_US)))
     end
     local at = generator:number(#suspects)
-    local types = share >= FIRST_SHARE
+    suspects[at].tries = suspects[at].tries + 1
+    local types = share >= FIRST_SHARE and suspects[at].tries > FIRST_TRIES
       and draw_types(commands, suspects[at], by_name) or nil
     if try(commands, runner, suspects[at], types, by_name) then
       table.remove(suspects, at).handler.retyped = nil
