@@ -6,8 +6,8 @@
 -- 'costs' and 'atomic' also measure at ten times as many, and 'idle' sets ten
 -- times as many timers and has a tenth as many waiters.
 --
--- 'against COMMIT' runs only by its name. It compares the store and the queue
--- with members of an earlier commit, which it builds in build/against.
+-- 'against COMMIT' runs only by its name. It compares the store, its watchers
+-- and the queue with an earlier commit, which it builds in build/against.
 
 local arguments = require("lib.arguments")
 local atomic = require("lib.atomic")
@@ -19,7 +19,7 @@ local shell = require("raft.support.shell")
 local turns = require("lib.turns")
 
 local SECONDS, UNDER_WAY, CONTENDERS, WATCHERS = 2, 64, 50, 1000
-local IDLE_ROUNDS = 7
+local IDLE_ROUNDS, IDLE_WATCHERS = 7, 100
 local IDLE_MACHINE = "scripts/bench.d/lib/timers.lua"
 local PER_CLIENT = 500 -- waiting calls; a connection may have 1,024 requests
 local PER_COMMAND = 1000 -- timers
@@ -56,26 +56,11 @@ local function hand_overs(client)
   return count / (core.now() - started) * 1e6
 end
 
-local function event_ms(cluster)
-  local watchers, times, count = cluster:client("60s"), {}, 0
-  local position = select(2, assert(watchers:query { "events", "changes" }))
-    .position
-  for _ = 1, WATCHERS do
-    watchers:watch("changes", { after = position }, function()
-      count = count + 1
-    end)
-  end
-  for round = 1, 11 do
-    watchers:sleep "100ms"
-    local sent = core.now()
-    assert(watchers:propose { "set", "key", "value" })
-    while count < round * WATCHERS do
-      watchers:step "10ms"
-    end
-    times[round] = (core.now() - sent) / 1000
-  end
-  watchers:close()
-  return load.percentile(times, 0.5)
+-- 'lua' is the command that runs Lua with the client that is to be measured.
+local function event_ms(cluster, lua, mode)
+  local _, text = shell.finish(lua .. " scripts/bench.d/lib/watchers.lua"
+    .. " %s %d %s", table.concat(cluster.addresses, ","), WATCHERS, mode)
+  return assert(tonumber(text), text)
 end
 
 local function compare_with_etcd(cluster, client)
@@ -97,7 +82,7 @@ local function compare_with_etcd(cluster, client)
     function() return hand_overs(client) end,
     function() return etcd("lock", CONTENDERS) end)
   turns.compare("ms until 1,000 watchers have an event; etcd",
-    function() return event_ms(cluster) end,
+    function() return event_ms(cluster, "lua5.4", "equal") end,
     function() return etcd("watch", WATCHERS) end)
 end
 
@@ -119,7 +104,7 @@ end
 
 -- ---- rates beside an earlier commit -----------------------------------------
 
--- Returns the words that run the commit's luaraft.
+-- Returns the words that run the commit's luaraft, and the command for its Lua.
 local function build(commit)
   local _, text = shell.finish("git rev-parse -q --verify %s",
     commit .. "^{commit}")
@@ -130,7 +115,8 @@ local function build(commit)
     .. " && env %s %s/scripts/build --release >&2", root, commit, root, setting,
     root))
   return { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH", setting, "lua5.4",
-    root .. "/scripts/luaraft" }
+    root .. "/scripts/luaraft" },
+    ("env -u LUA_PATH -u LUA_CPATH %s %s/scripts/lua"):format(setting, root)
 end
 
 -- measure(client) returns a rate and a count.
@@ -147,12 +133,45 @@ local function compare_clusters(noun, clusters, measure)
   end
   turns.print_row(noun .. " per second, 64 in flight", by_clock[1],
     by_clock[2])
-  turns.print_row(noun .. " per second of the members' processor time",
+  turns.print_row(noun .. " per CPU second (members)",
     by_processor[1], by_processor[2])
 end
 
+-- Measures puts beside watchers or mirrors of other keys. The time ends when
+-- all of them have caught up, and got a write of their own key.
+local function puts_beside(client, noun)
+  local calls, has_got = {}, {}
+  for i = 1, IDLE_WATCHERS do
+    local function note()
+      has_got[i] = true
+    end
+    if noun == "mirrors" then
+      calls[i] = client:mirror("idle/" .. i .. "/", note)
+    else
+      calls[i] = client:watch("changes", { prefix = "idle/" .. i .. "/" }, note)
+    end
+  end
+  client:sleep "500ms"
+  client:go(function()
+    client:sleep(SECONDS .. "s")
+    local set = {}
+    for i = 1, IDLE_WATCHERS do
+      set["idle/" .. i .. "/key"], has_got[i] = i, false
+    end
+    assert(client:propose { "transact", { set = set } })
+    for i, call in ipairs(calls) do
+      while not (has_got[i] or call:is_done()) do
+        client:sleep "1ms"
+      end
+      assert(call:cancel(), "expected all " .. noun .. " to last")
+    end
+  end)
+  local figures = load.run(client, "propose", UNDER_WAY, SECONDS)
+  return figures.rate, figures.count
+end
+
 local function against()
-  local command = build(arg[3] or "")
+  local command, lua = build(arg[3] or "")
   local clusters = {
     load.cluster { dir = dir .. "/now", machine = "raft.services" },
     load.cluster { dir = dir .. "/earlier", machine = "raft.services",
@@ -163,6 +182,16 @@ local function against()
     local figures = load.run(client, "propose", UNDER_WAY, SECONDS)
     return figures.rate, figures.count
   end)
+  for _, noun in ipairs { "watchers", "mirrors" } do
+    compare_clusters("puts, 100 idle " .. noun, clusters, function(client)
+      return puts_beside(client, noun)
+    end)
+  end
+  for _, mode in ipairs { "equal", "apart" } do
+    turns.compare("events per second to 1,000 watchers, " .. mode,
+      function() return 1000 / event_ms(clusters[1], "lua5.4", mode) end,
+      function() return 1000 / event_ms(clusters[2], lua, mode) end)
+  end
   compare_clusters("jobs", clusters, function(client)
     return load.jobs(client, UNDER_WAY), load.JOBS
   end)
