@@ -56,10 +56,10 @@ local function hand_overs(client)
   return count / (core.now() - started) * 1e6
 end
 
--- 'lua' is the command that runs Lua with the client that is to be measured.
+-- 'lua' are the words that run Lua with the client that is to be measured.
 local function event_ms(cluster, lua, mode)
-  local _, text = shell.finish(lua .. " scripts/bench.d/lib/watchers.lua"
-    .. " %s %d %s", table.concat(cluster.addresses, ","), WATCHERS, mode)
+  local _, text = shell.finish("%s scripts/bench.d/lib/watchers.lua %d %s %s",
+    lua, WATCHERS, mode, cluster.addresses)
   return assert(tonumber(text), text)
 end
 
@@ -104,7 +104,7 @@ end
 
 -- ---- rates beside an earlier commit -----------------------------------------
 
--- Returns the words that run the commit's luaraft, and the command for its Lua.
+-- Returns the words that run the commit's luaraft, and those for its Lua.
 local function build(commit)
   local _, text = shell.finish("git rev-parse -q --verify %s",
     commit .. "^{commit}")
@@ -116,7 +116,8 @@ local function build(commit)
     root))
   return { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH", setting, "lua5.4",
     root .. "/scripts/luaraft" },
-    ("env -u LUA_PATH -u LUA_CPATH %s %s/scripts/lua"):format(setting, root)
+    { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH", setting,
+      root .. "/scripts/lua" }
 end
 
 -- measure(client) returns a rate and a count.

@@ -3,6 +3,7 @@
 -- Readers of a prefix are woken by their own events, and lose none.
 
 local Rig = require "spec.services.rig"
+local raft = require "raft"
 local refusal = require "raft.support.refusal"
 
 local NEWS = [[
@@ -202,8 +203,8 @@ describe("a reader of a prefix", function()
           if has_moved or is_woken(rig, reader.topic) then
             read(reader)
           else
-            assert.equal(reader.topic,
-              select(2, ask(rig, "events", "t", reader.position, reader.prefix)))
+            assert.equal(reader.topic, (select(2,
+              ask(rig, "events", "t", reader.position, reader.prefix))))
           end
           assert.equal(reader.due, reader.got)
         end
@@ -236,5 +237,38 @@ describe("a mirror of a prefix", function()
     assert.is_true(rig:run("delete_prefix", "a").more)
     assert.is_true(is_woken(rig, topic))
     assert.equal("a", ask(rig, "mirror", "az", cursor).removals[1].prefix)
+  end)
+end)
+
+describe("watches and mirrors of a prefix in a cluster #slow", function()
+  it("outlast crashes after other keys have pushed their events out", function()
+    local got, items = {}, nil
+    local result = raft.scenario { machine = "raft.services.store",
+      machine_options = { keep = { events = 20 } },
+      run = function(cluster)
+        local client = cluster:client()
+        local watch = cluster:client():watch("changes",
+          { after = "0-0", prefix = "a" }, function(event)
+            got[#got + 1] = event.value.value
+          end)
+        local mirror = cluster:client():mirror("a", function(all)
+          items = all
+        end)
+        for id = 1, 3 do
+          for n = 1, 33 do
+            client:propose { "set", "b", n }
+          end
+          cluster:crash(id)
+          cluster:sleep "10s"
+          client:propose { "set", "a", id }
+          cluster:restart(id)
+          cluster:sleep "5s"
+          assert.same({ id, id }, { #got, items.a.value })
+        end
+        watch:cancel()
+        mirror:cancel()
+      end }:run { seed = 1, keep_traces = 0 }
+    assert(result.ok, result.violation and result.violation.text)
+    assert.same({ 1, 2, 3 }, got)
   end)
 end)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- watchers.lua ADDRESSES COUNT [apart] - prints the median of the milliseconds
--- from sending a put until the last of COUNT watchers has its event.
+-- watchers.lua COUNT equal|apart ADDRESS... - prints the median of the
+-- milliseconds from sending a put until the last of COUNT watchers has it.
 --
 -- The watchers have one client, as those of etcd_services.go do. With 'apart',
 -- their timeouts differ, so that they share no request. This is a program, so
@@ -12,17 +12,12 @@ local raft = require("raft")
 
 local ROUNDS = 21
 
-local addresses, watcher_count = {}, tonumber(arg[2])
-for address in arg[1]:gmatch "[^,]+" do
-  addresses[#addresses + 1] = address
-end
-addresses.timeout = "60s"
-
-local client, times, count = assert(raft.client(addresses)), {}, 0
+local watcher_count, times, count = tonumber(arg[1]), {}, 0
+local client = assert(raft.client { timeout = "60s", table.unpack(arg, 3) })
 local _, last = assert(client:query { "events", "changes" })
 for i = 1, watcher_count do
   client:watch("changes", { after = last.position,
-    timeout = arg[3] == "apart" and 60 + i .. "s" or nil }, function()
+    timeout = arg[2] == "apart" and 60 + i .. "s" or nil }, function()
     count = count + 1
   end)
 end

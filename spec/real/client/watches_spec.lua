@@ -86,9 +86,11 @@ describe("watches of one client", function()
   it("all learn of a refusal, and of the client's end", function()
     local open = { (watch()), (watch()) }
     position = "99999-1"
-    for _, call in ipairs { (watch()), (watch()) } do
-      assert.equal("position_lost", (select(3, call:wait())))
+    local codes = {}
+    for i = 1, 2 do
+      client:go(function() codes[i] = select(3, watch():wait()) end)
     end
+    await(codes, { "position_lost", "position_lost" })
     client:close()
     assert.same({ true, true }, { open[1]:is_done(), open[2]:is_done() })
   end)
