@@ -98,3 +98,17 @@ describe("timers that have not started", function()
     assert.equal(7 * S, private.time_left(rig:ask "state", "ring"))
   end)
 end)
+
+describe("the cache of durations", function()
+  it("is no part of the state, and stays right when it is full", function()
+    local source = [[require "raft.no_rollback"
+      function S.question:read(text) return service.duration(text) end]]
+    local rig = Rig.new(source)
+    local digest = rig.machine:digest()
+    for i = 1, 500 do
+      local seconds = math.ceil(i / 2)
+      assert.equal(seconds * S, rig:ask("read", seconds .. "s"))
+    end
+    assert.equal(digest, rig.machine:digest())
+  end)
+end)
