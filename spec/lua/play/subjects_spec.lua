@@ -162,13 +162,13 @@ describe("a machine", function()
         end
         self[seat] = name
       end
-      function Seats.query:owners() return self["007"] end
+      function Seats.query:owners() return self["7"] end
       return Seats]] }
     assert.equal("book SEAT NAME", player.setup.example)
     assert.same({ "book SEAT NAME", "owners" }, player.setup.usages)
     player:await "commits"
-    assert.equal('book "007" "Ann Lee"', player:call ' book 007 "Ann Lee"'.text)
-    local read, refused = player:call "owners", player:call "book 007 'B b'"
+    assert.equal('book "7" "Ann Lee"', player:call ' book 7 "Ann Lee"'.text)
+    local read, refused = player:call "owners", player:call "book 7 'B b'"
     assert.same({ "read", '"Ann Lee"' }, { read.kind, read.result })
     assert.same({ "refused", "taken: " .. ("no"):rep(200) },
       { refused.outcome, refused.result })
