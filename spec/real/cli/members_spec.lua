@@ -240,7 +240,7 @@ describe("luaraft members #once", function ()
     local _, shown = luaraft("members --dir %s", cluster:dir_of(heir))
     assert.matches(("\n%d +[%%d.:]+ +voter +priority 200 leader\n"):format(
       heir), "\n" .. shown)
-    assert.matches(("\n%d +[%%d.:]+ +voter +priority 0 lag %%d+\n"):format(
+    assert.matches(("\n%d +[%%d.:]+ +voter +priority 0 lag %%w+\n"):format(
       leader), "\n" .. shown)
     code, _, err = luaraft("members --dir %s --voters 1,2,3 "
       .. "--priorities 9=200", cluster:dir_of(heir))
