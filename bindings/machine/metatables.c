@@ -69,6 +69,7 @@ static bool search_all (lua_State *L, struct lua_machine *self, int names) {
   int metatable = lua_gettop (L) + 1;
   bool is_found = false;
   size_t count = 0;
+  self->journal.has_missed_write = false;
   lua_pushnil (L);
   while (lua_next (L, MACHINE_SLOT_METATABLES) != 0) {
     is_found |= has_refused (L, metatable, names);
@@ -81,6 +82,13 @@ static bool search_all (lua_State *L, struct lua_machine *self, int names) {
   return is_found;
 }
 
+/* The journal sees a refused field that a unit writes, and fails that unit. */
+static bool is_known_clean (const struct lua_machine *self) {
+  return self->is_built_in
+         || (self->units.limit > 0 && self->semantics >= SINCE_LEAN_DISPATCH
+             && !self->journal.has_missed_write);
+}
+
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names) {
   /* A full list may lack some, so the command counts as before revision 8. */
@@ -89,7 +97,7 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
   bool is_found = search_touched (L, self, names);
   if (self->checks_to_skip >= skips) {
     self->checks_to_skip -= skips;
-  } else {
+  } else if (!is_known_clean (self)) {
     is_found = search_all (L, self, names);
   }
   if (is_found) {

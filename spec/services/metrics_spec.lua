@@ -176,6 +176,20 @@ describe("a member of a service #slow", function()
     assert.matches("query (other)", table.concat(names, ","), 1, true)
   end)
 
+  it("counts the timers of a service without rollback", function()
+    start [[require "raft.no_rollback" return (require "raft.services")]]
+    assert(client:propose { "acquire", "door", "ann", "10ms" })
+    cluster:wait("the count of the timer", function()
+      local calls = exposition.read((get("token", "/metrics")))
+        .raft_handler_calls_total
+      for _, one in ipairs(calls and calls.samples or {}) do
+        if one.labels.handler == "unlock" and one.labels.outcome == "ok" then
+          return one.value == 1
+        end
+      end
+    end)
+  end)
+
   it("counts by handler, whatever names callers send", function()
     start [[
       local S = require("raft.service").new()
@@ -191,10 +205,11 @@ describe("a member of a service #slow", function()
       function S.query:work() end
       S.command['a"\n'] = function() end
       return S]]
+    -- A query could precede the first version, with which the counts begin.
+    assert.is_nil((client:propose { "MARK" }))
     for i = 1, 300 do
       assert.is_nil((client:query { "MARK" .. i }))
     end
-    assert.is_nil((client:propose { "MARK" }))
     for _, how in ipairs { "ok", "refuse", "fail" } do
       client:propose { "work", how }
       assert(client:propose { "later", how })

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/call/call.h"
 #include "bindings/machine/common/slots.h"
 #include "bindings/machine/inside.h"
 #include "wire/value.h"
@@ -158,8 +159,12 @@ void machine_counts_add_call (struct machine_counts *counts,
   }
 }
 
-struct machine_calls *machine_counts_find_timer (struct machine_counts *counts,
+struct machine_calls *machine_counts_find_timer (const struct lua_machine *self,
                                                  lua_State *L, int index) {
+  const struct machine_counts *counts = self->counts;
+  if (counts == NULL || !self->in_apply || self->job->request->now_ns == NULL) {
+    return NULL;
+  }
   return counts->slots[slot_of (counts, key_of_function (L, index))].row;
 }
 
@@ -175,6 +180,18 @@ void machine_counts_add_timer (struct machine_calls *calls, bool ok,
     text.data = (const uint8_t *)lua_tolstring (L, -1, &text.size);
   }
   add_error (calls, text);
+}
+
+int machine_counts_run_timer (lua_State *L) {
+  const struct lua_machine *self = machine_of (L);
+  struct machine_calls *timer = machine_counts_find_timer (self, L, 2);
+  uint64_t began_ns = timer != NULL ? self->job->request->now_ns () : 0;
+  lua_call (L, lua_gettop (L) - 1, 2);
+  if (timer != NULL) {
+    machine_counts_add_timer (timer, lua_toboolean (L, 1), L,
+                              self->job->request->now_ns () - began_ns);
+  }
+  return 2;
 }
 
 void machine_counts_report (const struct machine_counts *counts,

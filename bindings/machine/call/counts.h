@@ -27,11 +27,13 @@ void machine_counts_add_call (struct machine_counts *counts,
                               const struct machine_request *request,
                               size_t position);
 /* Returns the row of the timer whose handler is at 'index', or NULL. */
-struct machine_calls *machine_counts_find_timer (struct machine_counts *counts,
+struct machine_calls *machine_counts_find_timer (const struct lua_machine *self,
                                                  lua_State *L, int index);
 /* Unless 'ok', the timer's error is on top of the stack. */
 void machine_counts_add_timer (struct machine_calls *calls, bool ok,
                                lua_State *L, uint64_t took_ns);
+/* The Lua function run_timer of lua/raft/service/primitives.lua. */
+int machine_counts_run_timer (lua_State *L);
 
 /* Adds the handlers that have run to a report. */
 void machine_counts_report (const struct machine_counts *counts,

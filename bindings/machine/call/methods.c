@@ -84,12 +84,17 @@ void machine_seed_random (struct lua_machine *self,
   self->drawn = 0;
 }
 
-void machine_push_entry (lua_State *L, struct lua_machine *self,
-                         const struct machine_entry *entry) {
+void machine_renew_entry (lua_State *L, struct lua_machine *self,
+                          const struct machine_entry *entry) {
   machine_seed_random (self, entry);
-  lua_createtable (L, 0, 3);
   set_number (L, "index", entry->index);
   set_number (L, "time", entry->time);
+}
+
+void machine_push_entry (lua_State *L, struct lua_machine *self,
+                         const struct machine_entry *entry) {
+  lua_createtable (L, 0, 3);
+  machine_renew_entry (L, self, entry);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
   if (self->growth.is_marked) {

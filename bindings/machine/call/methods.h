@@ -59,6 +59,9 @@ void machine_seed_random (struct lua_machine *self,
 ** machine's random number generator from the entry. */
 void machine_push_entry (lua_State *L, struct lua_machine *self,
                          const struct machine_entry *entry);
+/* Gives such a table, on top of the stack, the index and time of an entry. */
+void machine_renew_entry (lua_State *L, struct lua_machine *self,
+                          const struct machine_entry *entry);
 
 /* Calls close(), if the instance has it. */
 void machine_body_close (lua_State *L, struct machine_job *job);

@@ -5,6 +5,7 @@
 -- handler stays, such as taking a timer or leaving a line.
 
 local atomic = require("raft").atomic -- nil without rollback
+local run_timer = require("raft.service.primitives").run_timer
 local running = require "raft.service.running"
 
 local attempts = {
@@ -24,15 +25,8 @@ if atomic then
   call_unit, describe = atomic._call, atomic._describe
 end
 
-local function results(woken, ok, ...)
-  if not ok then
-    running.forget_woken(woken)
-    error((...), 0)
-  end
-  return ...
-end
-
---- Returns a function that does what 'call' does, as a unit.
+--- Returns a function that does what 'call' does, as a unit. It passes on
+--- five results, which is what a guard may have.
 ---@generic F: function
 ---@param kind raft.service.UnitKind
 ---@param call F takes the instance, a handler and a list, as running.call does
@@ -45,8 +39,14 @@ function attempts.around(kind, call)
     if own[handler] then
       return call(self, handler, list)
     end
-    return results(#running.woken,
-      call_unit(kind, describe, call, self, handler, list))
+    local woken = #running.woken
+    local ok, a, b, c, d, e = call_unit(kind, describe, call, self, handler,
+      list)
+    if not ok then
+      running.forget_woken(woken)
+      error(a, 0)
+    end
+    return a, b, c, d, e
   end
 end
 
@@ -56,12 +56,14 @@ end
 ---@param text_of (fun(raised: any): string)? converts an error before the undo
 ---@return fun(handler: function, ...: any): boolean, any, any
 function attempts.protected(kind, text_of)
-  if not atomic then
+  if not atomic and kind ~= "write" then
     return pcall
   end
   return function(handler, ...)
     if own[handler] then
       return pcall(handler, ...)
+    elseif not atomic then
+      return run_timer(pcall, handler, ...)
     end
     return call_unit(kind, text_of or describe, handler, ...)
   end

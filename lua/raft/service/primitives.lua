@@ -49,4 +49,13 @@ return {
   -- strings. Any other number counts as the next lower one from 0 to 2^53.
   ---@type fun(number: number, prefix: string?, suffix: string?): string
   sortable = in_c.sortable,
+
+  --- Returns the number of keys of a plain table.
+  ---@type fun(t: table): integer
+  count_keys = in_c.count_keys,
+
+  --- Returns two results of `pcall(handler, ...)`. If that is the handler of a
+  -- timer, the member's metrics count it, as they do in a unit of rollback.
+  ---@type fun(pcall: function, handler: function, ...: any): boolean, any
+  run_timer = in_c.run_timer,
 }

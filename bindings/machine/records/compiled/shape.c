@@ -7,12 +7,15 @@
 #include <math.h>
 #include <string.h>
 
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/common/since.h"
 #include "bindings/machine/inside.h"
 #include "bindings/value/value.h"
 
 #define INDEX_CHAIN_MAX 16
 #define ARGUMENTS_MAX 7
 #define SECONDS_MAX 9999 /* values.duration warns up to this */
+#define DIGITS_MAX 6     /* so many hours are exact on every Lua */
 #define DURATION_LIMIT 0x1p52
 /* A value costs one step, and a table these too. Lua takes more for each. */
 #define STEPS_PER_TABLE 3
@@ -206,6 +209,30 @@ static bool check_number (lua_State *L, const struct records_shape *shape) {
   return true;
 }
 
+/* Reads the usual form of a duration, a few digits and a unit, as
+** lua/raft/service/units.lua does. */
+static bool check_duration (lua_State *L, const struct records_shape *shape) {
+  static const struct { const char *name; uint64_t us; } units[] = {
+    { "ms", 1000 }, { "s", 1000000 }, { "min", 60000000 }, { "h", 3600000000 }
+  };
+  size_t size, digits = 0;
+  const char *text = lua_tolstring (L, -1, &size);
+  uint64_t count = 0;
+  for (; digits < DIGITS_MAX && text[digits] >= '0' && text[digits] <= '9';
+       digits++) {
+    count = 10 * count + (uint64_t)(text[digits] - '0');
+  }
+  for (size_t at = 0; count > 0 && at < sizeof units / sizeof *units; at++) {
+    if (size == digits + strlen (units[at].name)
+        && strcmp (text + digits, units[at].name) == 0) {
+      lua_pop (L, 1);
+      binding_push_integer (L, count * units[at].us);
+      return check_number (L, shape);
+    }
+  }
+  return false;
+}
+
 static bool check_choice (const struct records_checker *checker,
                           const struct records_shape *shape) {
   bool is_choice;
@@ -244,8 +271,13 @@ bool records_shape_check (struct records_checker *checker,
       return type == LUA_TSTRING
              && is_within (shape, (lua_Number)lua_rawlen (L, -1));
     case SHAPE_WHOLE:
-    case SHAPE_NUMBER:
-    case SHAPE_DURATION: return type == LUA_TNUMBER && check_number (L, shape);
+    case SHAPE_NUMBER: return type == LUA_TNUMBER && check_number (L, shape);
+    case SHAPE_DURATION:
+      if (type == LUA_TSTRING
+          && machine_of (L)->semantics >= SINCE_LEAN_DISPATCH) {
+        return check_duration (L, shape);
+      }
+      return type == LUA_TNUMBER && check_number (L, shape);
     case SHAPE_BOOLEAN: return type == LUA_TBOOLEAN;
     case SHAPE_CHOICE: return check_choice (checker, shape);
     case SHAPE_ANY:
@@ -258,7 +290,22 @@ bool records_shape_check (struct records_checker *checker,
   }
 }
 
-/* A compiled type is this function. It takes a call and 'keeps_nulls'. */
+/* Returns whether a check will leave the value on top unchanged. */
+static bool stays_as_it_is (lua_State *L, const struct records_shape *shape) {
+  int type = lua_type (L, -1);
+  if (type != LUA_TNUMBER) {
+    return type == LUA_TBOOLEAN
+           || (type == LUA_TSTRING && shape->kind != SHAPE_DURATION);
+  }
+#if LUA_VERSION_NUM >= 503
+  return shape->kind != SHAPE_CHOICE && lua_isinteger (L, -1);
+#else
+  return shape->kind != SHAPE_CHOICE;
+#endif
+}
+
+/* A compiled type is this function. It takes a call and 'keeps_nulls'. If all
+** arguments are given, and only need to be looked at, it makes no copy. */
 static int check_call (lua_State *L) {
   struct lua_machine *self
     = lua_touserdata (L, lua_upvalueindex (TYPE_MACHINE));
@@ -266,32 +313,39 @@ static int check_call (lua_State *L) {
     = lua_touserdata (L, lua_upvalueindex (TYPE_NODES));
   struct records_checker checker
     = { L, lua_upvalueindex (TYPE_TABLE), 0, CALL_STEPS_MAX };
-  bool keeps_nulls = lua_toboolean (L, 2);
+  bool keeps_nulls = lua_toboolean (L, 2), needs_copy = false;
   lua_settop (L, 1);
   if (!lua_istable (L, 1) || list->kind != SHAPE_OBJECT
       || list->count > ARGUMENTS_MAX) {
     return 0;
   }
-  luaL_checkstack (L, SHAPE_SLOTS, "arguments");
+  luaL_checkstack (L, SHAPE_SLOTS + ARGUMENTS_MAX, "arguments");
   for (int at = list->count; at < ARGUMENTS_MAX; at++) {
     lua_rawgeti (L, 1, at + 2);
     if (!lua_isnil (L, -1)) {
       return 0;
     }
   }
-  lua_createtable (L, list->count + 1, 0);
+  lua_settop (L, 1);
   lua_rawgeti (L, 1, 1);
-  lua_rawseti (L, -2, 1);
   for (int at = 0; at < list->count; at++) {
     lua_rawgeti (L, 1, at + 2);
+    needs_copy = needs_copy || !stays_as_it_is (L, &list->children[at]);
     if (!records_shape_check (&checker, &list->children[at])) {
       return 0;
     } else if (lua_isnil (L, -1) && !keeps_nulls) {
       lua_pop (L, 1);
       binding_value_push_null (L);
     }
-    lua_rawseti (L, -2, at + 2);
   }
+  if (needs_copy) {
+    lua_createtable (L, list->count + 1, 0);
+    lua_replace (L, 1);
+    for (int at = list->count + 1; at > 0; at--) {
+      lua_rawseti (L, 1, at);
+    }
+  }
+  lua_settop (L, 1);
   machine_steps_take (L, &self->steps, (uint64_t)checker.steps);
   return 1;
 }

@@ -4,8 +4,8 @@
 **
 ** A check gives the result of lua/raft/arguments/check.lua, or declines. It
 ** declines each wrong value, each text with a pattern, a table of the type
-** 'any', and a duration that is a text or causes a warning. It runs no Lua
-** code, and its verdict does not depend on the order of Lua's next. */
+** 'any', and a duration that has an unusual form or causes a warning. It runs
+** no Lua code, and its verdict does not depend on the order of Lua's next. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_SHAPE_H
 #define RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_SHAPE_H
