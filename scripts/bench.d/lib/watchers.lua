@@ -10,10 +10,12 @@
 local core = require("raft.core")
 local raft = require("raft")
 
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
 local ROUNDS = 21
 
 local watcher_count, times, count = tonumber(arg[1]), {}, 0
-local client = assert(raft.client { timeout = "60s", table.unpack(arg, 3) })
+local client = assert(raft.client { timeout = "60s", unpack(arg, 3) })
 local _, last = assert(client:query { "events", "changes" })
 for i = 1, watcher_count do
   client:watch("changes", { after = last.position,
