@@ -41,7 +41,9 @@ function special(value) {
 /** @param {any} value @returns {string} */
 export function encode(value) {
   if (value === undefined || value === null) return "null";
-  if (typeof value === "string" && /\p{Cs}/u.test(value)) {
+  // The first test is five times as fast, but finds whole pairs too.
+  if (typeof value === "string" && /[\ud800-\udfff]/.test(value)
+      && /\p{Cs}/u.test(value)) {
     throw new TypeError("expected a well-formed string, got half a surrogate"
       + " pair; do not cut a string inside a character");
   }
