@@ -43,11 +43,26 @@ function invariants.of(class)
   return all
 end
 
+local function counted(...)
+  return select("#", ...), ...
+end
+
+-- A unit fills up its results with nil, which an invariant must not return.
+local call_counted = attempts.around("watch", function(self, check)
+  return counted(check(self))
+end)
+
 --- Calls the function of an invariant. Only one member of a run does, so under
 --- raft.atomic its writes are undone.
-invariants.call = attempts.around("watch", function(self, check)
-  return check(self)
-end)
+---@param self table
+---@param check function
+---@return any ...
+function invariants.call(self, check)
+  local count, verdict, message = call_counted(self, check)
+  if count > 0 then
+    return verdict, message
+  end
+end
 
 --- For a plain machine, which lacks the field "service.library".
 invariants.plain = { of_part = of_part, running = running,
