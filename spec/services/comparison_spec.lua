@@ -109,7 +109,8 @@ function Run.new(seed, succeeded)
   local random = helper.random(seed)
   local self = setmetatable({ seed = seed, random = random,
     succeeded = succeeded, known = {}, waiters = {}, old = old_rig(),
-    upgraded = old_rig(), new = assert(Rig.new("raft.services", OPTIONS)) }, Run)
+    upgraded = old_rig(),
+    new = assert(Rig.new("raft.services", OPTIONS)) }, Run)
   function self.recall(kind, default)
     local list = self.known[kind]
     return list and list[math.max(1, #list - random:integer(0, 3))] or default
