@@ -55,9 +55,11 @@ local SOURCE = [[
     end
     for _, line in pairs(all.by_topic) do kept["topic " .. line] = true end
     for prefix, counts in pairs { ["verb "] = all.verbs,
-      ["kind "] = own.timers.kinds,
-      ["free "] = own.maps["queue.free_counts"] } do
+      ["kind "] = own.timers.kinds } do
       for key, count in pairs(counts) do kept[prefix .. key] = count end
+    end
+    for _, queue in ipairs(self.question.queues(self).queues) do
+      kept["free " .. queue.name] = queue.free > 0 and queue.free or nil
     end
     for key in pairs(kept) do
       if key:find "luaraft 2.0" then kept[key] = nil end -- see layout.lua

@@ -15,6 +15,7 @@ Model.__index = Model
 Model.SOURCE = [[
   local jobs = require "raft.services.queue.jobs"
   jobs.SWEPT_MAX, jobs.maybe_recount = 1, function() end
+  require("raft.services.queue.queues").OPEN_MAX = 1
   S = service.new((require "raft.services.queue"))
 ]]
 

@@ -125,27 +125,28 @@ describe("the model of the queue #once", function()
   local QUEUE = "services/queue.lua"
 
   for _, row in ipairs {
-    { "a purged job that is taken", JOBS, "  if purged then",
+    { "a purged job that is taken", JOBS, "  if queue.purged then",
       "  if false then" },
     { "a purged job that is done", JOBS,
-      "not name or jobs.is_purged(self, name, id)", "not name" },
-    { "a purge of later jobs", JOBS, "place and id <= purged[name]", "place" },
+      "not queue or jobs.is_purged(queue, id)", "not queue" },
+    { "a purge of later jobs", JOBS, "place and id <= queue.purged", "place" },
     { "a purge of a job that has just died", QUEUE,
-      "  if jobs.is_purged(self, name, id) then --", "  if false then --" },
+      "jobs.is_purged(queues.get(self, name), id)", "false" },
     { "a purge that never ends", ADMIN,
-      "  if jobs.unswept(self) then", "  if false then" },
+      "  if queues.unswept(self) then", "  if false then" },
     { "a taken job that counts as delayed", JOBS, "job.attempt == 0 and",
       "job.attempt >= 0 and" },
     { "purged jobs that are counted again", JOBS,
-      "if not jobs.is_purged(self, name, id) then", "do" },
+      "if not jobs.is_purged(queue, id) then", "do" },
     { "a revived job that never dies again", ADMIN,
       "job.attempts = job.attempt + job.allowed", "" },
-    { "bytes that are not freed", JOBS, "jobs.bytes_of(old, 0))", "0)" },
+    { "bytes that are not freed", JOBS, "jobs.bytes_of(old.name, 0))",
+      "0)" },
     { "a page that skips a job", ADMIN,
       "{ jobs = list, after = id and page.after",
       "{ jobs = list, after = id" },
     { "a length without the taken jobs", "services/queue/queues.lua",
-      ' + queues.count(self, "taken", name)', "" },
+      " + queue.taken", "" },
   } do
     it("finds " .. row[1], function()
       local outcome = mistakes.in_machine(row[2], row[3], row[4], function()

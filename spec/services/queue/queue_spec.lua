@@ -368,3 +368,28 @@ describe("the first library", function()
     assert.equal(1, rig:ask("counts", "q").dead)
   end)
 end)
+
+describe("more queues than can be open", function()
+  it("keep their counts and maximum lengths, and vanish when empty", function()
+    local rig, wanted = Rig.new(QUEUE), {}
+    for i = 1, 100 do
+      local name = 1000 + i .. (i == 50 and ("x"):rep(300) or "")
+      rig:run("put_many", name, { 1, 2, 3 })
+      rig:run("set_max_length", name, 4)
+      rig:run("take", name, "1h")
+      wanted[i] = { name = name, free = 2, taken = 1, delayed = 1, dead = 0,
+        max_length = 4 }
+    end
+    for _, queue in ipairs(wanted) do
+      assert(rig:run("put", queue.name, 4, { delay = "1h" }))
+      assert.equal("not_ready", code_of(rig, "put", queue.name, 5))
+    end
+    assert.same(wanted, rig:ask("queues").queues)
+    for _, queue in ipairs(wanted) do
+      assert.equal(4, rig:run("purge", queue.name))
+      rig:run("set_max_length", queue.name, require("raft").null)
+    end
+    assert.same({}, rig:ask("queues").queues)
+    assert.equal(0, rig:ask "bytes")
+  end)
+end)

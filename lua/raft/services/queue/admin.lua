@@ -41,11 +41,10 @@ end
 -- ---- queues -----------------------------------------------------------------
 
 local function counts_of(self, name)
-  return { free = queues.count(self, "free", name),
-    taken = queues.count(self, "taken", name),
-    delayed = queues.count(self, "delayed", name),
-    dead = queues.length(self, name .. queues.DEAD),
-    max_length = queues.max_length(self, name) }
+  local queue = queues.get(self, name)
+  return { free = queue.free, taken = queue.taken, delayed = queue.delayed,
+    dead = queues.length(queues.get(self, name .. queues.DEAD)),
+    max_length = queue.max_length or nil }
 end
 
 function Admin.question:counts(name)
@@ -76,7 +75,7 @@ function Admin.command:set_max_length(name, length)
     length = service.whole(values.unquoted(length), "length")
   end
   queues.set_max_length(self, service.text(name, "name"), length)
-  return queues.length(self, name)
+  return queues.length(queues.get(self, name))
 end
 
 -- ---- listing jobs -----------------------------------------------------------
@@ -91,10 +90,10 @@ local function read_states(self, given)
   return { given }
 end
 
-local function next_job(self, states, name, after)
+local function next_job(self, states, queue, after)
   local least, its_state
   for _, state in ipairs(states) do
-    local id = jobs.oldest(self, state, name, after)
+    local id = jobs.oldest(self, state, queue, after)
     if id and (not least or id < least) then
       least, its_state = id, state
     end
@@ -116,15 +115,15 @@ end
 function Admin.question:jobs(name, options)
   local page = read_page(self, options, LIST_OPTIONS)
   local states, list, bytes = read_states(self, page.state), {}, 0
-  local id, state = next_job(self, states, service.text(name, "name"),
-    page.after)
+  local queue = queues.get(self, service.text(name, "name"))
+  local id, state = next_job(self, states, queue, page.after)
   while id and #list < page.limit and bytes <= PAGE_BYTES do
     local job, size = self.jobs[id], 0
     if job then -- a user's handler may have deleted it
       list[#list + 1], size = row_of(id, job, state)
     end
     page.after, bytes = id, bytes + ROW_BYTES + size
-    id, state = next_job(self, states, name, id)
+    id, state = next_job(self, states, queue, id)
   end
   return { jobs = list, after = id and page.after }
 end
@@ -133,24 +132,24 @@ end
 
 -- Only a whole queue can be hidden at once and swept later, since jobs change
 -- their state. So a selection is removed in this entry, or not at all.
-local function purge_some(self, name, states, options)
+local function purge_some(self, queue, states, options)
   local after, ids = read_page(self, options, LIST_OPTIONS).after, {}
   local limit, bytes = values.unquoted(options.limit), 0
-  local id = next_job(self, states, name, after)
+  local id = next_job(self, states, queue, after)
   while id and #ids ~= limit do
     if #ids == PURGED_MAX then
       self:refuse("too_large", "expected to select at most " .. PURGED_MAX
         .. " jobs; give the option limit, and repeat purge until it answers 0")
     end
     ids[#ids + 1], bytes = id, bytes + jobs.size_of(self, id)
-    id = next_job(self, states, name, id)
+    id = next_job(self, states, queue, id)
   end
   standard.check_read(bytes, "jobs")
   for _, selected in ipairs(ids) do
-    if primitives.fields(self.jobs, selected, "queue") == name then
-      jobs.remove(self, name, selected)
+    if primitives.fields(self.jobs, selected, "queue") == queue.name then
+      jobs.remove(self, queue, selected)
     else -- a user's handler has deleted or moved it
-      jobs.leave(self, name, selected)
+      jobs.leave(self, queue, selected)
     end
   end
   return #ids
@@ -170,14 +169,15 @@ function Admin.command:purge(name, options)
   options = selection_of(options)
   local states = read_states(self, options.state)
   jobs.maybe_recount(self)
-  local count, was_sweeping = queues.length(self, name), jobs.unswept(self)
+  local queue = queues.get(self, name)
+  local count, was_sweeping = queues.length(queue), queues.unswept(self)
   if options.after or options.limit
-     or options.state and queues.count(self, options.state, name) < count then
-    return purge_some(self, name, states, options)
+     or options.state and queue[options.state] < count then
+    return purge_some(self, queue, states, options)
   end
-  jobs.purge(self, name)
-  jobs.sweep(self, name, jobs.SWEPT_MAX)
-  if not jobs.unswept(self) then
+  jobs.purge(self, queue)
+  jobs.sweep(self, queue, jobs.SWEPT_MAX)
+  if not queues.unswept(self) then
     self:cancel(SWEEP)
   elseif not was_sweeping then
     standard.after(self, 0, SWEEP)
@@ -186,8 +186,8 @@ function Admin.command:purge(name, options)
 end
 
 local function sweep_page(self, count)
-  jobs.sweep(self, assert(jobs.unswept(self)), count)
-  if jobs.unswept(self) then
+  jobs.sweep(self, queues.get(self, assert(queues.unswept(self))), count)
+  if queues.unswept(self) then
     self:after(0, SWEEP)
   end
 end
@@ -213,7 +213,8 @@ end
 
 local function revive_one(self, name, receipt)
   local id = jobs.find(self, receipt)
-  if not (id and jobs.is_free(self, name .. queues.DEAD, id)) then
+  local dead = queues.get(self, name .. queues.DEAD)
+  if not (id and jobs.is_free(self, dead, id)) then
     return { count = 0 }
   end
   revive(self, id, self.jobs[id], name)
@@ -223,18 +224,18 @@ end
 -- A purge would also remove the older jobs that come back.
 function Admin.ready:revive(name, options)
   read_page(self, options, REVIVE_OPTIONS)
-  return not jobs.is_purged(self, service.text(name, "name"), 0),
+  return not queues.get(self, service.text(name, "name")).purged,
     queues.room_topic(name)
 end
 
 function Admin.command:revive(name, options)
   local page = read_page(self, options, REVIVE_OPTIONS)
-  if jobs.is_purged(self, service.text(name, "name"), 0) then
+  if queues.get(self, service.text(name, "name")).purged then
     self:refuse("not_ready", "revive would have to wait") -- without the guard
   elseif page.job ~= nil then
     return revive_one(self, name, page.job)
   end
-  local count, bytes, dead = 0, 0, name .. queues.DEAD
+  local count, bytes, dead = 0, 0, queues.get(self, name .. queues.DEAD)
   local id = jobs.oldest(self, "free", dead, page.after)
   while id and count < page.limit and bytes <= 4 * PAGE_BYTES do
     local job = self.jobs[id]
