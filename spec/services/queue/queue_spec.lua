@@ -371,9 +371,10 @@ end)
 
 describe("more queues than can be open", function()
   it("keep their counts and maximum lengths, and vanish when empty", function()
-    local rig, wanted = Rig.new(QUEUE), {}
+    local rig, wanted = Rig.new(QUEUE
+      .. 'require("raft.services.queue.queues").OPEN_MAX = 8'), {}
     for i = 1, 100 do
-      local name = 1000 + i .. (i == 50 and ("x"):rep(300) or "")
+      local name = 1000 + i .. (i % 5 == 0 and ("x"):rep(300) or "")
       rig:run("put_many", name, { 1, 2, 3 })
       rig:run("set_max_length", name, 4)
       rig:run("take", name, "1h")
