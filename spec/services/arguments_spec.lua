@@ -73,7 +73,7 @@ describe("an argument", function()
   end)
 
   it("is warned of if a handler makes a duration of seconds", function()
-    for _, ttl in ipairs { 0, 10000, "5ms", "30us" } do
+    for _, ttl in ipairs { 0, 10000, "5ms", "31us" } do
       rig:ask("duration", ttl)
     end
     assert.same({}, rig:ask "warnings")

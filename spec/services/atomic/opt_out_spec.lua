@@ -122,4 +122,15 @@ describe("rollback", function()
     assert.equal(1e7,
       steps_of(folder:write("m.lua", 'return (require "raft.services")')))
   end)
+
+  it("needs no flag after built-in services that ran alone", function()
+    local function code_of(machine)
+      return version.decode(version.collect({ machine = machine }, {}))
+    end
+    local FILE = 'return (require "raft.services")'
+    local new = code_of(folder:write("m.lua", FILE))
+    assert.is_false(version.adds_rollback(code_of "raft.services", new))
+    assert.is_true(version.adds_rollback(
+      code_of(folder:write("m.lua", OPT_OUT .. FILE)), new))
+  end)
 end)
