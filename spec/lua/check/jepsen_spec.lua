@@ -88,6 +88,19 @@ describe("a bank of Jepsen", function ()
     end
   end)
 
+  it("numbers a list from 0 if a transfer names that account", function ()
+    expect(1, BAD, edn_of { { "read", "nil", "[10 10 10]" },
+      { "transfer", move(0, 1, 20), "false" }, { "transfer", move(1, 2, 3) },
+      { "read", "nil", "[7 13 10]" } })
+  end)
+
+  it("numbers a list in --initial as it does those of reads", function ()
+    local text = edn_of { { "transfer", move(1, 2, 3) },
+      { "read", "nil", "{1 2, 2 8}" } }
+    assert.equal(0, (check(text, "--initial", "[5,5]")))
+    assert.equal(1, (check(text, "--initial", "[6,4]")))
+  end)
+
   it("has any balances, also with keys and transfers as lists", function ()
     expect(0, GOOD, edn_of { { "transfer", "[1 2 30]", key = 1 },
       { "read", "nil", "[70 130]", key = 1 } })
@@ -108,6 +121,8 @@ describe("a bank of Jepsen", function ()
     expect(0, GOOD, edn_of { refusal, { "transfer", move(1, 0, 3) },
       { "read", "nil", "{0 7, 1 0}" } })
     expect(1, BAD, edn_of { refusal, { "transfer", move(0, 1, 5) } })
+    expect(1, BAD, edn_of { refusal, { "transfer", move(0, 1, 9), "false" },
+      { "read", "nil", "{0 7, 1 0}" } })
     expect(1, BAD, edn_of { { "transfer", move(1, 0, 5) }, refusal })
   end)
 
