@@ -36,6 +36,9 @@ local function draw(random, o)
   local running, written, open = {}, 0, 0
   while h:count() < o.count or open > 0 do
     local client = random:integer(1, o.clients)
+    while h:count() >= o.count and not running[client] do
+      client = client % o.clients + 1 -- shrinking repeats a choice for ever
+    end
     local one = running[client]
     if not one and h:count() < o.count then
       one = { f = random:pick(WORDS[o.model]) }
@@ -110,6 +113,15 @@ describe("a check without a search", function ()
       assert.is_true(math.min(seen.linearizable, seen["not"]) > 40)
     end)
   end
+
+  it("leaves a queue with repeated elements to the search", function ()
+    local h = history.new { model = "queue" }
+    h:ok(h:invoke(1, "enqueue", nil, 7))
+    h:ok(h:invoke(1, "enqueue", nil, 7))
+    h:ok(h:invoke(1, "dequeue"), 7)
+    h:ok(h:invoke(1, "dequeue"), 7)
+    assert.equal("linearizable", h:check().verdict)
+  end)
 
   it("decides a queue with many clients and unknown outcomes", function ()
     local o = { model = "queue", count = 3000, clients = 100, unknown = 5 }
