@@ -12,10 +12,14 @@ local SERVICE = [[
   function Seats.command:book(seat)
     if self[seat] then
       self:refuse("taken", seat .. " is taken")
+    elseif seat == "X" then
+      self:refuse("odd", "\255\n\27[2J")
     end
     self[seat] = true
   end
-  service.invariant(Seats, "B is free", function(self) return not self.B end)
+  service.invariant(Seats, "<B> is free", function(self)
+    return not self.B
+  end)
   return Seats]]
 
 local SCENARIO = [[
@@ -25,7 +29,7 @@ local SCENARIO = [[
       may_fail = true }
   end
   table.insert(steps, 11, { "sleep", "25h", "leap" })
-  table.insert(steps, { "propose", { "book", %q } })
+  table.insert(steps, { "propose", { "book", %q }, may_fail = true })
   return require("raft.drive").scenario { machine = "seats.lua", seed = 3,
     name = "seats.lua, seed 3: invariant", steps = steps }]]
 
@@ -60,8 +64,15 @@ describe("the page of a service's run #once", function()
     assert.matches("answer: refused: taken: A1 is taken", out)
   end)
 
+  it("shows a refusal whose message is no text", function()
+    local page, out = view "X"
+    assert.truthy(page:find("“book X” is refused (odd: \\\\xFF", 1, true))
+    assert.truthy(out:find("refused: odd: \\xFF \\x1B[2J", 1, true))
+  end)
+
   it("names a failure's seed once, and begins with the failure", function()
     assert.matches('<h1>seats.lua, seed 3: invariant</h1>\n'
-      .. '<p class="failure">[^<]*B is free[^<]*</p>\n<table>', (view "B"))
+      .. '<p class="failure">[^<]*&lt;B&gt; is free[^<]*</p>\n<table>',
+      (view "B"))
   end)
 end)

@@ -6,6 +6,7 @@ local address = require "raft.support.address"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local ordered = require "raft.ordered"
+local printable = require "raft.support.printable"
 local shorten = require "raft.support.shorten"
 
 local words = {}
@@ -60,8 +61,10 @@ end
 ---@return string
 function words.error(item)
   local ok, value = decode(item)
-  return ok and type(value) == "string" and json.encode(value):sub(1, 1) == '"'
-    and value or words.encoded(item) -- too long, or not UTF-8
+  if ok and type(value) == "string" then
+    return printable.text(value)
+  end
+  return words.encoded(item) -- too long
 end
 
 --- Joins texts or numbers: "1, 2 and 3".
