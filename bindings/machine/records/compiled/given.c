@@ -159,6 +159,7 @@ static bool is_kept (struct records_given *given,
   if (shape == NULL || field->value.type == WIRE_NIL
       || binding_value_decode (L, value.data, value.size, NULL) != RAFT_OK
       || !records_shape_check (&given->checker, shape)
+      || (field->value.type == WIRE_STRING && lua_type (L, -1) != LUA_TSTRING)
       || (lua_istable (L, -1)
           && records_compare (value, machine_compact_to_bytes (
                L, &given->self->compact, lua_gettop (L))) != 0)) {
