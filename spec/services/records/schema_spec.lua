@@ -255,6 +255,14 @@ describe("a collection with a schema", function()
     end, "its key would change")
   end)
 
+  it("converts the stored texts of a field that becomes a duration", function()
+    local rig = shop.open({}, { { n = "30s" }, { n = "1.5s" } })
+    rig:upgrade [[require("raft.records").define(S, "items", {
+        schema = { n = require("raft.arguments").duration() } })
+      function S.query:n(id) return self.items:get(id).n end]]
+    assert.same({ 30e6, 1.5e6 }, { rig:ask("n", 1), (rig:ask("n", 2)) })
+  end)
+
   it("is scanned again only after a library without schemas", function()
     local rig = assert(Rig.new(SOURCE))
     rig:run "spoil"
