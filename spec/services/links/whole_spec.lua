@@ -154,6 +154,17 @@ describe("a restart keeps", function()
     assert.same({ true, 1 }, rig:ask())
   end)
 
+  it("a plain table in place of such a machine's compact map", function()
+    local rig = steps.open_file(machine [[
+      local compact = require("raft.ordered").compact
+      function M.new() return setmetatable({ map = compact {} }, M) end
+      function M:apply() self.map = { 1 } end
+      function M:query() return type(self.map) end]])
+    run(rig)
+    steps.restart(rig)
+    assert.equal("table", rig:ask())
+  end)
+
   it("the sandbox's watch over a metatable that a command has made", function()
     local rig = service([[if argument then getmetatable(self.a).__gc = helper
       else setmetatable(self.a, {}) end]], "1")
