@@ -49,6 +49,9 @@ function migration.wrap(class)
         running.warn("migrate", "migrate has not called self:restore(image),"
           .. " so the timers, events and waiters are lost, and all fields that"
           .. " it has not copied")
+      elseif type(self._service.timers.due) == "table" then
+        error("migrate: expected a call of self:restore(image), which makes the"
+          .. " compact maps of a service, got plain tables in their place", 0)
       end
       local keeps_items = false
       if before and self._service == own then
