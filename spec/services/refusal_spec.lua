@@ -33,6 +33,14 @@ describe("a returned refusal", function()
     end
   end)
 
+  it("is forgotten by the next command, as by a restarted member", function()
+    local rig = Rig.new(LOCKOUT .. [[
+      local running = require "raft.service.running"
+      function S.command:has_kept() return running.has_kept end]])
+    rig:run "login"
+    assert.is_false(rig:run "has_kept")
+  end)
+
   it("is told from an answer with the same fields", function()
     local rig = Rig.new [[function S.command:ask()
       service.refusal "no"

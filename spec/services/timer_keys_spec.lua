@@ -33,6 +33,15 @@ describe("timers with close numbers as keys", function()
     end)
   end
 
+  it("are found again once the one that was set first is gone", function()
+    local rig = Rig.new(SOURCE)
+    rig:run("set", A)
+    rig:run("set", B)
+    assert.is_true(rig:run("cancel", A))
+    assert.is_true(rig:run("cancel", B))
+    assert.is_nil(rig.next_tick)
+  end)
+
   it("can be cancelled if an earlier library has stored them", function()
     local old, rig = first_library.rig(SOURCE), Rig.new(SOURCE)
     old:run("set", A)
