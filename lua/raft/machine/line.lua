@@ -10,7 +10,8 @@ local line = {}
 
 --- raft.kv is a plain machine, but its names are known.
 ---@type raft.machine.Description
-line.KV = { command = {}, question = {} }
+line.KV = { command = {}, question = {}, has_commands = true, invariants = 0,
+  own_invariants = 0 }
 for noun, calls in pairs {
   command = { "set key value", "delete key", "cas key old new",
     "append key text", "add key number" },

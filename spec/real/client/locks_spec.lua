@@ -32,7 +32,7 @@ describe("a client of services", function()
   it("writes beside 1,100 watches, and frees their places", function()
     local calls = {}
     for i = 1, 1100 do
-      calls[i] = client:watch("quiet", { after = "0-0" }, error)
+      calls[i] = client:watch("quiet " .. i, { after = "0-0" }, error)
     end
     await_waiting(1100)
     assert(client:propose { "set", "k", 1 })

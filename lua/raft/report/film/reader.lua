@@ -29,7 +29,7 @@ local words = require "raft.report.film.words"
 ---@field is_program boolean?
 ---@field operations table[]? those of the Run, by id
 ---@field notes { step: integer, time: integer, text: string,
---- last_step: integer?, last_record: integer? }[]? see Cluster:end_note
+--- last_step: integer?, last_record: integer? }[]? see notes.end_step
 ---@field records fun(first: integer, last: integer): table[]
 ---@field judge (fun(event: FilmEvent): string?)? returns a text if a challenge
 --- is met

@@ -156,7 +156,9 @@ class Film {
     if (isMajor || frame.text) this.told.push(count);
     if (isMajor || frame.text && !frame.quiet) this.loud.push(count);
     if (frame.note) this.notes.push(count);
-    if (frame.is_past_point) this.points[this.notes.length - 1] ??= count - 1;
+    if (frame.is_past_point && !(this.notes.length - 1 in this.points)) {
+      this.points[this.notes.length - 1] = count - 1;
+    }
     if (frame.action) this.actions.push(count);
     if (frame.violation) this.violated = count;
     if (frame.solved && !this.solved) this.solved = count;
