@@ -6,8 +6,8 @@
 -- 'costs' and 'atomic' also measure at ten times as many, and 'idle' sets ten
 -- times as many timers and has a tenth as many waiters.
 --
--- 'against COMMIT' runs only by its name. It compares the store, its watchers
--- and the queue with an earlier commit, which it builds in build/against.
+-- 'against COMMIT' runs only by its name. It compares the built-in services and
+-- a user's own with an earlier commit, which it builds in build/against.
 
 local arguments = require("lib.arguments")
 local atomic = require("lib.atomic")
@@ -21,6 +21,7 @@ local turns = require("lib.turns")
 local SECONDS, UNDER_WAY, CONTENDERS, WATCHERS = 2, 64, 50, 1000
 local IDLE_ROUNDS, IDLE_WATCHERS = 7, 100
 local IDLE_MACHINE = "scripts/bench.d/lib/timers.lua"
+local OWN_SERVICE = "scripts/bench.d/lib/accounts_service.lua"
 local PER_CLIENT = 500 -- waiting calls; a connection may have 1,024 requests
 local PER_COMMAND = 1000 -- timers
 
@@ -53,7 +54,7 @@ local function hand_overs(client)
     end)
   end
   client:run()
-  return count / (core.now() - started) * 1e6
+  return count / (core.now() - started) * 1e6, count
 end
 
 -- 'lua' are the words that run Lua with the client that is to be measured.
@@ -104,7 +105,8 @@ end
 
 -- ---- rates beside an earlier commit -----------------------------------------
 
--- Returns the words that run the commit's luaraft, and those for its Lua.
+-- Returns the words that run the commit's luaraft, those for its Lua, and its
+-- directory.
 local function build(commit)
   local _, text = shell.finish("git rev-parse -q --verify %s",
     commit .. "^{commit}")
@@ -117,7 +119,7 @@ local function build(commit)
   return { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH", setting, "lua5.4",
     root .. "/scripts/luaraft" },
     { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH", setting,
-      root .. "/scripts/lua" }
+      root .. "/scripts/lua" }, root
 end
 
 -- measure(client) returns a rate and a count.
@@ -132,8 +134,7 @@ local function compare_clusters(noun, clusters, measure)
       client:close()
     end
   end
-  turns.print_row(noun .. " per second, 64 in flight", by_clock[1],
-    by_clock[2])
+  turns.print_row(noun .. " per second", by_clock[1], by_clock[2])
   turns.print_row(noun .. " per CPU second (members)",
     by_processor[1], by_processor[2])
 end
@@ -172,7 +173,7 @@ local function puts_beside(client, noun)
 end
 
 local function against()
-  local command, lua = build(arg[3] or "")
+  local command, lua, root = build(arg[3] or "")
   local clusters = {
     load.cluster { dir = dir .. "/now", machine = "raft.services" },
     load.cluster { dir = dir .. "/earlier", machine = "raft.services",
@@ -195,6 +196,18 @@ local function against()
   end
   compare_clusters("jobs", clusters, function(client)
     return load.jobs(client, UNDER_WAY), load.JOBS
+  end)
+  compare_clusters("hand-overs of a lock", clusters, hand_overs)
+  clusters[1]:stop()
+  clusters[2]:stop()
+  clusters = {
+    load.cluster { dir = dir .. "/own", machine = OWN_SERVICE },
+    load.cluster { dir = dir .. "/own_earlier", command = command,
+      machine = root .. "/" .. OWN_SERVICE },
+  }
+  compare_clusters("transfers of an own service", clusters, function(client)
+    local figures = load.run(client, "named_transfer", UNDER_WAY, SECONDS)
+    return figures.rate, figures.count
   end)
   clusters[1]:stop()
   clusters[2]:stop()

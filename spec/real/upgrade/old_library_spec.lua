@@ -24,6 +24,14 @@ local SOURCE = [[local records = require "raft.records"
   end
   function S.command:done() return self.done end
 ]]
+-- A first version that lets an older library take its state.
+local FIRST = [[local BARRIER = require("raft.service.layout").BARRIER
+  function S:init()
+    local own = self._service
+    own.layout, own.timers.kinds[BARRIER] = nil, nil
+    own.timers.places[BARRIER .. "\0"] = nil
+  end
+]]
 local ANSWER_US = 60 * 1000 * 1000
 
 for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
@@ -46,7 +54,7 @@ for release, name in pairs { ["1.4.0"] = "catalog", ["1.5.0"] = "shelves" } do
 
     before_each(function()
       cluster = Cluster.new { count = 1, steady = true }
-      cluster:start(1, nil, { machine = file "" })
+      cluster:start(1, nil, { machine = file(FIRST) })
       cluster:ready()
       local old = first_library.read_code(release, name).sources
       local code = version.decode(version.collect({ machine = file(SOURCE) },
