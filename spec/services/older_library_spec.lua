@@ -27,10 +27,10 @@ local function upgrade(rig, code)
     time = rig.time, trial = true }
 end
 
-describe("an older library", function()
-  for _, release in ipairs { "c24d013f", "93dc9ac4", "1.1.0", "1.5.0", "1.9.0",
-                             "1.10.0" } do
-    it("of " .. release .. " refuses a state of this one #slow", function()
+for _, release in ipairs { "c24d013f", "93dc9ac4", "1.1.0", "1.5.0", "1.9.0",
+                           "1.10.0" } do
+  describe("the library of " .. release .. " #slow", function()
+    it("refuses a state of this one", function()
       local old = fill(first_library.rig(SOURCE, nil, release))
       local code = old.machine:code()
       old:upgrade(SOURCE)
@@ -43,8 +43,8 @@ describe("an older library", function()
         assert.equal("b", rig:run("take", "mail", "1h").value)
       end
     end)
-  end
-end)
+  end)
+end
 
 describe("this library", function()
   it("refuses a state with a later layout", function()
