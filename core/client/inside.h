@@ -97,10 +97,17 @@ struct client {
   struct raft_block *spare[CLIENT_SLOTS];
 };
 
+/* Returns whether an address was given, and not learned. At a learned one, a
+** new connection must show its cluster before it is used. */
+static inline bool client_is_given (const struct client *client,
+                                    unsigned endpoint) {
+  return client->options.is_own ? endpoint == 0
+                                : endpoint < client->options.address_count;
+}
+
 /* ---- client.c --------------------------------------------------------- */
 void client_enter (struct client *client);
 void client_leave (struct client *client);
-void client_leave_on_time (struct client *client);
 raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
 /* Closes the connection to a failed endpoint, and retries its requests. */
 void client_hang_up (struct client *client, unsigned endpoint,

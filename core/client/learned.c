@@ -71,15 +71,6 @@ unsigned client_learn (struct client *client, struct wire_view address) {
 
 /* ---- clusters ----------------------------------------------------------- */
 
-static bool is_given (const struct client *client, unsigned endpoint) {
-  return client->options.is_own ? endpoint == 0
-                                : endpoint < client->options.address_count;
-}
-
-bool client_must_check (const struct client *client, unsigned endpoint) {
-  return !is_given (client, endpoint);
-}
-
 void client_ask_status (struct client *client, unsigned endpoint) {
   struct raft_buffer *out = &client->envelope;
   client->endpoints[endpoint].status_due = client->now + STATUS_US;
@@ -101,13 +92,13 @@ void client_maybe_ask_status (struct client *client, unsigned endpoint) {
 void client_meet (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   at->has_answered = true;
-  if (!is_given (client, endpoint) || at->cluster[0] == '\0'
+  if (!client_is_given (client, endpoint) || at->cluster[0] == '\0'
       || strcmp (at->cluster, client->cluster) == 0) {
     return;
   }
   memcpy (client->cluster, at->cluster, sizeof client->cluster);
   for (unsigned i = 0; i < client->endpoint_count; i++) {
-    if (!is_given (client, i)
+    if (!client_is_given (client, i)
         && client->endpoints[i].state == ENDPOINT_CONNECTED) {
       client_reconnect (client, i);
     }

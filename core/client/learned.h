@@ -21,8 +21,6 @@
 ** table, it replaces the oldest learned one. Returns CLIENT_NO_ENDPOINT if the
 ** address is invalid, or if all endpoints are in use. */
 unsigned client_learn (struct client *client, struct wire_view address);
-/* Returns whether a new connection must show its cluster before it is used. */
-bool client_must_check (const struct client *client, unsigned endpoint);
 /* Sends a status request with the id 0. */
 void client_ask_status (struct client *client, unsigned endpoint);
 /* Called when a call is sent. Asks for the status if the client needs it. */

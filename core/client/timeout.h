@@ -48,5 +48,7 @@ void client_patience_on_answer (struct client *client, unsigned endpoint,
 /* Returns the time at which a sent request reaches its deadline or its
 ** connection has to be checked for silence, whichever is earlier. */
 raft_time client_sent_due (const struct client_call *request);
+/* Ends or retries the calls whose time has come. */
+void client_calls_on_time (struct client *client);
 
 #endif

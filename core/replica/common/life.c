@@ -4,7 +4,6 @@
 
 #include "replica/batch.h"
 #include "replica/inside.h"
-#include "replica/upward.h"
 
 void replica_enter (struct replica *replica) {
   if (replica->depth == 0) {
@@ -18,7 +17,7 @@ void replica_leave (struct replica *replica) {
   if (replica->depth > 1) {
     replica->depth--;
   } else {
-    replica_end_call (replica);
+    replica->on_call_ended (replica);
   }
 }
 
@@ -44,7 +43,7 @@ void replica_stop (struct replica *replica, int status, const char *text) {
   } else if (replica->state == REPLICA_OPEN) {
     replica->state = REPLICA_STOPPED;
     replica->report_stopped = true;
-    replica_fail_waiting (replica);
+    replica->on_stopped (replica);
   } else {
     return; /* closing, or stopped already */
   }

@@ -27,3 +27,9 @@ void replica_message_post (struct replica *replica, raft_id to,
     replica->dropped++;
   }
 }
+
+const char *replica_address_of (const struct replica *replica, raft_id id) {
+  const struct wire_member *member
+    = wire_configuration_find (replica->configuration, id);
+  return member != NULL ? member->address : NULL;
+}

@@ -1,35 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** step.c - passes events to the engine.
-**
-** Rule: memory that an event's effects will need is reserved before the step,
-**       so that an effect never fails halfway. The member reserves memory for a
-**       new leader's no-op, for slots in the entry cache, and for a batch of
-**       encoded entries. If an effect still fails, for example because the log
-**       has no memory for a write, the member stops. Otherwise it would
-**       acknowledge data that it has not stored. */
+** step.c - passes events to the engine. */
 
 #include <string.h>
 
 #include "base/checksum.h"
 #include "replica/common/activity.h"
 #include "replica/inside.h"
-#include "replica/upward.h"
 
 int replica_step (struct replica *replica, struct raft_event *event) {
-  struct port_clock *clock = replica->options.clock;
-  int status = replica_log_reserve_noop (replica);
-  if (status != RAFT_OK) {
-    return status;
-  }
-  event->now = replica->now;
-  event->wall = clock->wall (clock);
-  event->random = clock->random (clock);
-  status = raft_step (replica->raft, event);
-  if (status == RAFT_OK) {
-    replica_perform (replica);
-  }
-  return status;
+  return replica->on_engine_event (replica, event);
 }
 
 bool replica_step_or_retry (struct replica *replica,

@@ -70,5 +70,7 @@ void replica_forward (struct replica *replica, struct service_request *request,
 ** body has the client's params. */
 void replica_forward_give_up (struct replica *replica, uint64_t number,
                               struct wire_record event);
+/* Sends a response to a client that is at a follower. */
+replica_relay_function replica_reply_to_follower;
 
 #endif

@@ -11,7 +11,6 @@
 #include "replica/inside.h"
 #include "replica/replies/calls.h"
 #include "replica/requests/cancel.h"
-#include "replica/upward.h"
 
 /* A larger response waits outside the stream, so that others can pass it. */
 #define SMALL_BYTES (4 * RAFT_KIB)

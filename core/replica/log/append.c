@@ -7,7 +7,6 @@
 #include "base/checksum.h"
 #include "replica/inside.h"
 #include "replica/log/inside.h"
-#include "replica/upward.h"
 
 static int reserve_slices (struct replica *replica, size_t count) {
   void *array = replica->log->slices;

@@ -24,7 +24,6 @@
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/snapshot/inside.h"
-#include "replica/upward.h"
 
 /* Bytes per disk read. The size is small because a log write may have to wait
 ** for the read to finish. */

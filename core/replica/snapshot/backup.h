@@ -36,7 +36,6 @@ struct replica_backup {
   char name[WAL_SNAPSHOT_NAME];
 };
 
-bool replica_process_backups (struct replica *replica);
 /* Returns 'deadline' or the next deadline of a backup, whichever is earlier. */
 raft_time replica_backups_deadline (const struct replica *replica,
                                     raft_time deadline);

@@ -27,7 +27,6 @@
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/snapshot/inside.h"
-#include "replica/upward.h"
 
 void replica_install_snapshot (struct replica *replica, bool keeps_log) {
   replica->snapshots->receive.is_install_wanted = true;
@@ -160,7 +159,7 @@ static void on_restored (struct replica *replica, int status) {
 }
 
 static bool process_waiting (struct replica *replica) {
-  if (!replica_upgrade_yield (replica) || !replica_has_applied (replica)) {
+  if (!replica_has_applied (replica)) {
     return false;
   }
   if (!replica->snapshots->receive.keeps_log) {
@@ -199,7 +198,6 @@ static void adopt (struct replica *replica) {
   }
   replica_machine_continue (replica, index, receive->what.time);
   replica_restore_adopt (replica, &receive->meta.sessions);
-  replica_convert_reset (replica);
   replica_machine_hash_from (replica, index);
   replica->snapshots->take.log_bytes = 0;
   replica_interim_reset (replica);
@@ -232,7 +230,21 @@ static bool process_reporting (struct replica *replica) {
   return true;
 }
 
-bool replica_process_install (struct replica *replica) {
+enum replica_install_step replica_install_next (const struct replica *replica) {
+  const struct replica_receive *receive = &replica->snapshots->receive;
+  if (receive->is_busy) {
+    return INSTALL_STEP_OTHER;
+  }
+  if (receive->state == INSTALL_WAITING) {
+    return INSTALL_STEP_RESTORE;
+  }
+  if (receive->state == INSTALL_REPORTING && !receive->is_adopted) {
+    return INSTALL_STEP_ADOPT;
+  }
+  return INSTALL_STEP_OTHER;
+}
+
+bool replica_install_continue (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   if (receive->is_busy) {
     return false;

@@ -123,7 +123,12 @@ static void report (struct replica *replica,
   message.hash = request->hash;
   message.text.data = (const uint8_t *)request->message;
   message.text.size = strlen (request->message);
-  replica_upgrade_send (replica, replica->leader, &message);
+  if (replica->leader == replica->identity.member) {
+    message.term = replica->term;
+    replica_decide_on_report (replica, replica->leader, &message);
+  } else {
+    replica_upgrade_send (replica, replica->leader, &message);
+  }
 }
 
 static void save (struct replica *replica) {

@@ -18,7 +18,6 @@
 #include "replica/upgrade/forward.h"
 #include "replica/upgrade/preflight.h"
 #include "replica/upgrade/upgrade.h"
-#include "replica/upward.h"
 #include "wire/machine_version.h"
 
 /* Interval at which a member repeats an upgrade message to the leader. */
@@ -153,7 +152,7 @@ struct replica_upgrade {
 };
 
 /* ---- reports.c -------------------------------------------------------- */
-/* Sends an upgrade message to a member, with the current term filled in. */
+/* Sends an upgrade message to another member, with the current term. */
 void replica_upgrade_send (struct replica *replica, raft_id to,
                            struct wire_upgrade_report *report);
 /* Returns the random number that identifies a member's current process, or 0 if

@@ -78,4 +78,13 @@ void replica_upgrade_get_status (const struct replica *replica,
 void replica_upgrade_map (const struct replica *replica,
                           struct status_map *map);
 
+/* Called before a received snapshot replaces the state. Cancels any conversion,
+** and skips the committed entries that were waiting for a change of the
+** machine's code, since the snapshot covers them. Returns false if this
+** function has to be called again later. */
+bool replica_upgrade_yield (struct replica *replica);
+/* Resets the conversion after the proposed version was activated, rejected or
+** superseded by a snapshot. */
+void replica_convert_reset (struct replica *replica);
+
 #endif
