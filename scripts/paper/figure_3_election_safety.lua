@@ -35,7 +35,7 @@ return require "raft".scenario {
       assert(not leaders[term], "two leaders in term " .. term)
       leaders[term] = true
     end
-    local refused = cluster:events "granted=no.*voted for another"
+    local refused = cluster:events "granted=no.*already voted for another"
     assert(#refused > 0, "no vote was refused")
     cluster:note(("%d votes were refused, because the member had voted")
       :format(#refused))

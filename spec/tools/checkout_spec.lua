@@ -222,11 +222,6 @@ describe("a checkout #once", function ()
         :format(dir, HERE) }, { sh(environment .. "scripts/luaraft") })
     end)
 
-    it("finds modules under their old names", function ()
-      assert.same({ 0, "true\n" }, { sh(environment .. [[scripts/lua -e ']]
-        .. [[print(require "raft.dice" == require "raft.support.random")']]) })
-    end)
-
     it("keeps the paths that were set", function ()
       for _, name in ipairs { "LUA_PATH", "LUA_PATH_5_4" } do
         local _, text = sh(environment .. name .. "='/x/?.lua;;' scripts/lua"

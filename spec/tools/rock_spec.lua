@@ -46,7 +46,7 @@ describe("the rock #once", function ()
       -- To keep the spec quick, the copy of the checkout gets only a few files.
       local files = { "bindings/module.c", "core/base/slice.c",
         "core/base/release.h",
-        "lua/raft/init.lua", "lua/raft/compat/moved.lua", "spec/bugs/clients",
+        "lua/raft/init.lua", "spec/bugs/clients",
         "scripts/rock", "scripts/lib", "scripts/luaraft",
         "scripts/luarocks-offline.lua", "luaraft-scm-1.rockspec", "LICENSE",
         "README.md", "docs/reference/formats.md", "docs/reference/errors.md",
@@ -93,10 +93,10 @@ describe("the rock #once", function ()
       builds("checkout", "build luaraft-scm-1.rockspec")
     end)
 
-    it("has the modules, also by their old names, and the manual", function ()
+    it("has the modules and the manual", function ()
       builds("checkout", "make")
-      run("cd %s/tree/share/lua/5.4/raft; test -e page.md -a ! -e init.lua~ &&"
-        .. " grep -q old_module.*raft.sim.world sim/world.lua", dir)
+      run("cd %s/tree/share/lua/5.4/raft; test -e page.md -a ! -e init.lua~",
+        dir)
       run("cd %s/tree/lib/luarocks/rocks-5.4/luaraft/scm-1/doc; test -e LICENSE"
         .. " -a -e scripts/paper/terms.lua -a -e core/wal/record.h"
         .. " -a -s docs/examples/quota/haproxy.cfg"

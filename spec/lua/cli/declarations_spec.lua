@@ -9,20 +9,6 @@ local flag_tree = require "spec.support.flag_tree"
 local generator = require "scripts.lib.reference.pages.commands"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
-local moved = require "raft.compat.moved"
-
--- The modules below raft.cli that versions up to 1.0.0 have installed.
-local OLD_MODULES = [[
-  admin arguments backup bugs cert chaos chaos.describe chaos.faults
-  chaos.replay chaos.scratch chaos.seed check check.promises
-  check.transactions dev.calls dev.command dev.line dev.members dev.messages
-  dev.reload dev.session dev.source dev.terminal dev.words diverged files
-  help.command help.man lab lab.check lint lock lock.command lock.family
-  lock.front lock.link lock.period lock.witness lost_commits members parsers
-  play project.arguments project.new propose recover serve services signals
-  sim sim.jobs sim.result sim.seeds sim.shrink sim.subjects sim.suite
-  sim.totals sim.twice sim.views state.command status target upgrade wal
-]]
 
 describe("the commands of luaraft", function ()
   it("take the remaining flags of 1.0.0 as that version did", function ()
@@ -35,13 +21,6 @@ describe("the commands of luaraft", function ()
       count = count + 1
     end
     assert.equal(375, count)
-  end)
-
-  it("load by their old module names", function ()
-    for short in OLD_MODULES:gmatch "%S+" do
-      local name = "raft.cli." .. short
-      assert.is_table((require(moved[name] or name)), name)
-    end
   end)
 
   it("declare the name and group under which they are listed", function ()
