@@ -16,13 +16,12 @@
 -- shrink/chance.lua).
 
 local chance = require "raft.shrink.chance"
-local chances = require "raft.schedule.chances"
 local chunks = require "raft.support.chunks"
 local cut = require "raft.shrink.cut"
 local members = require "raft.shrink.members"
 local rows = require "raft.shrink.rows"
 local sample = require "raft.shrink.sample"
-local schedules = require "raft.schedule"
+local saved = require "raft.schedule.saved"
 local tables = require "raft.support.tables"
 
 local count_of, is_action, is_decision = rows.count_of, rows.is_action,
@@ -51,11 +50,11 @@ end
 -- later once actions have been removed. A schedule that ends with a fault-free
 -- recovery phase (settle_us is not 0) is returned unchanged.
 local function with_more_time(candidate)
-  local options = candidate.options
+  local options = candidate.sim_options
   if options.settle_us == 0 and options.duration_us then
     local extra_us = math.floor(options.duration_us / 4) + 300000
     candidate = cut.copy(candidate)
-    candidate.options.duration_us = options.duration_us + extra_us
+    candidate.sim_options.duration_us = options.duration_us + extra_us
   end
   return candidate
 end
@@ -79,13 +78,15 @@ function Shrinker:try(candidate, is_smaller)
     return false
   end
   self.runs = self.runs + 1
-  local name, recorded, events = self.run(with_more_time(candidate))
+  local tried = saved.guard(with_more_time(candidate))
+  local name, recorded, events = self.run(tried)
   self.events = self.events + (events or 0)
   if name ~= self.name
      or is_smaller and not is_smaller(recorded or candidate, self.best) then
     return false
   end
-  self.best = chances.set_rates(recorded or candidate, chances.rates(candidate))
+  self.best = recorded or candidate
+  self.best.fault_rates = candidate.fault_rates
   self.cost = events or 0
   return true
 end
@@ -192,7 +193,7 @@ function Shrinker:try_each(candidates)
 end
 
 local function size_of(schedule)
-  return #schedule.schedule * 1000 + schedule.nodes * 10
+  return #schedule.schedule * 1000 + schedule.members * 10
     + members.clients(schedule)
 end
 
@@ -239,7 +240,7 @@ function Shrinker:all()
     end
     self:calm_down(3)
   end
-  if chances.rates(self.best) and self:has_many_decisions() then
+  if self.best.fault_rates and self:has_many_decisions() then
     self:thin_out()
     self:calm_down(8)
   end
@@ -259,7 +260,7 @@ function Shrinker:only_decisions()
   if self:try_seeds(cut.without(self.best, is_decision), 3) then
     return
   end
-  if chances.rates(self.best) and self:has_many_decisions() then
+  if self.best.fault_rates and self:has_many_decisions() then
     self:lower_rates()
   end
   self:drop_classes(rows.kind_of)
@@ -290,7 +291,7 @@ end
 --- tried, and the schedule's length at the start ('before') and at the end
 --- ('rows'). After nil, it is a message.
 function shrink.run(schedule, run, given)
-  schedule = schedules.renamed(schedule)
+  schedule = saved.guard(saved.convert(schedule))
   local self = setmetatable({ run = run, runs = 1, best = schedule,
                               budget = given and given.runs or 20000,
                               events_budget = given and given.events
@@ -303,14 +304,14 @@ function shrink.run(schedule, run, given)
   end
   self.name, self.best, self.events = name, recorded or schedule, events or 0
   self.cost = self.events
-  chances.set_rates(self.best, chances.rates(schedule))
+  self.best.fault_rates = schedule.fault_rates
   if schedule.live then
     self:only_decisions()
   else
     self:all()
   end
-  return self.best, { name = name, runs = self.runs, before = before,
-                      rows = #self.best.schedule }
+  return saved.guard(self.best), { name = name, runs = self.runs,
+    before = before, rows = #self.best.schedule }
 end
 
 return shrink

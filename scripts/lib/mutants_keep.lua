@@ -33,10 +33,9 @@ local function copied(given, options, rows)
   for name, value in pairs(given) do
     copy[name] = value
   end
-  copy.options, copy.schedule, copy.weather = {}, rows, nil
-  copy.sim_options = nil -- saved schedules use this name for 'options'
+  copy.sim_options, copy.schedule, copy.fault_rates = {}, rows, nil
   for name, value in pairs(options) do
-    copy.options[name] = name ~= "events_max" and value or nil
+    copy.sim_options[name] = name ~= "events_max" and value or nil
   end
   return copy
 end
@@ -54,8 +53,8 @@ end
 -- Returns a schedule with the same actions, in which the recorded faults are
 -- replaced by random faults at the same rates.
 local function with_random_faults(given)
-  local options = chances.options { options = given.options,
-                                    weather = given.weather, redraw = true }
+  local options = chances.options { sim_options = given.sim_options,
+    fault_rates = given.fault_rates, redraw = true }
   for _, row in ipairs(core.sim_options()) do
     if options[row.name] == row.value then
       options[row.name] = nil
@@ -68,21 +67,21 @@ end
 -- longer to fail. A schedule that has no duration, or that ends with a phase
 -- without faults (settle_us), is returned unchanged.
 local function lengthened(given)
-  local options = given.options
+  local options = given.sim_options
   if options.settle_us ~= 0 or not options.duration_us then
     return given
   end
   local longer = copied(given, options, given.schedule)
-  longer.options.duration_us = 2 * options.duration_us + 500000
+  longer.sim_options.duration_us = 2 * options.duration_us + 500000
   return longer
 end
 
 -- Returns three variants of the schedule: only its actions, its actions with
 -- new random faults, and its actions with the recorded faults.
 local function variants(best)
-  return { lengthened(copied(best, best.options, actions_of(best))),
+  return { lengthened(copied(best, best.sim_options, actions_of(best))),
            lengthened(with_random_faults(best)),
-           lengthened(copied(best, best.options, best.schedule)) }
+           lengthened(copied(best, best.sim_options, best.schedule)) }
 end
 
 -- ---- replays ---------------------------------------------------------------
@@ -118,12 +117,12 @@ function keep.replay(given, seed, bug)
   if not given.seeds then
     return sim.replay(given, { bug = bug })
   end
-  local own = given.sim_options or given.options
+  local own = given.sim_options
   local varied = copied(given, own, seed % 4 == 0 and given.schedule
     or moved(given.schedule, seed))
   varied.seed = seed
-  varied.options.delay_min_us = (own.delay_min_us or 200) + seed % 5 * 230
-  varied.options.sync_min_us = (own.sync_min_us or 100) + seed % 3 * 410
+  varied.sim_options.delay_min_us = (own.delay_min_us or 200) + seed % 5 * 230
+  varied.sim_options.sync_min_us = (own.sync_min_us or 100) + seed % 3 * 410
   return sim.replay(varied, { bug = bug })
 end
 

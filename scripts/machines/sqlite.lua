@@ -3,7 +3,7 @@
 -- sqlite.lua - a replicated SQL database: SQLite, in a file of each member.
 --
 --   luaraft serve scripts/machines/sqlite.lua --no-sandbox --dir data/1
---     --options '{"path": "data/1.db"}'
+--     --machine-options '{"path": "data/1.db"}'
 --
 -- Commands, each one transaction:
 --   "CREATE TABLE …"                           one statement

@@ -42,7 +42,7 @@ end
 -- durably recorded their peers, and returns the leader.
 local PRELUDE = ([[
 local function client_of(cluster, id)
-  return cluster:client(id, { only = id and true, deadline = "60s" })
+  return cluster:client(id, { only = id and true, timeout = "60s" })
 end
 local function await_faults(cluster)
   for _, id in ipairs(cluster:members()) do

@@ -123,7 +123,7 @@ function Cluster.new(given)
       assert(raft.cert.member { tls = tls, id = id, hosts = self.host })
     end
   end
-  self.watcher = self:client { deadline = "1s", session = false }
+  self.watcher = self:client { timeout = "1s", session = false }
   return self
 end
 
@@ -145,7 +145,7 @@ function Cluster:client(given, module)
   for key, value in pairs(given or {}) do
     all[key] = value
   end
-  if not all.deadline and not all.timeout then
+  if not all.timeout then
     all.timeout = WAIT .. "s"
   end
   for id, at in ipairs(self.addresses) do

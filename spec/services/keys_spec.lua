@@ -54,36 +54,6 @@ describe("a command with a key that waits", function()
     assert.same(job, (select(2, take(key))))
   end)
 
-  it("repeats a call that an older client began", function()
-    local _, first = propose({ "line.try", TAKE }, "old")
-    rig:run("put", "q", "first")
-    local _, second = propose({ "line.try", TAKE, first.ticket }, "old#2")
-    assert.equal("first", second.result.value)
-    assert.same(second.result, (select(2, take "old")))
-  end)
-
-  it("is not sent again if its service refuses it as a conflict", function()
-    local sent = 0
-    local try = require("raft.client.keys").of_attempts("k", function()
-      sent = sent + 1
-      return nil, "taken", "conflict", { refused = true }
-    end)
-    try({ "line.try", TAKE }, 1)
-    assert.equal(1, sent)
-  end)
-
-  it("takes its own names if the older client's key has expired", function()
-    local codes, last = { "conflict", "busy" }, nil
-    local try = require("raft.client.keys").of_attempts("k", function(_, key)
-      last = key
-      return nil, "", table.remove(codes, 1)
-    end)
-    for _, attempt in ipairs { 1, 1, 2 } do
-      try({ "line.try", TAKE }, attempt)
-    end
-    assert.equal("k\0try2", last)
-  end)
-
   it("is a conflict with a call that does not wait", function()
     assert(propose({ "put", "other", 1 }, "k"))
     assert.equal("conflict", (select(3, take "k")))

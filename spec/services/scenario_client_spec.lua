@@ -341,7 +341,7 @@ describe("a recorded run with keys, locks and watches", function()
   local function replay(recorded)
     local text = schedule.table_text(recorded, "")
     local read = assert((rawget(_G, "loadstring") or load)(text))()
-    return scenario:of_schedule(schedule.renamed(read)):run { record = true }
+    return scenario:of_schedule(read):run { record = true }
   end
 
   it("replays with the same hash", function()

@@ -95,7 +95,7 @@ describe("chaos: the checks find #long", function ()
 
   it("stale reads of registers from an isolated leader", function ()
     local text, result = first_failure(raft.scenario {
-      nodes = 3, machine = "raft.kv", duration = "10s",
+      members = 3, machine = "raft.kv", duration = "10s",
       workload = workload.register { read = "stale", keys = 1 },
       nemesis = nemesis.partition { kind = "isolate", target = "leader",
                                     lasts = "2s" },
@@ -109,7 +109,7 @@ describe("chaos: the checks find #long", function ()
                                     max_age = "300ms" }
     for _, machine in ipairs { "raft.kv", "raft.machines.rooms" } do
       local text = first_failure(raft.scenario {
-        nodes = 3, machine = machine, duration = "5s",
+        members = 3, machine = machine, duration = "5s",
         workload = machine == "raft.kv" and one or workload.all { one },
         nemesis = nemesis.partition { kind = "isolate", target = "leader",
                                       lasts = "2s" },
@@ -148,7 +148,7 @@ describe("chaos: the checks find #long", function ()
   it("a set that forgets", function ()
     local path = wrong_machine(SET)
     local text = first_failure(raft.scenario {
-      nodes = 3, machine = path, duration = "3s",
+      members = 3, machine = path, duration = "3s",
       workload = workload.set { pause = "20ms" },
       nemesis = nemesis.crash {},
     })
@@ -177,7 +177,8 @@ describe("chaos: the checks find #long", function ()
       function Bank:restore(image) self.balances = image end
       return Bank]=])
     local text = first_failure(raft.scenario {
-      nodes = 3, machine = path, duration = "10s", workload = workload.bank {},
+      members = 3, machine = path, duration = "10s",
+      workload = workload.bank {},
       nemesis = nemesis.partition {},
     })
     os.remove(path)
@@ -187,7 +188,7 @@ describe("chaos: the checks find #long", function ()
   it("a fault that the runtime lacks: not applicable", function ()
     local upgrade = { run = function (_, cluster) cluster:upgrade() end }
     local result = raft.scenario({
-      nodes = 3, machine = "raft.kv", duration = "5s",
+      members = 3, machine = "raft.kv", duration = "5s",
       workload = workload.register {}, nemesis = upgrade,
     }):run { seed = 1 }
     assert.is_false(result.ok)
@@ -197,7 +198,7 @@ describe("chaos: the checks find #long", function ()
 
   it("an invalid member id, at the scenario's line", function ()
     local result = raft.scenario({
-      nodes = 3, machine = "raft.kv", duration = "5s",
+      members = 3, machine = "raft.kv", duration = "5s",
       workload = workload.register {}, nemesis = nemesis.kill { target = 9 },
     }):run { seed = 1 }
     assert.matches("chaos_spec.lua:%d+: nemesis: option target: expected a"

@@ -16,12 +16,12 @@ end
 describe("sim: the answer to a client", function()
   it("is a refusal only if no attempt is applied #slow", function()
     run(raft.scenario {
-      nodes = 3, machine = "raft.kv",
-      options = { limits = { segment_bytes = 16384, batch_bytes = 8192,
+      members = 3, machine = "raft.kv",
+      sim_options = { limits = { segment_bytes = 16384, batch_bytes = 8192,
         entry_bytes = 4096 } },
       run = function(cluster)
         local leader = cluster:await_leader()
-        local client = cluster:client { deadline = "6s" }
+        local client = cluster:client { timeout = "6s" }
         local others, filler = cluster:others(leader), ("f"):rep(1000)
         for _ = 1, 30 + cluster:random(20) do
           client:propose { "set", "x", filler }

@@ -18,7 +18,7 @@ local function told(body, given)
   local path = workshop.write(
     workshop.around("self.held[command] = true\n" .. body, given.top), PATH)
   local result = raft.scenario({
-    nodes = 3, machine = path, sandbox = given.sandbox or false,
+    members = 3, machine = path, sandbox = given.sandbox or false,
     run = function(cluster)
       local client = cluster:client()
       for i = 1, 12 do

@@ -57,8 +57,8 @@ describe("sim: erasing the history", function ()
     local opened, bases = spy.on(sim, "open"), nil
     finally(function () opened:revert() end)
     local result = raft.scenario({
-      nodes = 3, machine = "spec/real/machines/memoised.lua",
-      options = { checks = 0 },
+      members = 3, machine = "spec/real/machines/memoised.lua",
+      sim_options = { checks = 0 },
       run = function (cluster)
         local client = cluster:client()
         client:propose "day"

@@ -224,7 +224,7 @@ describe("sim: damage at rest #long", function ()
       end
       return time(a) < time(b)
     end)
-    return { nodes = 3, seed = 1, schedule = rows, options = {
+    return { members = 3, seed = 1, schedule = rows, sim_options = {
       duration_us = 3000 * MS, clients = 0, keep_traces = 100000,
       limits = { segment_bytes = 8192, batch_bytes = 1024 } } }
   end

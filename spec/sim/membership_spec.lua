@@ -16,8 +16,8 @@ local function attack(one, nodes, spares)
   local sum = 0
   for seed in helper.seeds(SEEDS) do
     local result = raft.scenario({
-      nodes = nodes, machine = "raft.kv", duration = "8s",
-      options = { spares = spares }, workload = workload.append {},
+      members = nodes, machine = "raft.kv", duration = "8s",
+      sim_options = { spares = spares }, workload = workload.append {},
       nemesis = one,
     }):run { seed = seed }
     assert.is_true(result.ok, ("seed %d: %s"):format(seed,
@@ -37,7 +37,7 @@ describe("chaos: membership", function ()
   it("replaces members for good, while there are spares", function ()
     local gone = 0
     local result = raft.scenario({
-      nodes = 3, options = { spares = 2 },
+      members = 3, sim_options = { spares = 2 },
       run = function (cluster)
         cluster:await_leader()
         nemesis.membership({ kind = "replace" }):run(cluster, nil, 6)

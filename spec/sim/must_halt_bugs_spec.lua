@@ -32,8 +32,8 @@ local function damaged(row, place, bug)
                       place = place }
   rows[#rows + 1] = { at = "3100ms", "start", MEMBER }
   return sim.replay({
-    nodes = 3, schedule = rows,
-    options = { duration_us = 4000000, clients = 0,
+    members = 3, schedule = rows,
+    sim_options = { duration_us = 4000000, clients = 0,
                 limits = { segment_bytes = 8192, batch_bytes = 1024 } },
   }, { bug = bug })
 end

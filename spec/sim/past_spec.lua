@@ -9,8 +9,8 @@ describe("sim: a machine that replays differently", function ()
   local function alarms(fault, takes_snapshots)
     local found
     local result = raft.scenario({
-      nodes = 3, machine = "spec/real/machines/memoised.lua",
-      options = { checks = 0, keep_traces = 100000 },
+      members = 3, machine = "spec/real/machines/memoised.lua",
+      sim_options = { checks = 0, keep_traces = 100000 },
       run = function (cluster)
         local client = cluster:client()
         client:propose "day"

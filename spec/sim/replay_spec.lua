@@ -53,8 +53,8 @@ describe("sim: a schedule replayed #long", function ()
 
   it("sends admin requests to the leader at that time", function ()
     for seed = 1, 4 do
-      local again = sim.replay({ nodes = 3, seed = seed,
-        options = { duration_us = 1500000, clients = 0 }, schedule = {
+      local again = sim.replay({ members = 3, seed = seed,
+        sim_options = { duration_us = 1500000, clients = 0 }, schedule = {
           { at = 900000, "set_members", 0, { 1, 2, 3 }, { 4 } },
           { at = 1200000, "transfer", 0 },
         } }, { record = 1, spares = 1 })
@@ -73,11 +73,9 @@ describe("sim: a schedule replayed #long", function ()
       runs[seed] = sim.replay(schedule)
     end
     assert.not_equal(runs[1].trace_hash, runs[2].trace_hash)
-    schedule.weather.loss = 400
+    schedule.fault_rates.loss = 400
     local lossy = sim.replay(schedule)
     assert.is_true(lossy.lost > 5 * runs[2].lost)
-    schedule.fault_rates, schedule.weather = schedule.weather, { loss = 0 }
-    assert.equal(lossy.trace_hash, sim.replay(schedule).trace_hash)
   end)
 
   it("refuses fault rates that are no table", function ()
@@ -209,8 +207,8 @@ describe("sim: a schedule replayed #long", function ()
   end)
 
   it("has no faults other than those listed", function ()
-    local result = sim.replay { nodes = 3, seed = 1, schedule = {},
-      options = { duration_us = 1000 * 1000, clients = 0 } }
+    local result = sim.replay { members = 3, seed = 1, schedule = {},
+      sim_options = { duration_us = 1000 * 1000, clients = 0 } }
     assert.is_true(result.ok)
     assert.equal(0, result.lost + result.crashes + result.reordered)
     assert.equal(1, result.leaders)
@@ -218,8 +216,8 @@ describe("sim: a schedule replayed #long", function ()
 
   it("does what a row says, written by hand", function ()
     local function replay(...)
-      return sim.replay { nodes = 3, seed = 1, schedule = { ... },
-        options = { duration_us = 1000 * 1000, clients = 0 } }
+      return sim.replay { members = 3, seed = 1, schedule = { ... },
+        sim_options = { duration_us = 1000 * 1000, clients = 0 } }
     end
     local function append(row)
       row.from, row.to, row.nth = 1, 2, 2

@@ -67,7 +67,7 @@ local function save(path, calls, file)
   end
   local ok, result = pcall(failure.of_search, { label = "m.lua",
     scenario = drive.scenario { machine = path } }, failed(path, calls),
-    { nodes = 1 })
+    { members = 1 })
   output.create = create
   assert(ok, result)
   assert.equal(file or "m-1-small.lua", result.path)

@@ -265,7 +265,7 @@ describe("luaraft sim #once", function()
         = "bad.lua:1: machine: cannot read no.lua: No such file",
       ["return require 'raft'.scenario { schedule = {}, of = 'no.lua' }"]
         = "bad.lua:1: raft.scenario: option of: no.lua: No such file",
-      ["local n = require 'raft' return n.scenario { nodes = 99 }"]
+      ["local n = require 'raft' return n.scenario { members = 99 }"]
         = "bad.lua:1: raft.scenario: option nodes: expected an integer",
     } do
       write("bad.lua", source)
@@ -290,9 +290,9 @@ describe("luaraft sim #once", function()
       ["holds.lua --seed 1 --seeds 1..2"] = "expected one of %-%-seed and"
         .. " %-%-seeds, got both",
       ["holds.lua --time 0s"] = "expected a duration above 0, got 0s",
-      ["crashes.lua --nodes 2"] = "crashes.lua:1: options: schedule%[1%]:"
+      ["crashes.lua --members 2"] = "crashes.lua:1: options: schedule%[1%]:"
         .. " crash: expected a member, 1 to 2, got the number 3",
-      ["rows.lua --nodes 2"] = "rows.lua: options: schedule%[1%]: crash:"
+      ["rows.lua --members 2"] = "rows.lua: options: schedule%[1%]: crash:"
         .. " expected a member, 1 to 2, got the number 3",
       ["holds.lua --sed 1"] = "unknown option",
       ["holds.lua --time 5"] = "expected a duration",
@@ -320,7 +320,7 @@ describe("luaraft sim #once", function()
   end)
 
   it("runs profiles, and more members", function()
-    local code, out = sim "--profile crashes --seed 3 --nodes 5"
+    local code, out = sim "--profile crashes --seed 3 --members 5"
     assert.equal(0, code)
     assert.matches("^profile crashes: 1 seed, ", out)
   end)

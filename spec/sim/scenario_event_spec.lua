@@ -34,7 +34,7 @@ describe("scenario: operators", function()
           and cluster:status(2).state ~= "up"
       end, "10s"))
       assert(cluster:await_leader() > 2)
-    end, { options = { spares = 2 } })
+    end, { sim_options = { spares = 2 } })
     assert.equal(5, result.nodes)
   end)
 
@@ -56,7 +56,7 @@ describe("scenario: operators", function()
         return cluster:status(other).log_base > 0
       end, "2s"))
       assert(cluster:status(leader).snapshot_index == 0)
-    end, { options = small })
+    end, { sim_options = small })
   end)
 
   it("have a member that lags take its snapshot later", function()

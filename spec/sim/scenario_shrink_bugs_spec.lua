@@ -14,7 +14,7 @@ function workload:client(cluster, process)
   local home = (process - 1) % #cluster:members() + 1
   local client, history = cluster:client(home, { only = true }),
     cluster:history()
-  local value, soon = process * 1000, { deadline = "200ms" }
+  local value, soon = process * 1000, { timeout = "200ms" }
   while cluster:is_running() do
     local is_write, ok, result, op = cluster:random(3) == 1, nil, nil, nil
     value = value + 1
@@ -36,7 +36,7 @@ function workload:client(cluster, process)
 end
 return raft.scenario { duration = "3s", concurrency = 3,
   workload = workload,
-  options = { heartbeat_us = 40000, election_us = 80000,
+  sim_options = { heartbeat_us = 40000, election_us = 80000,
     election_spread_us = 60000, check_quorum_us = 400000 },
   nemesis = raft.nemesis.partition { target = "leader", kind = "isolate",
     lasts = "600ms", every = "200ms" } }

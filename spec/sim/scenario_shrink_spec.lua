@@ -28,7 +28,7 @@ return Bank
 
 local BANK_SCENARIO = [[
 local raft = require "raft"
-return raft.scenario { nodes = 3, machine = "loses.lua", duration = "3s",
+return raft.scenario { members = 3, machine = "loses.lua", duration = "3s",
   workload = raft.workload.bank {},
   nemesis = raft.nemesis.mix { raft.nemesis.kill {},
     raft.nemesis.partition {}, every = "500ms" } }
@@ -72,7 +72,7 @@ return raft.scenario { machine = "forgets.lua", duration = "2s",
 -- This scenario's failure is detected only by its own code.
 local STORY = [[
 local raft = require "raft"
-return raft.scenario { options = { loss = 200 }, run = function(cluster)
+return raft.scenario { sim_options = { loss = 200 }, run = function(cluster)
   cluster:await_leader()
   local client = cluster:client { timeout = "60s" }
   for i = 1, 20 do

@@ -9,7 +9,7 @@ describe("scenario: a story", function()
   it("of the majority that serves while the leader is cut off #slow", function()
     local story = raft.scenario {
       name = "the majority serves while the leader is cut off",
-      nodes = 5, machine = "raft.kv",
+      members = 5, machine = "raft.kv",
       run = function(cluster)
         local leader, client = cluster:await_leader(), cluster:client()
         client:propose { "set", "x", 1 }
@@ -55,7 +55,7 @@ end)
 describe("scenario: clients", function()
   it("return four values from try", function()
     tell(function(cluster)
-      local client = cluster:client { deadline = "200ms" }
+      local client = cluster:client { timeout = "200ms" }
       cluster:await_leader()
       local ok, old = client:try("propose", { "set", "x", 1 })
       assert(ok == true and old == nil)
@@ -89,7 +89,7 @@ describe("scenario: clients", function()
       cluster:settle()
       assert(cluster:client(other):query { "get", "x" } == 1)
       local pinned = cluster:client(other, { only = true,
-                                             deadline = "300ms" })
+                                             timeout = "300ms" })
       assert(not pinned:try("query", { "get", "x" }))
       assert(pinned:query({ "get", "x" }, { read = "stale" }) == 1)
     end)
@@ -101,7 +101,7 @@ describe("scenario: clients", function()
       client:propose { "set", "x", 1 }
       cluster:sleep "200ms"
       local one = cluster:others(leader)[1]
-      local only = cluster:client(one, { only = true, deadline = "1s" })
+      local only = cluster:client(one, { only = true, timeout = "1s" })
       local get, bound = { "get", "x" }, { read = "stale", max_age = "3s" }
       assert(only:query(get, bound) == 1) -- the member has to ask the leader
       cluster:partition({ one }, cluster:others(one))
@@ -349,7 +349,7 @@ describe("scenario: after the faults", function()
   end)
 
   it("an engine violation takes precedence over other errors", function()
-    local result = raft.scenario { options = { settle_us = 1 },
+    local result = raft.scenario { sim_options = { settle_us = 1 },
       run = function() end }:run { seed = 1 }
     assert.equal("liveness", result.violation.name)
   end)

@@ -166,7 +166,7 @@ describe("luaraft sim: what is shown #once", function()
 
   it("the end of a run that is longer than what is kept #full", function()
     command:write("long.lua", [[
-return require "raft".scenario { options = { heartbeat_us = 1000 },
+return require "raft".scenario { sim_options = { heartbeat_us = 1000 },
   run = function(cluster)
     cluster:sleep "45s"
     error "at the end"
@@ -209,7 +209,7 @@ end }
 
   it("a command that replays, as it is printed", function()
     command:write("it's a file.lua", WRONG)
-    local code, out = command:sim [["it's a file.lua" --seeds 3..9 --nodes 5]]
+    local code, out = command:sim [["it's a file.lua" --seeds 3..9 --members 5]]
     assert.equal(1, code)
     local lines = sim_command.lines(out)
     local again, replayed = command:shell(lines[2] .. " --no-shrink")

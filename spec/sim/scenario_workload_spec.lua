@@ -9,7 +9,7 @@ local raft = require("raft")
 local function register(lies)
   local workload = { model = "register", finished = 0, clients = 0 }
   function workload:client(cluster, process)
-    local client, history = cluster:client { deadline = "2s" },
+    local client, history = cluster:client { timeout = "2s" },
       cluster:history()
     self.clients = self.clients + 1
     local value = process * 1000
@@ -57,7 +57,7 @@ describe("scenario: workload and nemesis", function()
   it("run beside each other until the duration is over #slow", function()
     for seed = 1, 5 do
       local workload, seen = register(), {}
-      local result = raft.scenario { nodes = 3, concurrency = 4,
+      local result = raft.scenario { members = 3, concurrency = 4,
         duration = "3s", workload = workload, nemesis = crashes(seen),
       }:run { seed = seed }
       assert.is_nil(result.violation and result.violation.text)
@@ -124,7 +124,7 @@ describe("scenario: workload and nemesis", function()
   end)
 
   it("are not applicable where the cluster has too few members", function()
-    local result = raft.scenario { nodes = 2, workload = register(),
+    local result = raft.scenario { members = 2, workload = register(),
       nemesis = raft.nemesis.wipe {} }:run { seed = 1 }
     assert.matches("scenario_workload_spec.lua:%d+: nemesis.wipe {} needs at"
       .. " least 3 members, got 2$", result.not_applicable)
@@ -163,7 +163,7 @@ end)
 
 describe("scenario: determinism", function()
   local function everything(seed)
-    return raft.scenario { nodes = 3, duration = "2s",
+    return raft.scenario { members = 3, duration = "2s",
       workload = register(), nemesis = crashes {} }:run { seed = seed }
   end
 

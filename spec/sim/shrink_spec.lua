@@ -16,8 +16,8 @@ local function schedule_of(random, count, needed)
   for _, row in ipairs(needed) do
     table.insert(rows, random:integer(1, #rows + 1), row)
   end
-  return { nodes = 5, seed = 9, schedule = rows,
-           options = { duration_us = 1000000, settle_us = 0, clients = 3,
+  return { members = 5, seed = 9, schedule = rows,
+           sim_options = { duration_us = 1000000, settle_us = 0, clients = 3,
                        election_us = 777, limits = { apply_entries = 2 } } }
 end
 
@@ -49,8 +49,8 @@ describe("shrink", function ()
         end)
       assert.equal(#needed, #best.schedule)
       assert.equal(#needed, info.rows)
-      assert.equal(0, best.options.clients)
-      assert.is_nil(best.options.election_us)
+      assert.equal(0, best.sim_options.clients)
+      assert.is_nil(best.sim_options.election_us)
       assert.equal(1, best.seed)
       assert.is_true(info.runs < 600)
     end)
@@ -63,22 +63,23 @@ describe("shrink", function ()
       return has(schedule, a) and has(schedule, b) and "one"
         or (has(schedule, a) or has(schedule, b)) and "other" or nil
     end
-    local best = shrink.run({ nodes = 1, seed = 1, options = {},
+    local best = shrink.run({ members = 1, seed = 1, sim_options = {},
       schedule = { a, { "drop", "vote", nth = 3 }, b } }, run)
     assert.equal(2, #best.schedule)
   end)
 
   it("drops members and renumbers what is left", function ()
     local crash = { at = 5000, "crash", 4 }
-    local best = shrink.run({ nodes = 5, seed = 1,
-      options = { duration_us = 9000 },
+    local best = shrink.run({ members = 5, seed = 1,
+      sim_options = { duration_us = 9000 },
       schedule = { crash, { "drop", "append", from = 4, to = 5, nth = 3 } } },
       function (schedule)
         local row, decision = schedule.schedule[1], schedule.schedule[2]
         return row and row[1] == "crash" and decision
-          and decision.from == row[2] and schedule.nodes >= 2 and "twin" or nil
+          and decision.from == row[2] and schedule.members >= 2 and "twin"
+          or nil
       end)
-    assert.equal(2, best.nodes)
+    assert.equal(2, best.members)
     assert.equal(1, best.schedule[1][2])
     assert.equal(1, best.schedule[2].from)
     assert.equal(2, best.schedule[2].to)
@@ -86,7 +87,7 @@ describe("shrink", function ()
   end)
 
   it("renumbers the members in every action", function ()
-    local best = shrink.run({ nodes = 4, seed = 1, options = {
+    local best = shrink.run({ members = 4, seed = 1, sim_options = {
       duration_us = 1000000, settle_us = 0, clients = 0 }, schedule = {
         { at = 1000, "slow_link", { 1, 4 }, { 3 }, 900 },
         { at = 2000, "transfer", 4, 3 },
@@ -95,7 +96,7 @@ describe("shrink", function ()
       } }, function (schedule)
         return #schedule.schedule == 4 and "all four" or nil
       end)
-    assert.equal(2, best.nodes)
+    assert.equal(2, best.members)
     local list = {}
     for i, row in ipairs(best.schedule) do
       list[i] = { row[1], row[2], row[3], row[4] }
@@ -108,8 +109,8 @@ describe("shrink", function ()
     local function invoke(at, client)
       return { at = at, "invoke", client, "write", { "set", "x", at, "xx" } }
     end
-    local best = shrink.run({ nodes = 1, seed = 1,
-      options = { clients = 3, duration_us = 900 },
+    local best = shrink.run({ members = 1, seed = 1,
+      sim_options = { clients = 3, duration_us = 900 },
       schedule = { invoke(1, 1), invoke(2, 2), invoke(3, 3) } },
       function (schedule)
         return #schedule.schedule == 3 and "twin" or nil
@@ -121,8 +122,8 @@ describe("shrink", function ()
   end)
 
   it("moves a client's cancels with its calls", function ()
-    local best = shrink.run({ nodes = 1, seed = 1,
-      options = { duration_us = 900 },
+    local best = shrink.run({ members = 1, seed = 1,
+      sim_options = { duration_us = 900 },
       schedule = { { at = 1, "invoke", 2, "read", { "get", "x" } },
                    { at = 2, "cancel", 2, 1 } } },
       function (schedule)
@@ -134,8 +135,8 @@ describe("shrink", function ()
   end)
 
   it("shortens times and delays as far as they may", function ()
-    local best = shrink.run({ nodes = 1, seed = 1,
-      options = { duration_us = 9000000, settle_us = 0 },
+    local best = shrink.run({ members = 1, seed = 1,
+      sim_options = { duration_us = 9000000, settle_us = 0 },
       schedule = { { at = 1000000, "kill", 1 }, { at = 5000000, "start", 1 },
                    { "delay", "sync", member = 1, nth = 1, by = 64321 } } },
       function (schedule)
@@ -151,13 +152,13 @@ describe("shrink", function ()
 
   it("continues with the schedule that a run recorded", function ()
     local recorded
-    local best = shrink.run({ nodes = 1, seed = 1, options = {},
+    local best = shrink.run({ members = 1, seed = 1, sim_options = {},
       schedule = { { "drop", "vote", nth = 1 }, { "drop", "vote", nth = 2 } } },
       function (schedule)
         if recorded then
           return nil
         end
-        recorded = { nodes = 1, seed = 1, options = {},
+        recorded = { members = 1, seed = 1, sim_options = {},
                      schedule = { schedule.schedule[1] } }
         return "twin", recorded
       end)
@@ -195,8 +196,8 @@ describe("shrink", function ()
     if #candidate.schedule >= 2042 then
       return "twin", candidate, 2000
     end
-    local made = { nodes = 5, seed = candidate.seed, schedule = {},
-                   options = { duration_us = 1000, settle_us = 0 } }
+    local made = { members = 5, seed = candidate.seed, schedule = {},
+                   sim_options = { duration_us = 1000, settle_us = 0 } }
     local found = 0
     for _, row in ipairs(candidate.schedule) do
       made.schedule[#made.schedule + 1] = row
@@ -209,7 +210,7 @@ describe("shrink", function ()
     end
     local is_met = not candidate.redraw and has(made, { "drop", "vote",
       nth = 1 }) or candidate.redraw and candidate.seed % 5 == 2
-      and candidate.weather.loss > 0
+      and candidate.fault_rates.loss > 0
     return found == 2 and is_met and "twin" or nil, made,
       #candidate.schedule
   end
@@ -218,9 +219,10 @@ describe("shrink", function ()
     local by_time
     local best, info = shrink.run(chaotic(), function (candidate)
       local name, made, count = draw(candidate)
-      by_time = by_time or candidate.redraw and candidate.options.bits_by_time
+      by_time = by_time or candidate.redraw
+        and candidate.sim_options.bits_by_time
       local is_long = candidate.redraw
-        and candidate.options.duration_us > 700000
+        and candidate.sim_options.duration_us > 700000
       return not is_long and name or nil, made, count
     end)
     assert.equal(3, #best.schedule)
@@ -235,10 +237,10 @@ describe("shrink", function ()
     for i = 1, 40 do
       rows[i] = { at = i * 20000, "invoke", 1, "write", { "set", "x", i } }
     end
-    local best = shrink.run({ nodes = 1, seed = 1, schedule = rows,
-      options = { duration_us = 900000 } }, function (candidate)
+    local best = shrink.run({ members = 1, seed = 1, schedule = rows,
+      sim_options = { duration_us = 900000 } }, function (candidate)
         local count, length = #candidate.schedule,
-          candidate.options.duration_us
+          candidate.sim_options.duration_us
         return (count == 40 and length == 900000
                 or count >= 3 and length < 700000) and "twin"
           or nil
@@ -250,7 +252,7 @@ describe("shrink", function ()
     function ()
       local best, info = shrink.run(chaotic(10), function (candidate)
         local name, made, count = draw(candidate)
-        made.options.duration_us = 1000000
+        made.sim_options.duration_us = 1000000
         return name, made, count
       end)
       assert.equal(3, #best.schedule)
@@ -262,15 +264,15 @@ describe("shrink", function ()
       local seen = {}
       local best = shrink.run(chaotic(10), function (candidate)
         local name, made, count = draw(candidate)
-        made.options.duration_us = 1000000
+        made.sim_options.duration_us = 1000000
         if name and candidate.redraw then
-          seen[candidate.weather.delay_max_us] = true
+          seen[candidate.fault_rates.delay_max_us] = true
         end
         return name, made, count
       end)
       assert.is_true(seen[3000] and seen[200]) -- 200 is the minimum delay
-      assert.equal(200, best.weather.delay_max_us)
-      assert.equal(10, best.weather.loss) -- the failure needs message loss
+      assert.equal(200, best.fault_rates.delay_max_us)
+      assert.equal(10, best.fault_rates.loss) -- the failure needs message loss
     end)
 
   -- Models a failure that needs a membership change just before a leader's
@@ -286,7 +288,7 @@ describe("shrink", function ()
     end
     table.insert(whole.schedule, { at = 3500000, "transfer", 2, 3 })
     table.insert(whole.schedule, { at = 3900000, "set_members", 3, { 1, 2 } })
-    whole.options.duration_us = 4000000
+    whole.sim_options.duration_us = 4000000
     local best, info = shrink.run(whole, function (candidate)
       local at, soon = {}, false
       for _, row in ipairs(candidate.schedule) do
@@ -303,24 +305,24 @@ describe("shrink", function ()
   end)
 
   it("keeps the spares that its rows name, and no more", function ()
-    local best = shrink.run({ nodes = 1, seed = 1,
-      options = { duration_us = 9000, spares = 6 },
+    local best = shrink.run({ members = 1, seed = 1,
+      sim_options = { duration_us = 9000, spares = 6 },
       schedule = { { at = 5000, "set_members", 1, { 1, 3 } } } },
       function (schedule)
-        local spares = schedule.options.spares or 0
-        assert.is_true(schedule.nodes + spares >= 3)
+        local spares = schedule.sim_options.spares or 0
+        assert.is_true(schedule.members + spares >= 3)
         return #schedule.schedule == 1 and "twin" or nil
       end)
-    assert.equal(2, best.options.spares)
+    assert.equal(2, best.sim_options.spares)
   end)
 
   it("rejects a longer run with the same failure", function ()
     local rows = { { "drop", "vote", nth = 1 }, { "drop", "vote", nth = 2 } }
     local function longer()
-      return { nodes = 1, seed = 1, options = {}, schedule = { rows[1],
+      return { members = 1, seed = 1, sim_options = {}, schedule = { rows[1],
         rows[2], { "drop", "vote", nth = 3 } } }
     end
-    local best = shrink.run({ nodes = 1, seed = 1, options = {},
+    local best = shrink.run({ members = 1, seed = 1, sim_options = {},
       schedule = rows }, function (candidate)
         if #candidate.schedule < 2 then
           return "twin", longer()
@@ -338,14 +340,14 @@ describe("shrink", function ()
         for i = 1, 16 do
           rows[i] = { at = i * 1000, "invoke", 1, "write", { "set", "x", i } }
         end
-        local best = shrink.run({ nodes = 1, seed = 1, schedule = rows,
-          options = { duration_us = 90000, limits = { [limit] = 16384 } } },
+        local best = shrink.run({ members = 1, seed = 1, schedule = rows,
+          sim_options = { duration_us = 90000, limits = { [limit] = 16384 } } },
           function (candidate)
-            local bytes = (candidate.options.limits or {})[limit] or 2 ^ 24
+            local bytes = (candidate.sim_options.limits or {})[limit] or 2 ^ 24
             return #candidate.schedule * 1024 >= bytes and "twin" or nil
           end)
         assert.equal(math.ceil(least / 1024), #best.schedule, limit)
-        assert.equal(least, best.options.limits[limit])
+        assert.equal(least, best.sim_options.limits[limit])
       end
     end)
 
@@ -373,7 +375,7 @@ describe("shrink", function ()
   end)
 
   it("refuses a schedule that passes", function ()
-    local best, message = shrink.run({ nodes = 1, options = {},
+    local best, message = shrink.run({ members = 1, sim_options = {},
       schedule = {} }, function () end)
     assert.is_nil(best)
     assert.equal("expected a schedule that fails, got one that passes",

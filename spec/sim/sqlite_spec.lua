@@ -13,7 +13,8 @@ local FIRST = { { "CREATE TABLE IF NOT EXISTS count (n)" },
 
 local function scenario(given)
   given.machine, given.sandbox = "scripts/machines/sqlite.lua", false
-  given.options = { limits = { snapshot_bytes = "4KiB", retained_entries = 4 } }
+  given.sim_options = { limits = { snapshot_bytes = "4KiB",
+    retained_entries = 4 } }
   return raft.scenario(given)
 end
 
@@ -31,8 +32,8 @@ end
 describe("sqlite: simulated members #long", function ()
   it("that lose power one after the other count each command once",
     function ()
-      local story = scenario { nodes = 3, run = function (cluster)
-        local client = cluster:client { deadline = "60s" }
+      local story = scenario { members = 3, run = function (cluster)
+        local client = cluster:client { timeout = "60s" }
         client:propose(FIRST)
         for round = 1, 6 do
           local id = (round - 1) % 3 + 1
@@ -62,7 +63,7 @@ describe("sqlite: simulated members #long", function ()
     local workload = {}
     function workload.setup(_, cluster)
       asked, done = 0, 0
-      cluster:client { deadline = "60s" }:propose(FIRST)
+      cluster:client { timeout = "60s" }:propose(FIRST)
     end
     function workload.client(_, cluster)
       local client = cluster:client()
@@ -75,10 +76,10 @@ describe("sqlite: simulated members #long", function ()
       end
     end
     function workload.finish(_, cluster)
-      local n = count_of(cluster:client { deadline = "60s" })
+      local n = count_of(cluster:client { timeout = "60s" })
       assert(n >= done and n <= asked and done > 20, n)
     end
-    local story = scenario { nodes = 3, workload = workload,
+    local story = scenario { members = 3, workload = workload,
       duration = helper.full and "4s" or "2s",
       nemesis = raft.nemesis.mix { raft.nemesis.crash(),
         raft.nemesis.partition(), raft.nemesis.pause() } }

@@ -63,7 +63,7 @@ describe("states in the simulator", function()
 
   it("are compared at the end, with queries that came late", function()
     local result = raft.scenario { machine = FOLDER .. "forgets2.lua",
-      nodes = 3, run = function(cluster)
+      members = 3, run = function(cluster)
         local client = cluster:client()
         client:propose { "put", 7 }
         restart_from_snapshot(cluster)
@@ -73,7 +73,7 @@ describe("states in the simulator", function()
   end)
 
   it("name the first command also late in a long run", function()
-    local result = raft.scenario { nodes = 3, sandbox = false,
+    local result = raft.scenario { members = 3, sandbox = false,
       machine = machine [[self.held.dead = self.held.dead or {}
         self.held.dead[command] = { why = command == 150 and os.time() }]],
       run = function(cluster)
@@ -86,7 +86,7 @@ describe("states in the simulator", function()
   it("may have caches that no snapshot contains #slow", function()
     local path = machine("self.held[1], self.last = command, command",
       [[function M:query() self.asked = true return self.held end]])
-    assert.is_nil(raft.scenario { nodes = 3, machine = path,
+    assert.is_nil(raft.scenario { members = 3, machine = path,
       run = function(cluster)
         propose(cluster, 3):query "held"
         restart_from_snapshot(cluster)
@@ -134,7 +134,7 @@ describe("failing commands", function()
   it("are counted in the summary of luaraft sim", function()
     local totals = require "raft.cli.test.sim.totals"
     local total = totals.new()
-    totals.add(total, raft.scenario { nodes = 3, machine = machine(FAILING),
+    totals.add(total, raft.scenario { members = 3, machine = machine(FAILING),
       run = function(cluster)
         propose(cluster, 20)
       end }:run(), 0)

@@ -137,7 +137,7 @@ describe("sim: an upgrade", function ()
     local term = cluster:status(leader).term
     cluster:upgrade(leader, "endless", "beside", 15000 * MS)
     holds(cluster:run_for(100 * MS))
-    client:query({ "get", "x" }, "linear", 20000 * MS)
+    client:query({ "get", "x" }, { timeout = "20s" })
     assert.equal("machine", (outcome()))
     assert.is_true(client:wait().ok)
     assert.equal(term, cluster:status(leader).term)

@@ -123,7 +123,7 @@ function reference.check_options(heading, schema, common)
     end
   end
   for name, row in pairs(schema) do
-    if type(name) == "string" and not (row.alias or row.inner or row.removed)
+    if type(name) == "string" and not (row.inner or row.removed)
     then
       if row.required then
         real[name] = "required"

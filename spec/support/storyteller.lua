@@ -11,7 +11,7 @@ local storyteller = {}
 -- options of raft.scenario. If the scenario fails, the spec fails with the same
 -- message.
 function storyteller.tell(run, more)
-  local given = { run = run, nodes = 3 }
+  local given = { run = run, members = 3 }
   for name, value in pairs(more or {}) do
     given[name] = value
   end

@@ -3,7 +3,7 @@
 -- driver.lua - drivers, with which luaraft chaos tests services other than
 -- luaraft, using the same scenarios:
 --
---   return raft.scenario { driver = "redis", nodes = 3, … }
+--   return raft.scenario { driver = "redis", members = 3, … }
 --
 -- docs/reference/drivers.md describes all fields. This module finds a driver,
 -- applies the scenario's changes to it, and returns it in one form, whichever

@@ -56,7 +56,7 @@ local function add_flag(parser, flag, shell)
     description = help_of(flag), argname = value, args = flag.args,
     count = flag.count, default = flag.default, choices = choices,
     convert = flag.read and parsers.named(flag.label or name, flag.read),
-    hidden = flag.hidden, hidden_name = flag.alias, target = flag.key,
+    hidden = flag.hidden, hidden_name = flag.short, target = flag.key,
     action = flag.action,
   }
 end

@@ -61,7 +61,8 @@ local function trim(result)
       end
     end
     schedule.schedule = rows
-    schedule.options.duration_us, schedule.options.settle_us = ends + 1, 0
+    schedule.sim_options.duration_us = ends + 1
+    schedule.sim_options.settle_us = 0
   end
   return result
 end
@@ -85,7 +86,7 @@ end
 
 local function subject_of(scenario, first)
   local is_trimmed = ends_at_rule(first)
-  return { is_scenario = true, options = scenario.options.options,
+  return { is_scenario = true, sim_options = scenario.options.sim_options,
     workload = scenario.options.workload and scenario.options,
     identify = identity_of(first),
     replay = function(schedule)

@@ -51,7 +51,7 @@ local function size_need(fault, o, cluster)
     least, got = fault.voters, all - spares
   elseif fault.spares then
     least, got = fault.spares, spares
-    what = "spare (options = { spares = 1 })"
+    what = "spare (sim_options = { spares = 1 })"
   elseif not least and o.target == "follower" then
     least = 2
   end

@@ -9,6 +9,7 @@
 local core = require "raft.core"
 local options = require "raft.support.options"
 local quantity = require "raft.support.quantity"
+local tables = require "raft.support.tables"
 
 local bounds = {}
 
@@ -120,7 +121,6 @@ function bounds.public_name(limit)
 end
 
 -- Says what is wrong with a limit that is null, or a duration without a unit.
--- Only a name that ends in _us takes a number other than 0.
 ---@param given table the user's limits
 ---@return string? message which begins with the limit's name
 local function find_slip(given)
@@ -154,8 +154,11 @@ function bounds.limits(where, given, level)
   local schema = {}
   for _, limit in ipairs(core.limits) do
     local name = bounds.public_name(limit)
-    schema[limit.name] = { alias = name }
     schema[name] = bounds.range(limit)
+    if name ~= limit.name then
+      schema[limit.name] = { removed = ('write %s, with a unit as in "2s"')
+        :format(name) }
+    end
   end
   local read, limits = options.check(where .. ": limits", given, schema,
     level), {}
@@ -172,7 +175,8 @@ local READERS = { bytes = quantity.size, ["bytes/s"] = quantity.size,
                   microseconds = quantity.duration }
 
 --- Converts sizes and durations to numbers without checking their bounds,
--- because simulations use limits that are too small for a real member.
+-- because simulations use limits that are too small for a real member. It
+-- also takes the names of core.limits, which saved failures have.
 ---@param given table { snapshot_bytes = "16KiB" }
 ---@return table? limits { snapshot_bytes = 16384 }
 ---@return string? message
@@ -181,16 +185,16 @@ function bounds.plain_limits(given)
   if slip then
     return nil, slip
   end
-  local aliases = {}
+  local read = tables.copy(given)
   for _, limit in ipairs(core.limits) do
     local name = bounds.public_name(limit)
-    aliases[name] = name ~= limit.name and { alias = limit.name } or nil
-  end
-  local read, problem = options.rename(given, aliases)
-  if not read then
-    return nil, problem --[[@as string]]
-  end
-  for _, limit in ipairs(core.limits) do
+    if name ~= limit.name and given[name] ~= nil then
+      if given[limit.name] ~= nil then
+        return nil, ("%s: expected either it or %s, got both"):format(name,
+          limit.name)
+      end
+      read[limit.name], read[name] = given[name], nil
+    end
     local value, reader = read[limit.name], READERS[limit.unit]
     if type(value) == "string" and reader then
       local number, message = reader(value)

@@ -10,7 +10,7 @@ local words = require "raft.report.film.words"
 ---@field title string
 ---@field goal string
 ---@field hint string
----@field options table? of the simulator
+---@field sim_options table? of the simulator
 ---@field has_operator true? the player may change the members and the leader
 ---@field refuse (fun(kind: string, command: any): string?)? says why a command
 --- is not allowed
@@ -46,7 +46,7 @@ add {
   goal = "Make two running members believe at the same time that they lead.",
   hint = "A leader that hears nothing does not know that it was replaced. A"
     .. " paused one does not count.",
-  options = { check_quorum_us = 2000000 },
+  sim_options = { check_quorum_us = 2000000 },
   judge = function()
     return function(event)
       local first
@@ -186,7 +186,7 @@ add {
     .. " and write its first entry, but send it to nobody. Have the old entry"
     .. " copied to a third member, stop that leader before its own entry"
     .. " follows, and bring the other one back.",
-  options = { check_quorum_us = 2000000,
+  sim_options = { check_quorum_us = 2000000,
     limits = { append_entries = 1, inflight_messages = 1 } },
   judge = function()
     local stored = {} -- by index

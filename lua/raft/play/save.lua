@@ -22,7 +22,8 @@ local function of_failure(subject)
       :run { record = true, bug = subject.bug }
   end
   local rows, method = shrink.repeating({ replay = replay,
-    is_scenario = origin ~= nil, options = read.options }, subject.result)
+    is_scenario = origin ~= nil, sim_options = read.sim_options },
+    subject.result)
   rows = rows or subject.result.schedule
   return rows, method ~= "simulation" and subject.origin_head or subject.head,
     replay(rows).trace_hash

@@ -100,7 +100,7 @@ local function usages_of(handlers)
 end
 
 local function complete(subject, choice)
-  local options = subject.schedule.options
+  local options = subject.schedule.sim_options
   local is_program = subject.scenario:resolved().program ~= nil
   subject.handlers = handlers_of(subject.scenario)
   subject.usages = usages_of(subject.handlers)
@@ -123,7 +123,7 @@ end
 local function fresh(choice, title, given, head)
   local challenge, count = choice.challenge, choice.members or MEMBERS
   local options = sim.mix(TIMINGS, { clients = 0, settle_us = 0 },
-    challenge and challenge.options)
+    challenge and challenge.sim_options)
   local rows = {}
   for id = 1, count do
     rows[id] = { at = 0, "start", id }
@@ -135,8 +135,8 @@ local function fresh(choice, title, given, head)
   made.place = ""
   made:validate()
   return complete({ title = title, scenario = made, challenge = challenge,
-    head = head, schedule = { nodes = count, seed = choice.seed or 1,
-      options = options, starts = false, schedule = rows } }, choice)
+    head = head, schedule = { members = count, seed = choice.seed or 1,
+      sim_options = options, starts = false, schedule = rows } }, choice)
 end
 
 local function of_machine(choice, name)
@@ -180,7 +180,7 @@ end
 -- Returns a schedule whose final settling, if it has one, is an action, since
 -- a play goes on after it.
 local function with_settle(recorded)
-  local made, options = tables.copy(recorded), recorded.options
+  local made, options = tables.copy(recorded), recorded.sim_options
   for _, row in ipairs(recorded.schedule) do
     if row[1] == "settle" then
       return made
@@ -213,7 +213,7 @@ local function of_result(choice, loaded, result, head)
     error(result.not_applicable, 0)
   end
   local recorded, notes = result.schedule, result.notes or {}
-  local start = recorded.options.start_us or START_US
+  local start = recorded.sim_options.start_us or START_US
   local violation = violation_of(result, start)
   local subject = { title = loaded.name, scenario = loaded, head = head,
     result = result, schedule = recorded, notes = notes,
@@ -223,7 +223,7 @@ local function of_result(choice, loaded, result, head)
   end
   local shown_us = (result.now - start) * EVENTS_SHOWN / result.events
   if violation and violation.time - start > shown_us then
-    subject.skipped_us = math.min(recorded.options.duration_us - 1,
+    subject.skipped_us = math.min(recorded.sim_options.duration_us - 1,
       math.floor(violation.time - start - shown_us))
   end
   return complete(subject, choice)

@@ -7,7 +7,6 @@
 
 local faults = require "raft.backend.faults"
 local messages = require "raft.support.messages"
-local options = require "raft.support.options"
 local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
 local tables = require "raft.support.tables"
@@ -130,23 +129,21 @@ end
 ---@param where string
 ---@param given any nil: no options
 ---@param names string[] the known options
----@param aliases table<string, { alias: string }>? other names of options
----@return table given the options, with aliases replaced by their canonical
---- names
-function arguments.check_keys(where, given, names, aliases)
+---@param removed table<string, string>? options of earlier releases, each with
+--- what to do instead
+---@return table given
+function arguments.check_keys(where, given, names, removed)
   if given == nil then
     return {}
   elseif type(given) ~= "table" then
     user_line.raise(where .. ": "
       .. select(2, messages.expected("a table of options", given)))
   end
-  local renamed, message = options.rename(given, aliases or {})
-  if not renamed then
-    user_line.raise(where .. ": " .. message)
-  end
-  given = renamed --[[@as table]]
   for key in pairs(given) do
-    if not tables.contains(names, key) then
+    if removed and removed[key] then
+      user_line.raise(("%s: option %s was removed in 2.0: %s"):format(where,
+        key, removed[key]))
+    elseif not tables.contains(names, key) then
       local near = type(key) == "string" and messages.nearest(key, names)
       user_line.raise(('%s: unknown option "%s", %s'):format(where,
         tostring(key), near and ('did you mean "%s"?'):format(near)

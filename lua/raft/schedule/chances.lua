@@ -6,12 +6,7 @@
 -- decisions, such as the loss rate or the maximum delay. An exact replay does
 -- not need them. If a schedule has the field redraw = true, the simulator
 -- replays only its actions and makes fresh random decisions, using the rates
--- stored in the schedule.
---
--- A caller gives the rates in the schedule's field 'fault_rates'. Recorded
--- schedules store the rates under the field's earlier name, 'weather', because
--- existing programs read and change that field. Only this file chooses between
--- the two fields.
+-- in the schedule's field 'fault_rates'.
 
 local core = require "raft.core"
 local tables = require "raft.support.tables"
@@ -56,29 +51,13 @@ function chances.of(options)
   return made
 end
 
---- Returns the fault rates of a schedule, if it has any.
----@param schedule Schedule
----@return table<string, number>?
-function chances.rates(schedule)
-  return schedule.fault_rates or schedule.weather
-end
-
---- Replaces the fault rates of a schedule.
----@param schedule Schedule
----@param rates table<string, number>?
----@return Schedule schedule
-function chances.set_rates(schedule, rates)
-  schedule.weather, schedule.fault_rates = rates, nil
-  return schedule
-end
-
 --- Returns the simulator's options for the replay of a schedule.
 ---@param schedule Schedule
 ---@return table options
 function chances.options(schedule)
-  local mixed = tables.copy(schedule.options)
+  local mixed = tables.copy(schedule.sim_options)
   if schedule.redraw then
-    tables.update(mixed, chances.rates(schedule))
+    tables.update(mixed, schedule.fault_rates)
     mixed.redraw = 1
     for longest, shortest in pairs { delay_max_us = "delay_min_us",
                                      sync_max_us = "sync_min_us" } do

@@ -3,6 +3,7 @@
 -- saved.lua - reads the options of a saved failure, whichever release wrote it.
 
 local tables = require "raft.support.tables"
+local user_line = require "raft.support.user_code.user_line"
 
 local saved = {}
 
@@ -18,16 +19,48 @@ local function without_dropped(options)
   return kept
 end
 
---- Drops the options that an earlier release saved and this one refuses.
+-- The fields of a schedule that 1.x named differently.
+local RENAMED = { nodes = "members", options = "sim_options",
+                  weather = "fault_rates" }
+
+local function refuse_renamed(_, name)
+  if RENAMED[name] then
+    user_line.raise(("schedule: field %s was removed in 2.0: write %s"):format(
+      name, RENAMED[name]))
+  end
+end
+
+local GUARD = {
+  __index = refuse_renamed,
+  __newindex = function(schedule, name, value)
+    refuse_renamed(schedule, name)
+    rawset(schedule, name, value)
+  end,
+}
+
+--- Makes a schedule raise an error if a program uses a field's name of 1.x.
+---@param schedule Schedule
+---@return Schedule schedule
+function saved.guard(schedule)
+  return setmetatable(schedule, GUARD)
+end
+
+--- Gives the fields that an earlier release saved their names of today, and
+--- drops the options that this release refuses.
 ---@param given table what a saved file passes to raft.scenario, raft.drive or
 --- sim.replay; not changed
 ---@return table converted
 function saved.convert(given)
   local converted = without_dropped(given)
-  for _, name in ipairs { "sim_options", "options" } do
-    if type(given[name]) == "table" then
-      converted[name] = without_dropped(given[name])
+  for old, new in pairs(RENAMED) do
+    if converted[new] == nil then
+      converted[new], converted[old] = converted[old], nil
+    elseif converted[old] ~= nil then
+      refuse_renamed(converted, old)
     end
+  end
+  if type(converted.sim_options) == "table" then
+    converted.sim_options = without_dropped(converted.sim_options)
   end
   return converted
 end
@@ -37,7 +70,7 @@ end
 ---@param read table the options of a scenario
 ---@return boolean
 function saved.is_recorded(read)
-  local options = read.options or {}
+  local options = read.sim_options or {}
   return read.schedule ~= nil and (read.release
     or read.seed and options.clients and options.duration_us) ~= nil
 end

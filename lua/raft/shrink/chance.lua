@@ -62,8 +62,8 @@ function Shrinker:calm_down(seeds)
   end } do
     for _, calm in ipairs(CALM) do
       local candidate = cut.without(self.best, is_dropped)
-      tables.update(candidate.options, calm)
-      candidate.options.bits_by_time = 1
+      tables.update(candidate.sim_options, calm)
+      candidate.sim_options.bits_by_time = 1
       if #candidate.schedule < #self.best.schedule
          and self:try_seeds(candidate, seeds) then
         return
@@ -83,7 +83,7 @@ local MOST_SEEDS = 2000
 Shrinker.WINDOW_EVENTS = 1000000
 
 local function is_shorter(made, best)
-  return made.options.duration_us * 4 < best.options.duration_us * 3
+  return made.sim_options.duration_us * 4 < best.sim_options.duration_us * 3
     and #made.schedule <= #best.schedule
 end
 
@@ -92,10 +92,11 @@ end
 -- All other attempts get fixed latencies, because many failures are just as
 -- likely when all messages take the same time.
 local function set_chance(candidate, number)
-  candidate.options.bits_by_time = 1
-  candidate.redraw = chances.rates(candidate) and number % 2 == 0 or nil
+  candidate.sim_options.bits_by_time = 1
+  candidate.redraw = candidate.fault_rates and number % 2 == 0 or nil
   if not candidate.redraw then
-    tables.update(candidate.options, CALM[math.floor(number / 2) % #CALM + 1])
+    tables.update(candidate.sim_options,
+      CALM[math.floor(number / 2) % #CALM + 1])
   end
 end
 
@@ -107,7 +108,7 @@ end
 ---@param events integer how many simulator events all attempts together may use
 ---@return boolean has_found
 function Shrinker:try_windows(part, events)
-  local whole = self.best.options.duration_us
+  local whole = self.best.sim_options.duration_us
   local length = math.floor(whole / part)
   local ends = self.events + events
   local windows = {}
@@ -120,7 +121,7 @@ function Shrinker:try_windows(part, events)
     local pair = math.floor(number / 2)
     local place = pair % 2 == 0 and 0 or math.floor(pair / 2) % PLACES
     local candidate = cut.copy(windows[place])
-    local limits = candidate.options.limits
+    local limits = candidate.sim_options.limits
     if limits and limits.snapshot_bytes and number % 3 == 0 then
       limits.snapshot_bytes = math.ceil(limits.snapshot_bytes / 8)
     end
@@ -145,7 +146,8 @@ function Shrinker:narrow(events)
     is_narrower = false
     for _, part in ipairs(PARTS) do
       if not is_narrower and not self:is_spent()
-         and (self.best.options.duration_us or 0) / part >= WINDOW_MIN_US then
+         and (self.best.sim_options.duration_us or 0) / part
+           >= WINDOW_MIN_US then
         is_narrower = self:try_windows(part, events)
       end
     end
@@ -158,11 +160,12 @@ end
 function Shrinker:lower_rates()
   for _, name in ipairs(chances.names) do
     local best = self.best
-    local calm = chances.calmest(name, best.options)
-    local rates = tables.copy(chances.rates(best))
+    local calm = chances.calmest(name, best.sim_options)
+    local rates = tables.copy(best.fault_rates)
     if calm and (rates[name] or 0) > calm then
       rates[name] = calm
-      local candidate = chances.set_rates(Shrinker.drawn(best), rates)
+      local candidate = Shrinker.drawn(best)
+      candidate.fault_rates = rates
       self:try_seeds(candidate, self:seeds())
     end
   end

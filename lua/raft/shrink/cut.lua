@@ -25,7 +25,7 @@ local shrink_cut = {}
 ---@return Schedule
 function shrink_cut.copy(schedule)
   local copy = tables.copy(schedule)
-  copy.options = tables.deep_copy(schedule.options)
+  copy.sim_options = tables.deep_copy(schedule.sim_options)
   return copy
 end
 
@@ -72,7 +72,7 @@ function shrink_cut.window(schedule, from, length)
     moved.at, moved.after = row.at - from, nil
     return moved
   end)
-  copy.options.duration_us = length
+  copy.sim_options.duration_us = length
   return copy
 end
 
@@ -93,21 +93,21 @@ function shrink_cut.plainer_options(schedule)
     return best.seed ~= 1 and copy or nil
   end, function (best)
     local copy, spares = shrink_cut.copy(best), rows.spares_of(best)
-    copy.options.spares = spares > 0 and spares or nil
-    return spares < (best.options.spares or 0) and copy or nil
+    copy.sim_options.spares = spares > 0 and spares or nil
+    return spares < (best.sim_options.spares or 0) and copy or nil
   end }
-  for _, name in ipairs(ordered.keys(schedule.options)) do
+  for _, name in ipairs(ordered.keys(schedule.sim_options)) do
     list[#list + 1] = not KEPT[name] and function (best)
       local copy = shrink_cut.copy(best)
-      copy.options[name] = nil
-      return best.options[name] ~= nil and copy or nil
+      copy.sim_options[name] = nil
+      return best.sim_options[name] ~= nil and copy or nil
     end or nil
   end
-  for _, name in ipairs(ordered.keys(schedule.options.limits or {})) do
+  for _, name in ipairs(ordered.keys(schedule.sim_options.limits or {})) do
     list[#list + 1] = function (best)
       local copy = shrink_cut.copy(best)
-      if copy.options.limits then
-        copy.options.limits[name] = nil
+      if copy.sim_options.limits then
+        copy.sim_options.limits[name] = nil
         return copy
       end
     end
@@ -126,12 +126,12 @@ function shrink_cut.sooner_snapshots()
   for i = 1, HALVINGS * #SMALLEST do
     local name, least = unpack(SMALLEST[i % #SMALLEST + 1])
     list[i] = function (best)
-      local bytes = (best.options.limits or {})[name]
+      local bytes = (best.sim_options.limits or {})[name]
       if not bytes or bytes < 2 * least then
         return nil
       end
       local copy = shrink_cut.copy(best)
-      copy.options.limits[name] = math.floor(bytes / 2)
+      copy.sim_options.limits[name] = math.floor(bytes / 2)
       return copy
     end
   end
@@ -156,7 +156,8 @@ local function move(schedule, at, time)
     moved.at, moved.after = row.at - (from - time), nil
     return moved
   end)
-  copy.options.duration_us = schedule.options.duration_us - (from - time)
+  copy.sim_options.duration_us = schedule.sim_options.duration_us
+    - (from - time)
   return copy
 end
 

@@ -74,7 +74,7 @@ local function drop_member(schedule, gone)
     end
     return decision_without(row, gone)
   end)
-  copy.nodes = schedule.nodes - 1
+  copy.members = schedule.members - 1
   return copy
 end
 
@@ -85,22 +85,22 @@ end
 ---@return function[]
 function members.fewer_members(schedule)
   local list = {}
-  if schedule.options.witnesses then
+  if schedule.sim_options.witnesses then
     return list -- other ids would make other members witnesses
   end
-  for a = schedule.nodes, 2, -1 do
+  for a = schedule.members, 2, -1 do
     -- A large cluster has too many pairs to try, so it tries only neighbours.
-    local least = schedule.nodes > address.MEMBERS_MAX and a - 1 or 1
+    local least = schedule.members > address.MEMBERS_MAX and a - 1 or 1
     for b = a - 1, least, -1 do
       list[#list + 1] = function (best)
-        return best.nodes >= a and best.nodes > 2
+        return best.members >= a and best.members > 2
           and drop_member(drop_member(best, a), b) or nil
       end
     end
   end
-  for a = schedule.nodes, 1, -1 do
+  for a = schedule.members, 1, -1 do
     list[#list + 1] = function (best)
-      return best.nodes >= a and best.nodes > 1
+      return best.members >= a and best.members > 1
         and drop_member(best, a) or nil
     end
   end
@@ -113,7 +113,7 @@ end
 ---@param schedule Schedule
 ---@return integer
 function members.clients(schedule)
-  local most = schedule.options.clients or 0
+  local most = schedule.sim_options.clients or 0
   for _, row in ipairs(schedule.schedule) do
     local number = row[1] == "invoke" and row[2] or row.client or 0
     most = math.max(most, number)
@@ -157,8 +157,8 @@ function members.fewer_clients(schedule)
   end
   table.insert(list, 1, function (best)
     local copy = cut.copy(best)
-    copy.options.clients = 0
-    return (best.options.clients or 0) > 0 and copy or nil
+    copy.sim_options.clients = 0
+    return (best.sim_options.clients or 0) > 0 and copy or nil
   end)
   return list
 end

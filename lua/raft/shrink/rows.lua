@@ -56,14 +56,14 @@ function shrink_rows.count_of(schedule, is_meant)
 end
 
 --- Counts the spares (members that join later) that a schedule needs, from the
---- member ids above schedule.nodes that appear in its rows.
+--- member ids above schedule.members that appear in its rows.
 ---@param schedule Schedule
 ---@return integer
 function shrink_rows.spares_of(schedule)
-  local spares, most = 0, schedule.options.spares or 0
+  local spares, most = 0, schedule.sim_options.spares or 0
   for _, row in ipairs(schedule.schedule) do
     while spares < most
-          and not schedule_rows.check(row, schedule.nodes + spares) do
+          and not schedule_rows.check(row, schedule.members + spares) do
       spares = spares + 1
     end
   end

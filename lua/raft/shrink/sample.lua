@@ -11,7 +11,6 @@
 -- reproduce the failure, but a short attempt takes less than a millisecond. An
 -- attempt that does reproduce it is much smaller than the original run.
 
-local chances = require "raft.schedule.chances"
 local cut = require "raft.shrink.cut"
 local random = require "raft.support.random"
 local rows = require "raft.shrink.rows"
@@ -122,7 +121,7 @@ local SLOWEST_US = { 0, 2000, 10000 }
 
 local function draw(actions, number, is_calm)
   local drawn, candidate = random.new(number), cut.copy(actions)
-  local options = candidate.options
+  local options = candidate.sim_options
   local keep = KEEP[drawn:number(#KEEP)]
   local last
   candidate.schedule, last = hurry(actions.schedule,
@@ -159,7 +158,7 @@ function Shrinker:pick_some()
       best = self.best
       ends = self.events + math.min(EVENTS, RUNS * (self.cost + 1))
       actions = cut.without(best, rows.is_decision)
-      is_calm = not chances.rates(best) or #actions.schedule == #best.schedule
+      is_calm = not best.fault_rates or #actions.schedule == #best.schedule
     end
     ---@cast actions Schedule
     if #actions.schedule <= FEW then

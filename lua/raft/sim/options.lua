@@ -14,6 +14,7 @@ local messages = require "raft.support.messages"
 local node_limits = require "raft.node.limits"
 local options = require "raft.support.options"
 local quantity = require "raft.support.quantity"
+local saved = require "raft.schedule.saved"
 local schedule = require "raft.schedule"
 local swarm = require "raft.sim.swarm"
 local tables = require "raft.support.tables"
@@ -42,22 +43,25 @@ for _, row in ipairs(core.sim_options()) do
   ROWS[row.name] = row
   SCHEMA[row.name] = SCHEMA[row.name] or { "any" }
 end
--- Aliases for options, as raft.node and raft.scenario spell them.
-local ALIASES = {
-  duration = { alias = "duration_us" },
-  lease = { alias = "lease_us" },
-  nodes = { alias = "members" },
-  timeout = { alias = "deadline_us" },
+SCHEMA.nodes = { removed = "write members" }
+
+-- Maps durations as raft.node and raft.scenario name them to the simulator's
+-- own names, which saved failures have.
+local DURATIONS = {
+  duration = "duration_us",
+  lease = "lease_us",
+  timeout = "deadline_us",
 }
 for option, row in pairs(core.timings) do
-  ALIASES[option] = { alias = row.name }
+  DURATIONS[option] = row.name
 end
 
 local GROUPS = { "network", "disk", "machine", "faults", "workload",
                  "checks" }
 
 --- For the generator of the manual.
-sim_options.DECLARED = { further = FURTHER, aliases = ALIASES, groups = GROUPS }
+sim_options.DECLARED = { further = FURTHER, durations = DURATIONS,
+                         groups = GROUPS }
 
 local READERS = { us = quantity.duration, bytes = quantity.size }
 
@@ -95,9 +99,9 @@ end
 ---@param name string an option of the simulator
 ---@param value any as the user wrote it
 ---@param level integer stack level at which to report an error, as in error()
----@param alias string? the name that the user wrote, if it is not 'name'
+---@param written string? the name that the user wrote, if it is not 'name'
 ---@return any
-function sim_options.value_of(name, value, level, alias)
+function sim_options.value_of(name, value, level, written)
   if name == "heal" and type(value) == "string" then
     return heal_of(value, level + 1)
   elseif name == "witnesses" and type(value) == "table" then
@@ -110,20 +114,20 @@ function sim_options.value_of(name, value, level, alias)
   if type(value) ~= "string" or not read then
     if SCHEMA[name][1] == "any" and (type(value) ~= "number" or value < 0
                                      or value % 1 ~= 0) then
-      error(("option %s: %s"):format(alias or name, select(2,
+      error(("option %s: %s"):format(written or name, select(2,
         messages.expected("an integer from 0", value))), level + 2)
     end
     return value
   end
   local number, message = read(value)
   if not number then
-    error(("option %s: %s"):format(alias or name, message), level + 2)
+    error(("option %s: %s"):format(written or name, message), level + 2)
   end
   return number
 end
 
--- Flattens groups of options such as { faults = { crash = 3 } }, and resolves
--- aliases. The second result has, for each option, the alias that was used.
+-- Flattens groups of options such as { faults = { crash = 3 } }, and gives
+-- durations the simulator's names. The second result has the user's names.
 local function flatten(given)
   local flat = {}
   for name, value in pairs(given or {}) do
@@ -133,11 +137,17 @@ local function flatten(given)
       flat[name] = value
     end
   end
-  local renamed, written = options.rename(flat, ALIASES)
-  if not renamed then
-    error((user_line.place() or "") .. written, 0)
+  local written = {}
+  for name, own in pairs(DURATIONS) do
+    if flat[name] ~= nil then
+      if flat[own] ~= nil and flat[own] ~= flat[name] then
+        user_line.raise(("options %s and %s are the same: expected one of them,"
+          .. " got both with different values"):format(own, name))
+      end
+      flat[own], flat[name], written[own] = flat[name], nil, name
+    end
   end
-  return renamed, written --[[@as table]]
+  return flat, written
 end
 
 --- Merges option tables. Where two tables set the same option, the later one
@@ -213,9 +223,9 @@ end
 ---@param more table? further options, such as { bug = "stale_vote" }
 ---@return table
 function sim_options.of_schedule(given, more)
-  given = schedule.renamed(given)
+  given = saved.convert(given)
   return sim_options.mix(chances.options(given), {
-    members = given.nodes, seed = given.seed, schedule = given.schedule,
+    members = given.members, seed = given.seed, schedule = given.schedule,
     starts = given.starts == false and 0 or nil,
   }, more)
 end

@@ -380,18 +380,18 @@ describe("the ports that all peers of a member share", function ()
     mock.revert(proxy)
   end)
 
-  it("are selected by the words shared_ports and doors", function ()
+  it("are selected by the word shared_ports", function ()
     stub(proxy, "new", function (given) return given end)
-    for cuts, kind in pairs { shared_ports = "function", doors = "function",
-      [true] = "nil" } do
+    for cuts, kind in pairs { shared_ports = "function", [true] = "nil" } do
       local network = links.new(options(cuts), {})
       network:open()
       assert.equal(kind, type(network.proxy.sender))
     end
   end)
 
-  it("are returned by shared_port_of and door_of", function ()
+  it("are returned by shared_port_of", function ()
     local place = places.new(options(), links.new(options(), {})):of(1)
-    assert.same({ 202, 202 }, { place.shared_port_of(2), place.door_of(2) })
+    assert.same(202, place.shared_port_of(2))
+    assert.error_matches(place.door_of, "write place.shared_port_of")
   end)
 end)

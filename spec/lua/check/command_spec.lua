@@ -66,14 +66,12 @@ describe("luaraft check", function ()
     assert.truthy(out:find("see --limit-states", 1, true), out)
   end)
 
-  it("takes its limit of time as --limit-time, and as --time", function ()
-    for _, option in ipairs { "--limit-time", "--time" } do
-      assert.equal(0, (run(FIXTURES .. "etcd_002.log", option, "1min")))
-      local code, _, err = run(FIXTURES .. "etcd_002.log", option, "1")
-      assert.equal(2, code)
-      assert.truthy(err:find('expected a duration such as "150ms"', 1, true),
-        err)
-    end
+  it("takes its limit of time as --limit-time", function ()
+    assert.equal(0, (run(FIXTURES .. "etcd_002.log", "--limit-time", "1min")))
+    local code, _, err = run(FIXTURES .. "etcd_002.log", "--limit-time", "1")
+    assert.equal(2, code)
+    assert.truthy(err:find('expected a duration such as "150ms"', 1, true),
+      err)
   end)
 
   it("takes a model from a file, also with a byte-order mark", function ()

@@ -169,13 +169,13 @@ describe("luaraft", function()
     for _, row in ipairs {
       { { "query", "1", "--to", "a:1", "--index", "-5" },
         "--index: " .. number .. "-5" },
-      { { "wal", "-5", "--from", "0" }, "--from: " .. number .. "0" },
+      { { "wal", "--dir", "-5", "--from", "0" }, "--from: " .. number .. "0" },
       { { "members", "--dir", "-5", "--drift", "-5" },
         "--drift: " .. number .. "-5" },
-      { { "wal", "here", "-5" },
+      { { "wal", "--dir", "here", "-5" },
         "wal: VERB: expected one of list, verify, dump, got -5" },
       { { "wal", "list" }, "wal: expected a directory, got none: --dir DIR" },
-      { { "sim", "x.lua", "--nodes", "40" },
+      { { "sim", "x.lua", "--members", "40" },
         "--members: expected an integer from 1 to 30, got 40" },
       { { "-5" }, "unknown command '-5'; see luaraft --help" },
     } do

@@ -39,7 +39,7 @@ describe("luaraft", function()
     assert.same({ "node", {
       dir = "d", machine = "raft.kv", listen = "h:1", insecure = true,
       memory = 1048576, sandbox = true,
-      limits = { snapshot_bytes = 2 ^ 30, retained_entries = 9 },
+      limits = { snapshot_bytes = "1GiB", retained_entries = 9 },
     } }, fake.asked[1])
     assert.equal("run", fake.asked[2][1])
     run("serve", "raft.kv", "--dir", "d", "--timings",
@@ -59,14 +59,12 @@ describe("luaraft", function()
 
   it("serve passes on the flags of --peers", function()
     fake.answers.node = { nil, "no space left", "disk_full" }
-    for _, flag in ipairs { "--no-bootstrap", "--no-founding" } do
-      run("serve", "raft.kv", "--dir", "d", "--peers", "a:1,b:1,c:1", flag,
-        "--drop-after", "1min")
-      local given = fake.asked[1][2]
-      assert.same({ { "a:1", "b:1", "c:1" }, false, "1min" },
-        { given.peers, given.bootstrap, given.drop_after })
-      assert.equal(2, (run("serve", "raft.kv", "--dir", "d", flag)))
-    end
+    run("serve", "raft.kv", "--dir", "d", "--peers", "a:1,b:1,c:1",
+      "--no-bootstrap", "--drop-after", "1min")
+    local given = fake.asked[1][2]
+    assert.same({ { "a:1", "b:1", "c:1" }, false, "1min" },
+      { given.peers, given.bootstrap, given.drop_after })
+    assert.equal(2, (run("serve", "raft.kv", "--dir", "d", "--no-bootstrap")))
   end)
 
   it("serve bootstraps by itself only with --bootstrap", function()

@@ -20,7 +20,7 @@ describe("the commands of luaraft", function ()
       assert.is_true(has[line], line)
       count = count + 1
     end
-    assert.equal(375, count)
+    assert.equal(373, count)
   end)
 
   it("declare the name and group under which they are listed", function ()

@@ -22,7 +22,7 @@ describe("raft.client: misuse", function()
   local client
 
   before_each(function()
-    client = assert(raft.client { NOBODY, deadline = "200ms" })
+    client = assert(raft.client { NOBODY, timeout = "200ms" })
   end)
 
   after_each(function()
@@ -35,18 +35,18 @@ describe("raft.client: misuse", function()
     refuses(function() local _ = raft.client {} end, "got none")
     refuses(function() local _ = raft.client { "here" } end,
       'expected an address "host:port"', "here")
-    refuses(function() local _ = raft.client { NOBODY, deadline = 5 } end,
-      "raft.client: option deadline: expected a duration", "5")
-    for _, option in ipairs { "deadline", "retry" } do
+    refuses(function() local _ = raft.client { NOBODY, timeout = 5 } end,
+      "raft.client: option timeout: expected a duration", "5")
+    for _, option in ipairs { "timeout", "retry" } do
       refuses(function()
         local _ = raft.client { NOBODY, [option] = "0s" }
       end, "raft.client: option " .. option
         .. ": expected a duration above 0", '"0s"')
     end
-    local none = { deadline = "0ms" }
+    local none = { timeout = "0ms" }
     for _, name in ipairs { "propose", "query", "send_propose" } do
       refuses(function() local _ = client[name](client, 1, none) end,
-        "client:" .. name .. ": option deadline: expected a duration above 0")
+        "client:" .. name .. ": option timeout: expected a duration above 0")
     end
     refuses(function() client:status(1, none) end, "above 0")
     refuses(function() client:step(-1) end, "client:step: option wait: "
@@ -82,8 +82,8 @@ describe("raft.client: misuse", function()
   it("of an option's name asks: did you mean?", function()
     refuses(function() local _ = raft.client { NOBODY, sesion = true } end,
       'unknown option "sesion", did you mean "session"?')
-    refuses(function() local _ = client:propose(1, { dedline = "1s" }) end,
-      'client:propose: unknown option "dedline", did you mean "deadline"?')
+    refuses(function() local _ = client:propose(1, { timout = "1s" }) end,
+      'client:propose: unknown option "timout", did you mean "timeout"?')
     refuses(function() local _ = client:status(1, { state_hsh = true }) end,
       'did you mean "state_hash"?')
   end)
@@ -93,7 +93,7 @@ describe("raft.client: a dot in place of a colon", function()
   local client
 
   before_each(function()
-    client = assert(raft.client { NOBODY, deadline = "200ms" })
+    client = assert(raft.client { NOBODY, timeout = "200ms" })
   end)
 
   after_each(function()
@@ -134,7 +134,7 @@ describe("raft.client: without a reachable member", function()
   local client
 
   before_each(function()
-    client = assert(raft.client { NOBODY, deadline = "150ms" })
+    client = assert(raft.client { NOBODY, timeout = "150ms" })
   end)
 
   after_each(function()
@@ -168,7 +168,7 @@ describe("raft.client: without a reachable member", function()
       local head = 5 -- size of a long string's MessagePack header
       for more = 0, 1 do
         local ok, message, code = client:propose(("x"):rep(8388608 - head
-          + more), { deadline = "10ms" })
+          + more), { timeout = "10ms" })
         assert.is_nil(ok)
         assert.equal(more == 0 and "unreachable" or "too_large", code)
         assert.equal(more == 1, message == "expected a value of at most "

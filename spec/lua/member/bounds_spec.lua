@@ -85,13 +85,14 @@ end)
 describe("raft.node and raft.init: limits", function ()
   it("all have bounds", function ()
     for _, limit in ipairs(core.limits) do
-      if limit.name ~= "query_time_us" then -- there, 0 means no limit
-        refuses("raft.node: limits: option " .. limit.name .. ": expected a",
-          node, { limits = { [limit.name] = limit.unit == "microseconds"
+      local name = bounds.public_name(limit)
+      if name ~= "query_time" then -- there, 0 means no limit
+        refuses("raft.node: limits: option " .. name .. ": expected a",
+          node, { limits = { [name] = limit.unit == "microseconds"
             and "0s" or 0 } })
       end
-      refuses("raft.node: limits: option " .. limit.name .. ": expected a",
-        node, { limits = { [limit.name] = limit.unit == "microseconds"
+      refuses("raft.node: limits: option " .. name .. ": expected a",
+        node, { limits = { [name] = limit.unit == "microseconds"
           and (limit.name == "key_expire_us" and "721h" or "2h")
           or (limit.name == "snapshot_bytes"
             or limit.name == "http_unread_bytes") and 2 ^ 41 or 2 ^ 31 } })
@@ -126,7 +127,37 @@ describe("raft.node and raft.init: limits", function ()
   it("accept human-readable values", function ()
     assert.same({ entry_bytes = 65536, sync_stall_us = 2000000, reads = 3 },
       bounds.limits("raft.node", { entry_bytes = "64KiB",
-        sync_stall_us = "2s", reads = 3 }, 1))
-    assert.same({ close_us = 5000 }, bounds.limits("f", { close_us = 5000 }, 1))
+        sync_stall = "2s", reads = 3 }, 1))
+    assert.same({ close_us = 5000 }, bounds.limits("f", { close = "5ms" }, 1))
+  end)
+end)
+
+describe("raft.join", function ()
+  it("takes limits, as raft.init does", function ()
+    local ask = stub(core, "ask", function (_, method)
+      return method == "status" and { used = 3 } or "entry"
+    end)
+    local join = stub(core, "node_join", nil, "not now", "busy")
+    finally(function ()
+      ask:revert()
+      join:revert()
+    end)
+    raft.join { id = 4, dir = "d", to = { "127.0.0.1:1" },
+      limits = { segment_bytes = "64KiB" } }
+    assert.same({ segment_bytes = 65536 }, join.calls[1].vals[1].limits)
+  end)
+end)
+
+describe("the simulator's limits of time", function ()
+  it("have a member's names, and those of saved failures", function ()
+    assert.same({ close_us = 2e6 }, bounds.plain_limits { close = "2s" })
+    assert.same({ close_us = 2e6 }, bounds.plain_limits { close_us = 2e6 })
+    assert.is_nil((bounds.plain_limits { close = "2s", close_us = 1 }))
+  end)
+
+  it("reach the real members of luaraft chaos", function ()
+    local member = require("raft.chaos.translate").member(
+      { seed = 1, limits = { close_us = 2e6 } }, {}, {})
+    assert.equal(2e6, bounds.limits("f", member.limits, 1).close_us)
   end)
 end)

@@ -53,7 +53,7 @@ describe("raft.inspect", function ()
 
   -- Runs luaraft wal. Returns the exit code, stdout and stderr.
   local function luaraft(...)
-    return command_line.run({ "wal", dir, ... }, raft)
+    return command_line.run({ "wal", "--dir", dir, ... }, raft)
   end
 
   local function indexes(found, given)

@@ -281,8 +281,8 @@ describe("luaraft recover", function ()
       { raft.node { dir = dir .. "/whole", machine = "raft.kv" } })
     assert.same({ nil, at, "not_initialised" },
       { raft.recover { dir = dir .. "/whole" } })
-    for _, words in ipairs { "wal whole", "wal whole verify",
-      "snapshot whole", "members --dir whole" } do
+    for _, words in ipairs { "wal --dir whole", "wal --dir whole verify",
+      "snapshot --dir whole", "members --dir whole" } do
       local code, text = Cluster.sh(("%s scripts/luaraft %s"):format(LUA,
         (words:gsub("whole", dir .. "/%0"))))
       assert.same({ 1, ("luaraft %s: %s (not_initialised)\n"):format(

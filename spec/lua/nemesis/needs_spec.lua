@@ -94,7 +94,7 @@ describe("nemesis: a fault that a cluster can never have", function ()
   it("is a replacement without spares, however many members", function ()
     local one = nemesis.membership { kind = "replace" }
     assert.equal('nemesis.membership { kind = "replace" } needs at least 1'
-      .. " spare (options = { spares = 1 }), got 0",
+      .. " spare (sim_options = { spares = 1 }), got 0",
       select(2, attack(one, { nodes = 5 })))
     assert.equal(1, #attack(one, { nodes = 4, spares = 1 }))
   end)

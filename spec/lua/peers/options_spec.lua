@@ -33,7 +33,6 @@ describe("the option peers", function ()
       ["longer than 127 bytes"] = { peers = ("a"):rep(126) .. ":1" },
       ["dropping members needs"] = { drop_after = "1s" },
       ["forbidding a bootstrap needs"] = { bootstrap = false },
-      ["a bootstrap needs"] = { founding = false },
       ["for any id needs the option tls"] = { accept_any_id = true },
     } do
       assert.error_matches(function ()

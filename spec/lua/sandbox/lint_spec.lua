@@ -288,16 +288,16 @@ describe("luaraft lint #long", function()
     assert.same({ 2, "" }, { code, out })
     assert.matches("^luaraft lint: machine: cannot read nowhere.lua", err)
     assert.equal(2, (command("raft.kv", "--commands", "none")))
-    assert.equal(2, (command("raft.kv", "--time", "10")))
+    assert.equal(2, (command("raft.kv", "--limit-time", "10")))
   end)
 
-  it("takes its time limit as --limit-time, and as --time", function()
+  it("takes its time limit as --limit-time", function()
     local read = require("raft.cli.arguments").read
     assert.equal("10s", read("1", { "lint", "m" }).limit_time)
-    for _, option in ipairs { "--limit-time", "--time" } do
-      assert.equal("2s", read("1", { "lint", "m", option, "2s" }).limit_time)
-      assert.equal(0, (command("raft.kv", "--commands", "5", option, "2s")))
-    end
+    assert.equal("2s", read("1", { "lint", "m", "--limit-time",
+      "2s" }).limit_time)
+    assert.equal(0, (command("raft.kv", "--commands", "5", "--limit-time",
+      "2s")))
   end)
 
   it("prints only the error of a file that cannot be loaded", function()
@@ -315,7 +315,7 @@ describe("luaraft lint #long", function()
     finally(function() os.remove(path) end)
     for _, start in ipairs { 'local raft = require "raft" return raft.scenario',
       'return require("raft").scenario', 'return require "raft.scenario"' } do
-      workshop.write(start .. " { nodes = 3, run = function() end }", path)
+      workshop.write(start .. " { members = 3, run = function() end }", path)
       for _, flag in ipairs { "--json", "--no-sandbox" } do
         local code, out = command(path, flag)
         assert.equal(1, code)

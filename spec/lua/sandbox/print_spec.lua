@@ -40,7 +40,7 @@ local function output_of(script, source)
   local path = workshop.write(source or SERVICE)
   finally(function() os.remove(path) end)
   local lines = {}
-  local result = raft.scenario { nodes = 1, machine = path,
+  local result = raft.scenario { members = 1, machine = path,
     run = function(cluster)
       script(cluster:client(), cluster)
       for _, line in ipairs(cluster:events "machine%.") do
@@ -154,7 +154,7 @@ describe("print", function()
       for _ = 1, command do print(list) end]])
     finally(function() os.remove(path) end)
     local function run(lines)
-      return raft.scenario { nodes = 1, machine = path, instructions = 100000,
+      return raft.scenario { members = 1, machine = path, instructions = 100000,
         run = function(cluster) cluster:client():propose(lines) end }:run {}
     end
     assert.is_true(run(300).ok)

@@ -18,8 +18,8 @@ describe("raft.scenario: a mistake in the options #long", function()
   for _, row in ipairs {
     { 'FILE:2: raft.scenario: unknown option "machin", did you mean'
       .. ' "machine"?', in_file 'machin = "raft.kv"' },
-    { "FILE:2: raft.scenario: option nodes: expected an integer from 1 to"
-      .. ' 30, got the string "5"', in_file 'nodes = "5"' },
+    { "FILE:2: raft.scenario: option members: expected an integer from 1 to"
+      .. ' 30, got the string "5"', in_file 'members = "5"' },
     { "FILE:2: raft.scenario: option run: expected a function, got the number"
       .. " 7", in_file "run = 7" },
     { "FILE:2: raft.scenario: option duration: expected a duration such as"
@@ -40,7 +40,7 @@ describe("raft.scenario: a mistake in the options #long", function()
       in_file "workload = { client = print }, nemesis = {}" },
     { 'FILE:2: options: unknown option "los", did'
       .. ' you mean "loss"?',
-      in_file "run = print, options = { los = 3 }" },
+      in_file "run = print, sim_options = { los = 3 }" },
     { "FILE:1: raft.scenario: expected a table of options, got nothing",
       'return require "raft".scenario()' },
     { "FILE: expected the file to return raft.scenario { … } or a machine,"
@@ -60,7 +60,8 @@ describe("raft.scenario: a mistake in the options #long", function()
     { "FILE:2: raft.scenario: expected the option 'of' beside live, got none",
       in_file "schedule = {}, live = true" },
     { "FILE:2: raft.scenario: expected at most 15 members with spares, got 3"
-      .. " and 13 spares", in_file "run = print, options = { spares = 13 }" },
+      .. " and 13 spares",
+      in_file "run = print, sim_options = { spares = 13 }" },
     { "FILE:2: raft.scenario: schedule[1]: drop: expected one of pre_vote,"
       .. " pre_vote_result, vote, vote_result, append, append_result, probe,"
       .. " message, dial, greeting, down, redial, connect, connected, request,"
@@ -90,10 +91,10 @@ describe("raft.scenario: a mistake in the options #long", function()
     { "FILE:2: raft.scenario: option machine_options: value: a function cannot"
       .. " be encoded", in_file "run = print, machine_options = print" },
     { "FILE:2: option loss: expected an integer from 0, got the number -5",
-      in_file "run = print, options = { loss = -5 }" },
+      in_file "run = print, sim_options = { loss = -5 }" },
     { "FILE:2: option limits.snapshot_bytes: expected a size such as"
       .. ' "512KiB" or "64MiB", got the string "16KB"', in_file
-      "run = print, options = { limits = { snapshot_bytes = '16KB' } }" },
+      "run = print, sim_options = { limits = { snapshot_bytes = '16KB' } }" },
     { "FILE:1: coroutine.yield works only inside a coroutine that you made; to"
       .. " wait, use cluster:sleep", "coroutine.yield()" },
     { "FILE:1: a simulation cannot be started inside of another one; return"
@@ -145,7 +146,8 @@ describe("raft.scenario: a mistake in the options #long", function()
     for fields, told in pairs {
       ['machine = "nowhere"'] = "machine: expected a module name or the path of"
         .. " a Lua file, got 'nowhere'; looked for",
-      ["options = { limits = { x = 1 } }"] = "options.limits: there is no limit"
+      ["sim_options = { limits = { x = 1 } }"]
+      = "options.limits: there is no limit"
         .. ' "x"',
       ['bug = "x"'] = "option bug: ",
     } do

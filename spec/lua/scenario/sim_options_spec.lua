@@ -52,13 +52,13 @@ describe("sim: the kind of a read", function ()
 
   it("may be linear, as for a real client", function ()
     assert(client:wait(client:propose { "set", "x", 7 }).ok)
-    local done = client:wait(client:query({ "get", "x" }, "linear"))
+    local done = client:wait(client:query({ "get", "x" }, { read = "linear" }))
     assert.equal(7, done.result[1])
   end)
 
   it("is refused at the caller's line if it is unknown", function ()
     local ok, message = pcall(function ()
-      client:query({ "get", "x" }, "fresh")
+      client:query({ "get", "x" }, { read = "fresh" })
     end)
     assert.is_false(ok)
     assert.matches("sim_options_spec.lua:%d+: client:query: option read:"

@@ -121,7 +121,7 @@ describe("trace: operations", function()
     client:propose { "set", "x", 1 }
     client:wait()
     simulation:partition({ leader }, simulation:others(leader))
-    client:propose({ "set", "x", 2 }, 5000)
+    client:propose({ "set", "x", 2 }, { timeout = "5ms" })
     simulation:run_for(50 * 1000)
     client:query({ "get", "x" }, false, 5000)
     simulation:run_for(50 * 1000)

@@ -14,7 +14,6 @@ local SCHEMA = {
   id = { "id" },
   done = { "function" },
   file = { "path" },
-  deadline = { alias = "timeout" },
 }
 
 -- Stands in for a library function. Its errors must point to the caller's line.
@@ -48,21 +47,6 @@ describe("options.check", function ()
       open { dir = "d" })
   end)
 
-  it("accepts an alias, even together with the main name", function ()
-    assert.equal(7e6, open { dir = "d", deadline = "7s" }.timeout)
-    assert.equal(7e6, open { dir = "d", deadline = "7s",
-      timeout = "7s" }.timeout)
-    assert.is_nil(open { dir = "d", deadline = "7s" }.deadline)
-    local schema = { new = { "any" }, old = { alias = "new" } }
-    assert.same({ new = { 1, { a = 2 } } }, (options.rename({
-      new = { 1, { a = 2 } }, old = { 1, { a = 2 } } }, schema)))
-    for _, other in ipairs { { 1 }, { 1, { a = 3 } }, { 1, { a = 2 }, 3 }, 1 }
-    do
-      assert.is_nil((options.rename({ new = { 1, { a = 2 } }, old = other },
-        schema)))
-    end
-  end)
-
   it("leaves the given table alone", function ()
     local given = { dir = "d" }
     open(given)
@@ -92,10 +76,6 @@ describe("options.check", function ()
       .. 'as "150ms", "5s" or "2min", got the number 5' },
     { { dir = "d", cache = "64MB" }, 'option cache: expected a size such as '
       .. '"512KiB" or "64MiB", got the string "64MB"' },
-    { { dir = "d", timeout = "5s", deadline = "6s" }, "options timeout and "
-      .. "deadline are the same: expected one of them, got both with "
-      .. "different values" },
-    { { dir = "d", deadline = 5 }, "option deadline: expected a duration" },
     { { dir = "d", limit = 0 }, "option limit: expected an integer from "
       .. "1 to 1000, got the number 0" },
     { { dir = "d", limit = 1.5 }, "option limit: expected an integer "

@@ -45,7 +45,7 @@ describe("output", function ()
       end,
       schedule = function ()
         return output.write(path, "schedule", { require("raft.schedule").text {
-          options = {}, schedule = {} } })
+          sim_options = {}, schedule = {} } })
       end,
     }
     for name, write in pairs(writers) do

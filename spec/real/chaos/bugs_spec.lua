@@ -24,12 +24,12 @@ local function hunt(given, duration)
   local more = type(given) == "table" and given or {}
   return ([[
 local nemesis, workload = raft.nemesis, raft.workload
-return raft.scenario { nodes = 3, machine = "%s", duration = "%s",
-  concurrency = 8, options = %s,
+return raft.scenario { members = 3, machine = "%s", duration = "%s",
+  concurrency = 8, sim_options = %s,
   workload = %s,
   nemesis = %s }
 ]]):format(more.machine or "raft.machines.rooms", duration,
-    more.options or "{}", more.workload or WRITERS, nemesis)
+    more.sim_options or "{}", more.workload or WRITERS, nemesis)
 end
 
 -- The following nemeses are used to expose the bugs.
@@ -62,14 +62,14 @@ local SNAPSHOTS = { [[nemesis.mix {
   nemesis.kill { target = "leader", lasts = "50ms" },
   nemesis.pause { target = "leader", lasts = "900ms" },
   every = { "100ms", "400ms" } }]],
-  options = '{ limits = { snapshot_bytes = "16KiB" } }' }
+  sim_options = '{ limits = { snapshot_bytes = "16KiB" } }' }
 -- Isolates a leader, which does not notice at first. Most clients only read.
 -- They stay with it until they reconnect; then some find the new leader.
 local ALONE = { [[nemesis.all {
   nemesis.partition { kind = "isolate", target = "leader", every = "3500ms",
                       lasts = "3s" },
   nemesis.reset { kind = "clients", every = "300ms" } }]],
-  options = '{ check_quorum_us = "3s" }', machine = "raft.kv",
+  sim_options = '{ check_quorum_us = "3s" }', machine = "raft.kv",
   workload = [[workload.register { pause = "5ms", keys = 1,
     mix = { read = 200, write = 1 } }]] }
 -- Followers get old messages after newer ones, and then one of them must lead.

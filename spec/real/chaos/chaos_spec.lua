@@ -51,7 +51,7 @@ describe("luaraft chaos #once", function ()
 
   it("starts a workload only after the first election", function ()
     local code, said = runs:run(runs:scenario("early", [[
-return raft.scenario { nodes = 1, duration = "1ms",
+return raft.scenario { members = 1, duration = "1ms",
   workload = { client = function(_, cluster)
     error("the leader is " .. tostring(cluster:leader()))
   end } }
@@ -62,7 +62,7 @@ return raft.scenario { nodes = 1, duration = "1ms",
 
   it("demotes a voter and promotes it again", function ()
     local path = runs:scenario("votes", [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
   ready(cluster)
   local one = raft.nemesis.membership { target = 3, every = "10ms",
                                         lasts = "1s" }
@@ -91,7 +91,7 @@ end }]])
 
   it("runs a scripted scenario, whose faults take effect", function ()
     local path = runs:scenario("story", [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
   cluster:partition({ 3 }, { 1, 2 })
   local client = client_of(cluster)
   client:propose { "set", "x", 1 }
@@ -106,7 +106,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:partition({ leader }, cluster:others(leader))
   await_faults(cluster)
   local only = client_of(cluster, leader)
-  local ok, _, code = only:try("query", { "get", "x" }, { deadline = "1s" })
+  local ok, _, code = only:try("query", { "get", "x" }, { timeout = "1s" })
   assert(not ok, code)
   assert(only:query({ "get", "x" }, { read = "stale" }) == 1)
   ok, _, code = only:try("query", { "get", "x" }, { read = "stale",
@@ -118,7 +118,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:settle()
   cluster:cut("clients", 1)
   await_faults(cluster)
-  local cut = cluster:client(1, { only = true, deadline = "1s" })
+  local cut = cluster:client(1, { only = true, timeout = "1s" })
   assert(not cut:try("query", { "get", "x" }, { read = "stale" }))
   cluster:mend("clients", 1)
   cluster:pause(2)
@@ -151,12 +151,12 @@ end }
 
   it("forwards no client that is cut off from the leader", function ()
     local path = runs:scenario("cut", [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
   local leader = ready(cluster)
   local client = client_of(cluster, cluster:others(leader)[1])
   cluster:cut("clients", leader)
   await_faults(cluster)
-  assert(not client:try("propose", { "set", "x", 1 }, { deadline = "3s" })
+  assert(not client:try("propose", { "set", "x", 1 }, { timeout = "3s" })
     or cluster:leader() ~= leader)
 end }
 ]])
@@ -168,7 +168,7 @@ end }
 
   it("damages only one log, which its member then refuses", function ()
     local code, said = runs:run(runs:scenario("rot", [[
-return raft.scenario { nodes = 3,
+return raft.scenario { members = 3,
 accept = { "refused_step" }, -- the wipe must be refused
 run = function(cluster)
   local leader, client = ready(cluster), client_of(cluster)
@@ -194,7 +194,7 @@ end }
 
   it("wipes a minority of disks, whose members are then refused", function ()
     local code, said = runs:run(runs:scenario("wipe", [[
-return raft.scenario { nodes = 5,
+return raft.scenario { members = 5,
 accept = { "refused_step" }, -- the third wipe must be refused
 run = function(cluster)
   local leader, client = ready(cluster), client_of(cluster)
@@ -227,7 +227,7 @@ end }
     assert(raft.init { id = 1, dir = dir, members = { at } })
     local process = assert(raft.core.process_start { lua, "scripts/luaraft",
       "serve", "raft.kv", "--dir", dir, log = runs.dir .. "/log" })
-    local client = assert(raft.client { at, deadline = "20s" })
+    local client = assert(raft.client { at, timeout = "20s" })
     assert(client:propose { "set", "x", 1 })
     process:write "die 1\nfail 1\ncut 0\n"
     for i = 2, 5 do
@@ -259,7 +259,7 @@ function workload:setup(cluster)
   history:ok(op, old:query({ "get", "x" }, { read = "stale" }),
     cluster:now())
 end
-return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
+return raft.scenario { members = 3, duration = "100ms", concurrency = 1,
   workload = workload,
 }
 ]])
@@ -300,7 +300,7 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
     local history, failed_at = { model = "register", client = function () end }
     function history:setup(cluster) -- luacheck: no self
       local list = cluster:history()
-      local client = cluster:client { deadline = "60s" }
+      local client = cluster:client { timeout = "60s" }
       local function cause_messages()
         for i = 1, 20 do
           client:propose { "set", "x", i }
@@ -314,7 +314,7 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
       cause_messages()
       cluster:sleep "2500ms"
     end
-    local scenario = raft.scenario { nodes = 3, duration = "10ms",
+    local scenario = raft.scenario { members = 3, duration = "10ms",
       concurrency = 1, workload = history }
     local dir, run = runs.dir .. "/own", nil
     Cluster.sh("mkdir " .. dir)
@@ -333,7 +333,7 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
 
   it("reports a mistake with the user's file and line", function ()
     local path = runs:scenario("mistake", [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
   cluster:await_leader()
   cluster:pauze(1)
 end }
@@ -347,12 +347,12 @@ end }
 
   it("says not applicable for features that real members lack", function ()
     local verb = runs:scenario("verb", [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   cluster:machine(1, { fail = 1 })
 end }
 ]])
     local option = runs:scenario("option", [[
-return raft.scenario { nodes = 1, options = { older = 2 },
+return raft.scenario { members = 1, sim_options = { older = 2 },
   run = function() end }
 ]])
     local code, said = runs:run(verb .. " " .. option)
@@ -366,7 +366,7 @@ return raft.scenario { nodes = 1, options = { older = 2 },
 
   it("tells in one line what this computer lacks", function ()
     local path = runs:scenario("plain", [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   cluster:await_leader()
 end }
 ]])
@@ -424,7 +424,7 @@ end }]])
   end)
 
   local WAITS = [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
   cluster:await_leader()
   cluster:pause(2)
   cluster:sleep "60s"
@@ -451,7 +451,7 @@ end }
 
   it("counts the failure of an earlier file after Ctrl-C", function ()
     local pid = runs:start(runs:scenario("fails",
-      'return raft.scenario { nodes = 1, run = function() error "no" end }')
+      'return raft.scenario { members = 1, run = function() error "no" end }')
       .. " " .. runs:scenario("waits", WAITS))
     Runs.wait("three members, one of them paused", all_run)
     Cluster.sh("kill -INT " .. pid)

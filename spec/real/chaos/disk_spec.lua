@@ -26,7 +26,7 @@ local function directories(writes)
       limits = LIMITS, on_log = function () end })
   end
   local client = assert(raft.client { addresses[1], addresses[2],
-    deadline = "30s" })
+    timeout = "30s" })
   for i = 1, writes do
     client:propose({ "set", "k" .. i, i }, function (ok)
       assert(ok)

@@ -22,13 +22,13 @@ describe("luaraft chaos, and the computer it is on #once", function ()
   end)
 
   local QUIET = [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   cluster:await_leader()
 end }
 ]]
 
   local WAITS = [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   cluster:await_leader()
   cluster:pause(1)
   cluster:sleep "60s"
@@ -88,7 +88,7 @@ echo "$name"
 
   -- Like Redis and nginx, this daemon has lost its environment.
   local DAEMON = [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   while cluster:is_running() do cluster:sleep "10ms" end
 end, driver = require "raft.chaos.driver.command" { get = "true", set = "true",
   start = "(env -i setsid sh -c 'echo $$ > daemon; exec sleep 99' &);"
@@ -128,7 +128,7 @@ end, driver = require "raft.chaos.driver.command" { get = "true", set = "true",
     local port, give_back = take_port()
     local code, said = runs:run(("%s --port %d"):format(runs:scenario("begins",
       [[
-return raft.scenario { nodes = 3, run = function()
+return raft.scenario { members = 3, run = function()
   error "it has begun"
 end }
 ]]), port - 1))
@@ -142,7 +142,7 @@ end }
   -- between it calls tell(member), which must arrange for the restart to fail.
   -- Returns the error that the run raised.
   local function failure_of(tell, port)
-    local _, message = pcall(chaos.run, raft.scenario { nodes = 2,
+    local _, message = pcall(chaos.run, raft.scenario { members = 2,
       run = function (cluster)
         cluster:await_leader()
         cluster:kill(2)

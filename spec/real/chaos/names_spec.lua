@@ -21,7 +21,7 @@ describe("luaraft chaos #once", function ()
 
   it("touches nothing but its own folder, whatever the names are", function ()
     local path = runs:scenario("wipe", [[
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
     local leader, client = ready(cluster), client_of(cluster)
     client:propose { "set", "x", 1 }
     local other = cluster:others(leader)[1]

@@ -36,7 +36,7 @@ end
   function ()
     local code, said = user.run(runs, runs:scenario("cut", [[
 local count = require "count"
-return raft.scenario { nodes = 3, run = function(cluster)
+return raft.scenario { members = 3, run = function(cluster)
   local leader, client = ready(cluster), client_of(cluster)
   client:propose { "set", "x", 1 }
   cluster:settle()
@@ -58,10 +58,10 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:settle()
   assert(only:query({ "get", "x" }, { read = "stale" }) == 2)
   cluster:cut("clients", 1)
-  local cut = cluster:client(1, { only = true, deadline = "300ms" })
+  local cut = cluster:client(1, { only = true, timeout = "300ms" })
   assert(not cut:try("query", { "get", "x" }, { read = "stale" }))
   cluster:mend("clients", 1)
-  assert(cut:query({ "get", "x" }, { read = "stale", deadline = "60s" }) == 2)
+  assert(cut:query({ "get", "x" }, { read = "stale", timeout = "60s" }) == 2)
   cluster:network { bandwidth = "1MiB" }
   local began = cluster:now()
   client:propose { "set", "x", ("x"):rep(100000) }

@@ -16,12 +16,12 @@ return Clock
 ]]
 
 local HEAD = [[
-return raft.scenario { nodes = 2, machine = "clock.lua",
+return raft.scenario { members = 2, machine = "clock.lua",
 -- The first leader stays: it never steps down, and its follower needs its vote.
-options = { check_quorum_us = "1h", limits = { sync_stall = "1h" } },
+sim_options = { check_quorum_us = "1h", limits = { sync_stall = "1h" } },
 run = function(cluster)
   ready(cluster)
-  local client, before = cluster:client { deadline = "20s" }
+  local client, before = cluster:client { timeout = "20s" }
   local function each(fn)
     fn(1)
     fn(2)
@@ -47,7 +47,7 @@ local FAULTS = {
   { "messages are lost", [[
   cluster:network { loss = "100%" }
   await_faults(cluster)
-  assert(not cluster:client { deadline = "500ms" }:try("propose", "x"))]] },
+  assert(not cluster:client { timeout = "500ms" }:try("propose", "x"))]] },
   { "disks are slow", [[
   each(function(id) cluster:disk(id, { slow = "200ms" }) end)
   takes(200000)]] },
@@ -137,7 +137,7 @@ return Own
 
   local function finds(text, options, body)
     local code, said = runs:run(runs:scenario("seen", ([[
-return raft.scenario { nodes = 3, %s, run = function(cluster)
+return raft.scenario { members = 3, %s, run = function(cluster)
   local leader, client = cluster:await_leader(), client_of(cluster)
   client:try("propose", { "set", "x", 1 })
   local handle =

@@ -36,8 +36,8 @@ end }
   end)
 
   it("says for how long luaraft lint generates calls", function()
-    local code, shown = run("lint", "raft.kv", "--time", "1s", "--commands",
-      "9")
+    local code, shown = run("lint", "raft.kv", "--limit-time", "1s",
+      "--commands", "9")
     assert.equal(0, code)
     assert.same({ "raft.kv: generating calls for up to 1s", false }, shown)
   end)

@@ -18,7 +18,7 @@ describe("luaraft chaos with invalid input #once", function ()
   end)
 
   local QUIET = [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
   cluster:await_leader()
 end }
 ]]
@@ -32,7 +32,7 @@ end }
 
   it("names the argument, the expected value and the given value", function ()
     local path = runs:scenario("quiet", QUIET)
-    refuses(path .. " --nodes 40",
+    refuses(path .. " --members 40",
       ": --members: expected an integer from 1 to 30, got 40")
     refuses(path .. " --port 70000",
       ": --port: expected an integer from 1 to 65000, got 70000")
@@ -60,7 +60,7 @@ end }
 
   it("gives a folder to only one of two simultaneous runs", function ()
     local path = runs:scenario("second", [[
-return raft.scenario { nodes = 1, run = function(cluster)
+return raft.scenario { members = 1, run = function(cluster)
     cluster:sleep "1s"
   end }
 ]])
@@ -94,7 +94,7 @@ return raft.scenario { machine = "register", run = function() end }
 
   it("refuses a fault that is impossible in its cluster", function ()
     local code, said = runs:run(runs:scenario("wipes", [[
-return raft.scenario { nodes = 2, duration = "1s",
+return raft.scenario { members = 2, duration = "1s",
   workload = raft.workload.register {}, nemesis = raft.nemesis.wipe {} }
 ]]))
     assert.equal(3, code, said)
@@ -109,7 +109,7 @@ return raft.scenario { nodes = 2, duration = "1s",
     assert.truthy(runs:read "kept/quiet-1-chaos/summary.txt", said)
     assert.is_nil(runs:read "kept/summary.txt")
     local wrong = runs:scenario("wrong", [[
-return raft.scenario { nodes = 1, run = function() error("so") end }
+return raft.scenario { members = 1, run = function() error("so") end }
 ]])
     for _, name in ipairs { "wrong-1-chaos", "wrong-1-chaos-2" } do
       code, said = runs:run(wrong)
@@ -123,14 +123,15 @@ return raft.scenario { nodes = 1, run = function() error("so") end }
   it("reports a machine without snapshots as the simulator does", function ()
     Cluster.sh("cp spec/real/machines/bare.lua " .. runs.dir)
     local story = runs:scenario("story", [[
-return raft.scenario { nodes = 1, machine = "bare.lua", run = function(cluster)
+return raft.scenario { members = 1, machine = "bare.lua",
+  run = function(cluster)
   cluster:await_leader()
   cluster:snapshot(1)
 end }
 ]])
     local nemesis = runs:scenario("nemesis", [[
 local idle = { client = function() end }
-local given = { nodes = 1, machine = "bare.lua", duration = "10s" }
+local given = { members = 1, machine = "bare.lua", duration = "10s" }
 given.workload, given.nemesis = idle, raft.nemesis.snapshot { every = "100ms" }
 return raft.scenario(given)
 ]])

@@ -88,7 +88,7 @@ describe("commands #long", function ()
       luaraft restore saved --id 1 --dir a --members 1=$to
       luaraft init --id 1 --dir b --members 1=$to
       luaraft join --id 9 --dir c --to $to
-      luaraft wal a verify; test -d a/lost+found
+      luaraft wal --dir a verify; test -d a/lost+found
       refused restore saved --id 1 --dir used --members 1=$to
       refused init --id 1 --dir used --members 1=$to
       test "$(ls used)" = mine

@@ -194,7 +194,8 @@ describe("luaraft members #once", function ()
       return now and now.members[heir].match
     end)
     assert.same({ 0, ('{"leader":%d}\n'):format(heir), "" },
-      { luaraft("transfer --dir %s --to %d", cluster:dir_of(leader), heir) })
+      { luaraft("transfer --dir %s --member %d", cluster:dir_of(leader),
+      heir) })
     local code, _, err = luaraft("step-down --dir %s",
       cluster:dir_of(leader))
     assert.same({ 1, ("luaraft step-down: this member is not the leader: "
@@ -215,7 +216,7 @@ describe("luaraft members #once", function ()
       cluster:dir_of(following)) })
     -- The leader considers a member unreachable only after an election timeout.
     cluster:wait("the heir to be missed", function ()
-      code, _, err = luaraft("transfer --dir %s --to %d",
+      code, _, err = luaraft("transfer --dir %s --member %d",
         cluster:dir_of(leader_of(rest)), heir)
       assert.equal(1, code)
       return err == ("luaraft transfer: member %d does not answer "
@@ -255,7 +256,7 @@ describe("luaraft members #once", function ()
     local heir = leader % 3 + 1
     local id, before = cluster:leader()
     cluster:kill(heir, "STOP")
-    local code, out, err = luaraft("transfer --dir %s --to %d",
+    local code, out, err = luaraft("transfer --dir %s --member %d",
       cluster:dir_of(leader), heir)
     assert.same({ 1, "" }, { code, out })
     assert.equal(("luaraft transfer: member %d has not taken over within an "
@@ -374,7 +375,7 @@ describe("luaraft members #once", function ()
     assert.equal(0, (set(leader, "1,2,3 --learners 4=" .. at(4))))
     assert.same({ 1, "luaraft transfer: expected another voter, got 4, which "
       .. "is a learner (invalid)\n" }, pick(1, 3, luaraft(
-        "transfer --dir %s --to 4", cluster:dir_of(leader))))
+        "transfer --dir %s --member 4", cluster:dir_of(leader))))
     assert.equal(leader, cluster:status(leader).leader)
     assert.equal(0, (set(leader, "1,2,3")))
     assert.equal(5, cluster:exit_code(4))

@@ -16,7 +16,8 @@ describe("luaraft wal #once", function ()
   local cluster, at
 
   local function luaraft(format, ...)
-    return Cluster.sh(LUA .. " scripts/luaraft wal " .. format:format(...))
+    return Cluster.sh(LUA .. " scripts/luaraft wal --dir "
+      .. format:format(...))
   end
 
   local function flip(path, offset)

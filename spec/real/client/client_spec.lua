@@ -96,7 +96,7 @@ describe("a client of three real members", function()
     start(false)
     local answered, total, killed = 0, 3000, {}
     for i = 1, total do
-      client:propose({ "add", "n", 1 }, { deadline = "30s" }, function(ok, why)
+      client:propose({ "add", "n", 1 }, { timeout = "30s" }, function(ok, why)
         assert(ok, why)
         answered = answered + 1
       end)
@@ -134,7 +134,7 @@ describe("a client of three real members", function()
           end
         end
         local ok, message, code = client:propose({ "set", "u", 1 },
-          { deadline = "1s" })
+          { timeout = "1s" })
         assert.is_nil(ok)
         assert.equal("timeout", code)
         assert.truthy(message:find("unknown", 1, true))
@@ -222,7 +222,7 @@ describe("a client whose member ends in the middle of a command", function()
       local client = cluster:client()
       for _ = 1, 5 do
         local call = client:send_propose({ "set", "big",
-          ("x"):rep(1000000) }, { deadline = "30s" })
+          ("x"):rep(1000000) }, { timeout = "30s" })
         client:step "1ms"
         cluster:kill(1)
         cluster:start(1)

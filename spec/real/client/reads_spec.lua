@@ -133,7 +133,7 @@ describe("luaraft query --read #once", function ()
     assert.same({ 0, "null\n", "" }, { query({ cluster.addresses[follower] },
       "--read stale") })
     local alone = assert(raft.client { cluster.addresses[follower],
-      session = false, deadline = "60s" })
+      session = false, timeout = "60s" })
     local _, text, why = alone:query({ "get", "x" }, { read = "stale",
       max_age = "1ms" })
     assert.same({ "expected a state of at most 1 ms ago; this member knows no"

@@ -22,7 +22,7 @@ describe("a client of a server that never answers", function ()
 
   -- Returns the check of a call's results.
   local function ends_by_deadline(module)
-    client = require(module) { host .. ":7101", deadline = "500ms" }
+    client = require(module) { host .. ":7101", timeout = "500ms" }
     local function silent(code, text, ok, message, got)
       assert.is_nil(ok)
       assert.equal(code, got)
@@ -71,7 +71,7 @@ describe("a client of a server that never answers", function ()
   end)
 
   it("without a session reports a proposal's outcome as unknown", function ()
-    client = raft.client { host .. ":7101", deadline = "1s",
+    client = raft.client { host .. ":7101", timeout = "1s",
       session = false }
     local ok, message, code = client:propose { "set", "x", 1 }
     assert.same({ "timeout", "the deadline passed, the outcome is unknown" },
@@ -79,7 +79,7 @@ describe("a client of a server that never answers", function ()
   end)
 
   it("without a session still takes a late answer", function ()
-    client = raft.client { host .. ":7101", deadline = "60s", session = false }
+    client = raft.client { host .. ":7101", timeout = "60s", session = false }
     local sockets, result = {}, nil
     client:propose("first", function (_, answer) result = answer end)
     while #sockets < 2 and not result do
@@ -97,7 +97,7 @@ describe("a client of a server that never answers", function ()
   end)
 
   it("replaces the silent connection", function ()
-    client = raft.client { host .. ":7101", deadline = "60s" }
+    client = raft.client { host .. ":7101", timeout = "60s" }
     local call = client:send_query { "get", "x" }
     local first, second
     while not call:is_done() and not second do

@@ -16,7 +16,7 @@ local BUGS = "build/bugs/lua-5.4"
 -- acknowledged writes.
 local function new_load(cluster)
   local load = { next = 1, acknowledged = {}, count = 0, under_way = 0,
-    client = cluster:client { deadline = "20s" } }
+    client = cluster:client { timeout = "20s" } }
   local function propose()
     local number = load.next
     load.next = number + 1
@@ -82,7 +82,7 @@ end
 -- Returns the acknowledged writes that a linearizable read does not find.
 local function lost(cluster, load)
   local missing, asked = {}, 0
-  local client = cluster:client { deadline = "20s" }
+  local client = cluster:client { timeout = "20s" }
   for _, number in ipairs(load.acknowledged) do
     client:query({ "get", "key" .. number }, function (ok, value)
       asked = asked + 1

@@ -79,7 +79,7 @@ describe("luaraft recover #once", function ()
 
   it("recovers one of three members, and adds two new members", function ()
     local leader = new(3)
-    local client = cluster:client { deadline = "20s" }
+    local client = cluster:client { timeout = "20s" }
     for i = 1, 10 do
       assert(client:propose { "set", "key" .. i, i })
     end
@@ -116,7 +116,7 @@ describe("luaraft recover #once", function ()
     client = client_of(leader)
     for i = 1, 10 do
       local ok, value = client:query({ "get", "key" .. i },
-        { deadline = "20s" })
+        { timeout = "20s" })
       assert.same({ true, i }, { ok, value })
     end
     -- Recovering a second survivor is refused, because it would create a second

@@ -32,7 +32,7 @@ describe("a real member with an older copy of its directory", function ()
   end
 
   local function set(value)
-    local client = cluster:client { deadline = "20s" }
+    local client = cluster:client { timeout = "20s" }
     assert(client:propose { "set", "k", value })
     client:close()
   end
@@ -72,7 +72,7 @@ describe("a real member with an older copy of its directory", function ()
     assert.equal(1, cluster:exit_code(restored), "it starts again")
 
     cluster:start(leader)
-    local client = cluster:client { deadline = "20s" }
+    local client = cluster:client { timeout = "20s" }
     assert.same({ true, "new" }, { client:query { "get", "k" } })
     client:close()
   end)

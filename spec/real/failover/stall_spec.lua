@@ -28,7 +28,7 @@ describe("a leader whose machine is stalled", function ()
   local function new(election_timeout)
     cluster = Cluster.new { steady = true, member = { sandbox = false,
       machine = "spec/real/machines/held.lua",
-      limits = { apply_stall_us = "1s" } } }
+      limits = { apply_stall = "1s" } } }
     finally(function ()
       let_go()
       cluster:close()
@@ -43,7 +43,7 @@ describe("a leader whose machine is stalled", function ()
   it("transfers leadership, and each command applies once", function ()
     local leader, before = new "1500ms" -- a steady leader tries only once
     hold { leader }
-    local client = cluster:client { deadline = "30s" }
+    local client = cluster:client { timeout = "30s" }
     assert.same({ true, 1 }, { client:propose "hold" })
     assert.same({ true, 2 }, { client:propose "go" })
     client:close()
@@ -67,7 +67,7 @@ describe("a leader whose machine is stalled", function ()
   it("stays leader and reports it if all members are stalled", function ()
     local leader, before = new "1500ms"
     hold { 1, 2, 3 }
-    local client = cluster:client { deadline = "30s" }
+    local client = cluster:client { timeout = "30s" }
     local call = client:send_propose "hold"
     cluster:wait("the leader to say that it stays", function ()
       return cluster:log_of(leader):find(

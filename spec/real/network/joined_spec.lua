@@ -55,14 +55,14 @@ describe("a member that joins a cluster", function ()
     local old, new, third = host .. ":7101", host .. ":7102", host .. ":7103"
     assert(raft.init { id = 1, dir = dir .. "/a1", members = { old } })
     start "a1"
-    local client = raft.client { old, deadline = "30s" }
+    local client = raft.client { old, timeout = "30s" }
     assert(client:propose { "set", "x", 1 })
     client:close()
     local admin = raft.admin(dir .. "/a1")
     assert(admin:set { voters = { { 1, new } } })
     assert(nodes.a1:close())
     start "a1"
-    client = raft.client { new, deadline = "30s" }
+    client = raft.client { new, timeout = "30s" }
     assert(client:propose { "set", "x", 2 })
     client:close()
     assert(raft.init { id = 1, dir = dir .. "/b1", name = "other",
@@ -78,7 +78,7 @@ describe("a member that joins a cluster", function ()
     until is_refused
     assert(admin:set { voters = { 1, { 2, third } }, timeout = "30s" })
     assert(nodes.a2:step())
-    client = raft.client { third, deadline = "30s" }
+    client = raft.client { third, timeout = "30s" }
     assert.same({ true, 2 }, { client:query({ "get", "x" },
       { read = "follower" }) })
     client:close()

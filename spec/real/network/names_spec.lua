@@ -17,7 +17,7 @@ local CLOSE = [[
   assert(raft.init { id = 1, dir = dir, members = { "127.0.0.1:7101",
     "nobody.example:7102" } })
   local node = assert(raft.node { dir = dir, machine = "raft.kv" })
-  local client = raft.client { "nobody.example:7101", deadline = "300ms" }
+  local client = raft.client { "nobody.example:7101", timeout = "300ms" }
   assert(not client:propose(1))
   local began = now()
   client:close()

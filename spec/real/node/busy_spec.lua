@@ -52,7 +52,7 @@ describe("a busy machine #long", function ()
     local cluster = Cluster.new { member = { election_timeout = "1s",
       machine = "spec/real/machines/busy.lua", sandbox = false,
       memory = "3GiB", limits = { apply_stall = "1h" } } }
-    local client = cluster:client { deadline = "300s" }
+    local client = cluster:client { timeout = "300s" }
     finally(function ()
       client:close()
       cluster:close()

@@ -23,11 +23,11 @@ describe("a process that runs a member", function ()
   end
 
   -- Starts a member, and sends a command that blocks its machine forever.
-  -- 'close_us' limits how long the member waits for its machine at shutdown.
+  -- 'close' limits how long the member waits for its machine at shutdown.
   -- @return the index of the command
-  local function hang(close_us)
+  local function hang(close)
     start { machine = "spec/real/machines/busy.lua", sandbox = false,
-      limits = { close_us = close_us } }
+      limits = { close = close } }
     local index = cluster:settle()[1].last + 1
     local client = cluster:client { session = false }
     local held = cluster.dir .. "/held"

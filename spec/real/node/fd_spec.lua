@@ -71,7 +71,7 @@ describe("client:fd", function ()
   it("#tsan is readable when the first call has work, before any step",
   function ()
     local client = assert(raft.client { host_of() .. ":7101",
-      session = false, deadline = "10s" })
+      session = false, timeout = "10s" })
     client:send_query { "get", "x" }
     assert.is_true(probe.is_readable(client:fd(), 60000))
     client:close()

@@ -30,7 +30,7 @@ describe("three nodes in one process", function ()
       start(id)
     end
     client = assert(raft.client { addresses[1], addresses[2], addresses[3],
-      deadline = "30s" })
+      timeout = "30s" })
   end)
 
   after_each(function ()

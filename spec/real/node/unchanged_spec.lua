@@ -50,7 +50,7 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
       assert(raft.init { id = id, dir = dir(id), members = addresses })
       start(id, machine)
     end
-    client = assert(raft.client { at(1), at(2), at(3), deadline = "30s" })
+    client = assert(raft.client { at(1), at(2), at(3), timeout = "30s" })
     for id = 1, count do
       wait("version 1", function ()
         return select(2, assert(nodes[id]:status())).machine_version == 1

@@ -138,7 +138,6 @@ describe("a host that waits", function ()
 
   for reason, options in pairs {
     ["was told not to bootstrap"] = { bootstrap = false },
-    ["was told not to"] = { founding = false }, -- the earlier name
     ["was given no machine"] = { machine = false },
     ["has the log of a removed member"] = {},
   } do

@@ -62,7 +62,7 @@ local function fill(cluster, client)
     assert(ok, ("%d: %s\n%s"):format(i, message, cluster:logs()))
   end
   for i = 1, SESSIONS do
-    clients[i] = cluster:client { deadline = "60s" }
+    clients[i] = cluster:client { timeout = "60s" }
     assert(clients[i]:propose { "give", RESULT })
   end
   return clients
@@ -89,7 +89,7 @@ local function run(cluster)
   cluster:start_all()
   local leader = cluster:ready()
   local away = leader % 3 + 1
-  local client = cluster:client { deadline = "60s" }
+  local client = cluster:client { timeout = "60s" }
   cluster:kill(away)
   cluster:wait_end(away)
   local clients = fill(cluster, client)

@@ -19,7 +19,7 @@ describe("real: a member that computes something else #long", function ()
       cluster:start(id)
     end
     cluster:ready()
-    local client, index = cluster:client { deadline = "30s" }, nil
+    local client, index = cluster:client { timeout = "30s" }, nil
     for command = 1, 300 do
       local _, result = assert(client:propose(command))
       index = command == 200 and math.abs(result) or index

@@ -174,7 +174,7 @@ describe("real: luaraft erase-history", function ()
       members[id] = id .. "=" .. cluster.addresses[id]
     end
     cluster.watcher:close()
-    cluster.watcher = cluster:client { deadline = "1s", session = false }
+    cluster.watcher = cluster:client { timeout = "1s", session = false }
     for id = 1, 3 do
       Cluster.sh("rm -r " .. cluster:dir_of(id))
       assert.equal(0, (cluster:luaraft("restore %s --id %d --dir %s"

@@ -22,7 +22,7 @@ describe("real snapshots #once", function ()
   end
 
   local function fill(count, pieces)
-    local client = cluster:client { deadline = "30s" }
+    local client = cluster:client { timeout = "30s" }
     for _ = 1, count do
       assert(client:propose { "fill", pieces or 16 })
     end
@@ -30,13 +30,13 @@ describe("real snapshots #once", function ()
   end
 
   local function begin(id)
-    Cluster.sh(("%s scripts/luaraft snapshot %s > /dev/null 2>&1 &"):format(
-      LUA, cluster:dir_of(id)))
+    Cluster.sh(("%s scripts/luaraft snapshot --dir %s > /dev/null 2>&1 &")
+      :format(LUA, cluster:dir_of(id)))
   end
 
   local function take(id)
-    local code, out = Cluster.sh(("%s scripts/luaraft snapshot %s"):format(
-      LUA, cluster:dir_of(id)))
+    local code, out = Cluster.sh(("%s scripts/luaraft snapshot --dir %s")
+      :format(LUA, cluster:dir_of(id)))
     assert.equal(0, code, out)
   end
 
@@ -168,7 +168,7 @@ describe("real snapshots #once", function ()
     kill(broken)
     Cluster.sh(("for name in %s/snapshot-*; do printf rot | dd of=$name bs=1 "
       .. "seek=600 conv=notrunc; done"):format(cluster:dir_of(broken)))
-    local code, out = Cluster.sh(("%s scripts/luaraft wal %s verify 2>&1")
+    local code, out = Cluster.sh(("%s scripts/luaraft wal --dir %s verify 2>&1")
       :format(LUA, cluster:dir_of(broken)))
     assert.equal(1, code, out)
     assert.matches("snapshots with %d+ blocks: 1 damaged\n", out)

@@ -27,7 +27,7 @@ describe("luaraft snapshot #once", function ()
   end
 
   local function fill(count, word)
-    local client = cluster:client { deadline = "20s" }
+    local client = cluster:client { timeout = "20s" }
     for i = 1, count do
       assert(client:propose { "set", (word or "key") .. i, VALUE .. i })
     end
@@ -35,7 +35,7 @@ describe("luaraft snapshot #once", function ()
   end
 
   local function snapshot(id)
-    return luaraft("snapshot %s", cluster:dir_of(id))
+    return luaraft("snapshot --dir %s", cluster:dir_of(id))
   end
 
   -- Requests a snapshot and returns its index.
@@ -100,7 +100,7 @@ describe("luaraft snapshot #once", function ()
       cluster:dir_of(leader), at)
     assert.same({ 0, "" }, { code, err })
     cluster.watcher:close()
-    cluster.watcher = cluster:client { deadline = "1s", session = false }
+    cluster.watcher = cluster:client { timeout = "1s", session = false }
     local rows = cluster:settle()
     assert.equal(rows[leader].state_hash, rows[4].state_hash)
     assert.equal(1, rows[4].snapshots_installed)

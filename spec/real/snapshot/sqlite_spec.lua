@@ -90,7 +90,7 @@ describe("sqlite: real members #long", function ()
   it("killed one after the other and at once apply nothing twice", function ()
     new()
     start_all()
-    local client = cluster:client { deadline = "60s" }
+    local client = cluster:client { timeout = "60s" }
     assert(client:propose(FIRST))
     for round = 1, 3 do
       add(client, round * 20 - 19, round * 20 - 10)
@@ -128,7 +128,7 @@ describe("sqlite: real members #long", function ()
   it("apply nothing twice after a restore has met a damaged block", function ()
     new()
     start_all()
-    local client = cluster:client { deadline = "60s" }
+    local client = cluster:client { timeout = "60s" }
     assert(client:propose(FIRST))
     assert(client:propose "CREATE TABLE big AS SELECT zeroblob(500000)")
     add(client, 1, 3)
@@ -151,7 +151,7 @@ describe("sqlite: real members #long", function ()
     function ()
       new()
       start_all()
-      local client = cluster:client { deadline = "60s" }
+      local client = cluster:client { timeout = "60s" }
       assert(client:propose(FIRST))
       add(client, 1, 10)
       cluster:settle()
@@ -178,7 +178,7 @@ describe("sqlite: real members #long", function ()
   it("refuse a database that is ahead of the log", function ()
     new()
     start_all()
-    local client = cluster:client { deadline = "60s" }
+    local client = cluster:client { timeout = "60s" }
     assert(client:propose(FIRST))
     cluster:settle()
     client:close()
@@ -198,7 +198,7 @@ describe("sqlite: real members #long", function ()
     new({ snapshot_bytes = "1GiB", retained_entries = 2,
       segment_bytes = "4KiB" }, true)
     start_all()
-    local client = cluster:client { deadline = "60s" }
+    local client = cluster:client { timeout = "60s" }
     assert(client:propose(FIRST))
     add(client, 1, 30)
     local id = cluster:leader() % 3 + 1
@@ -230,7 +230,7 @@ describe("sqlite: real members #long", function ()
   it("stop if their database was edited, and get a new copy", function ()
     new { snapshot_bytes = "2KiB" }
     start_all()
-    local client, count = cluster:client { deadline = "60s" }, 0
+    local client, count = cluster:client { timeout = "60s" }, 0
     assert(client:propose(FIRST))
     cluster:settle()
     cluster:kill(3)
@@ -262,7 +262,7 @@ describe("sqlite: real members #long", function ()
       { "DROP TABLE old" } }
     new({ snapshot_bytes = "2KiB" }, true)
     start_all()
-    local client, count = cluster:client { deadline = "60s" }, 0
+    local client, count = cluster:client { timeout = "60s" }, 0
     local function replace_state()
       cluster:kill(3)
       cluster:wait_end(3)
@@ -302,7 +302,7 @@ describe("sqlite: real members #long", function ()
     function ()
       new({ snapshot_bytes = 8192, retained_entries = 8 }, true)
       start_all()
-      local client = cluster:client { deadline = "60s" }
+      local client = cluster:client { timeout = "60s" }
       assert(client:propose(FIRST))
       local dir = cluster:dir_of(4)
       local function luaraft(format, ...)
@@ -355,7 +355,7 @@ describe("sqlite #once", function ()
       luaraft="%s scripts/luaraft"
       $luaraft init --id 1 --dir %s/1 --members 1=%s
       $luaraft serve scripts/machines/sqlite.lua --no-sandbox --dir %s/1 \
-        --options '{"path": "%s/1.db"}' > %s/log 2>&1 < /dev/null &
+        --machine-options '{"path": "%s/1.db"}' > %s/log 2>&1 < /dev/null &
       echo $! > %s/pid
       $luaraft propose --to %s --timeout 20s \
         '[["CREATE TABLE t (k)"], ["INSERT INTO t VALUES (?)", 7]]'

@@ -211,6 +211,6 @@ describe("a cluster", function ()
     assert.matches("^2 .*got both", luaraft "step-down --dir d --to a:1")
     assert.matches("^2 .*%-%-tls needs", luaraft "snapshot --dir d --tls t")
     assert.matches("^1 .*no member runs",
-      luaraft("transfer --dir %s --to 2", site:dir_of(1)))
+      luaraft("transfer --dir %s --member 2", site:dir_of(1)))
   end)
 end)

@@ -390,8 +390,8 @@ describe("a real member #long", function ()
       .. " snapshot = type, apply = function () return o end } end }"
     start { machine = workshop.write(text, path), machine_options = 1 }
     assert.equal(1, propose())
-    assert.equal(0, (cluster:luaraft("upgrade %s --dir %s --options 2", path,
-      dir)))
+    assert.equal(0, (cluster:luaraft("upgrade %s --dir %s --machine-options 2",
+      path, dir)))
     assert(ledger.upgrade(cluster,
       { machine = workshop.write(text .. "\n", path) }))
     start { machine = path, machine_options = 1 }

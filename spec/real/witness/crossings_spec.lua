@@ -76,7 +76,7 @@ describe("real: a witness #long #all", function ()
         at[3])
     end
     trio.watcher:close()
-    trio.watcher = trio:client { deadline = "1s", session = false }
+    trio.watcher = trio:client { timeout = "1s", session = false }
     trio:begin()
     trio:hard_case(ADD)
     assert.equal(4, trio:call("query", GET))

@@ -104,7 +104,7 @@ local IS_INTERMITTENT = { process = true, machine = true }
 local LOADS = {}
 
 function LOADS.queries(client, step)
-  return client:query({ "get", "x" }, step.read)
+  return client:query({ "get", "x" }, { read = step.read })
 end
 
 function LOADS.task(client, step)

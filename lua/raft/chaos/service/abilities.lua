@@ -33,8 +33,8 @@ local function luaraft_members(given)
 end
 
 local function cluster_of(read, folder, given)
-  local flat = sim.read_options(sim.mix(read.options or {},
-    { members = given.members or read.nodes }), 1)
+  local flat = sim.read_options(sim.mix(read.sim_options or {},
+    { members = given.members or read.members }), 1)
   local handle = read.driver and service_cluster.described {
     nodes = flat.members,
     driver = driver.load(read.driver, folder, read.apps ~= nil),

@@ -69,8 +69,7 @@ local function peer_port(self, id)
 end
 
 local function new_proxy(self, pids)
-  local cuts = self.given.driver.cuts
-  local shares_ports = cuts == "shared_ports" or cuts == "doors" -- earlier name
+  local shares_ports = self.given.driver.cuts == "shared_ports"
   local function sender_of(link)
     local own, other = link:ports()
     return own and other and owner.of(own, other, pids())

@@ -166,7 +166,9 @@ function Places:of(id)
   function place.shared_port_of(other)
     return links:port_of(nil, other)
   end
-  place.door_of = place.shared_port_of -- the earlier name
+  function place.door_of()
+    error("place.door_of was removed in 2.0: write place.shared_port_of", 2)
+  end
   function place.wrap(words)
     return wrap(self, place, words)
   end

@@ -11,19 +11,12 @@ local command = {
   name = "snapshot", group = "change",
   summary = "Make a running member take a snapshot now.",
   flags = {
-    flags.PLACE, flags.ADMIN,
+    flags.BARE_DIR, flags.ADMIN,
     { "--member N", "With --to: the member that takes the snapshot.",
       read = address.id, implied = "the leader" },
   },
+  check = target.check_member,
 }
-
-function command.check(given)
-  if given.dir and given.place then
-    return "expected one directory, got two: --dir DIR"
-  end
-  given.dir = given.dir or given.place
-  return target.check_member(given)
-end
 
 ---@type raft.cli.Run
 function command.run(_, given, context)

@@ -6,14 +6,9 @@ local address = require "raft.support.address"
 local flags = require "raft.cli.flags"
 local target = require "raft.cli.target"
 
---- Parses the value of --to as a list of addresses. Also accepts a member id,
---- because `transfer --to 2` is the old spelling of `transfer --member 2`.
----@param text string
----@return string[]|integer?
----@return string? message
-local function addresses_or_id(text)
+local function addresses(text)
   if text:find "^%d+$" then
-    return address.id(text)
+    return nil, "expected addresses, got an id: write --member " .. text
   end
   return address.list(text)
 end
@@ -23,21 +18,12 @@ local command = {
   name = "transfer", group = "change",
   summary = "Transfer leadership to another member.",
   flags = {
-    flags.DIR, flags.with(flags.ADMIN_TO, { read = addresses_or_id }),
-    flags.TLS,
+    flags.DIR, flags.with(flags.ADMIN_TO, { read = addresses }), flags.TLS,
     { "--member N", "Id of the new leader.", read = address.id,
       implied = "the leader chooses" },
   },
+  check = target.check_admin,
 }
-
-function command.check(given)
-  if type(given.to) == "number" and given.member then
-    return "--to: expected addresses, got an id"
-  elseif type(given.to) == "number" then
-    given.member, given.to = given.to, nil
-  end
-  return target.check_admin(given)
-end
 
 ---@type raft.cli.Run
 function command.run(_, given, context)

@@ -7,7 +7,6 @@
 -- that passes is tried again with other seeds.
 
 local chance = require "raft.shrink.chance"
-local chances = require "raft.schedule.chances"
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
 local tables = require "raft.support.tables"
@@ -40,7 +39,8 @@ local function try(search, changes)
     search.runs, search.events = search.runs + 1, search.events + events
     if name then
       -- The recording of a replay has no fault rates of its own.
-      search.best = chances.set_rates(made, chances.rates(candidate))
+      made.fault_rates = candidate.fault_rates
+      search.best = made
       return true
     end
   end

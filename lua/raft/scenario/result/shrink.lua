@@ -59,10 +59,10 @@ METHODS[3] = { name = "story", of = function(subject, given)
   local made = copied(given, function(row)
     return row.at == nil and row or nil
   end)
-  local options = tables.copy(given.options)
-  local own = subject.options or {}
+  local options = tables.copy(given.sim_options)
+  local own = subject.sim_options or {}
   options.duration_us, options.settle_us = own.duration_us, own.settle_us
-  made.options, made.live, made.starts = options, true, nil
+  made.sim_options, made.live, made.starts = options, true, nil
   return made
 end }
 

@@ -49,7 +49,7 @@ local function run_further(subject, original)
   prints.mute(true)
   for seed = first, first + SEEDS - 1 do
     result = original:run { seed = seed, bug = subject.bug, keeps_doubts = true,
-      members = math.max(own.nodes, original:resolved().nodes),
+      members = math.max(own.members, original:resolved().members),
       strict = subject.most_warnings == 0 }
     events = events + (result.cost or result.events)
     if result.ok then

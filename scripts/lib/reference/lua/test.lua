@@ -250,7 +250,7 @@ local schedule = {
   name = "schedule", title = "Schedules in Lua",
   summary = "`raft.schedule` writes a recorded run. `raft.shrink` shortens it.",
   { heading = "Fields of a schedule", class = "Schedule",
-    only = "nodes seed options starts schedule redraw fault_rates weather" },
+    only = "members seed sim_options starts schedule redraw fault_rates" },
   { "schedule", "schedule.", as = "raft.schedule.", only = "text table_text",
     given = "schedule" },
   { "shrink", "shrink.", as = "raft.shrink." },

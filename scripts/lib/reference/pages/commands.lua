@@ -92,9 +92,6 @@ local function row_of(flag)
   elseif FORMS[value] then
     shown = ("`%s` [%s](README.md#%s)"):format(name, value, value:lower())
   end
-  if flag.alias and flag.alias:find "^%-%-" then -- not a short form
-    meaning = ("%s Its earlier name is %s."):format(meaning, flag.alias)
-  end
   local default = flag.default or flag.implied or ""
   return { shown, marked(meaning),
     is_required(flag) and "required" or marked(default) }

@@ -18,8 +18,7 @@ local OPENING = [[
 # Lua API
 
 These pages list all public modules, functions and options. Other names, such as
-`raft.core`, may change in any version. Earlier names of options still work,
-such as `deadline` for `timeout`.]]
+`raft.core`, may change in any version.]]
 
 local CONVENTIONS = [[
 ## Durations, sizes and members

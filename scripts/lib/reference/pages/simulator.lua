@@ -80,9 +80,9 @@ function parts.options(read)
       sections[#sections + 1] = { title = titles[option.name] }
     end
     local text = meaning(option.name, (option.meaning:gsub("^fault: ", "")))
-    for alias, row in ordered.pairs(declared.aliases) do
-      if row.alias == option.name then
-        text = text .. " Also named " .. code(alias) .. "."
+    for name, own in ordered.pairs(declared.durations) do
+      if own == option.name then
+        text = text .. " Also named " .. code(name) .. "."
       end
     end
     table.insert(sections[#sections], { code(option.name),

@@ -27,7 +27,7 @@ local function rows_of(subject, given)
   if scenario.resolve(subject.scenario).program then
     error("--faults: expected members of luaraft or a driver, got a program", 0)
   end
-  return abilities.of(subject.scenario, { members = given.nodes,
+  return abilities.of(subject.scenario, { members = given.members,
     namespaces = given.namespaces or nil })
 end
 
