@@ -11,6 +11,7 @@
 #include "replica/slow.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
+#include "replica/upgrade/upgrade.h"
 
 /* A query without a client may be about to end by itself. So it gets about as
 ** much time as the rebuild would cost. */
