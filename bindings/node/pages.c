@@ -11,7 +11,6 @@
 #include "bindings/node/node.h"
 #include "bindings/value/value.h"
 #include "replica/privacy.h"
-#include "uv/clock.h"
 
 #define PAGES_MODULE "raft.node.pages"
 
@@ -123,13 +122,10 @@ int binding_node_public_status (lua_State *L) {
   struct raft_detail why = { "" };
   struct raft_buffer *whole = binding_buffer_push (L);
   struct raft_buffer *shown = binding_buffer_push (L);
-  struct port_clock clock;
   int status = binding_value_encode (L, 1, whole, &why);
-  real_clock_init (&clock);
   if (status == RAFT_OK) {
     status = replica_privacy_status (
-      (struct wire_view){ whole->data, whole->size }, clock.wall (&clock),
-      shown);
+      (struct wire_view){ whole->data, whole->size }, shown);
   }
   if (status != RAFT_OK) {
     return binding_push_failure (L, status, &why);

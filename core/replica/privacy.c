@@ -7,7 +7,7 @@
 ** also from other members and from libraries that the log has stored.
 **
 ** Rule: a text is hidden unless this file lists it. Numbers are public.
-** Rule: the troubles are found anew in what remains, so none quotes more. */
+** Rule: a trouble that quotes the machine is described anew, with HIDDEN. */
 
 #include "replica/privacy.h"
 
@@ -109,8 +109,16 @@ static int put_members (struct wire_view list, struct raft_buffer *out) {
   return status;
 }
 
-int replica_privacy_status (struct wire_view status, raft_time wall,
-                            struct raft_buffer *out) {
+static int put_troubles (struct wire_view status, struct wire_view list,
+                         struct raft_buffer *out) {
+  struct replica_facts hidden
+    = { .quoted = { { HIDDEN }, { HIDDEN }, { HIDDEN }, { HIDDEN } } };
+  hidden.service_failed_timers.used
+    = map_number_of (wire_map_find (status, "service_failed_timers"));
+  return replica_troubles_repeat (list, &hidden, out);
+}
+
+int replica_privacy_status (struct wire_view status, struct raft_buffer *out) {
   struct wire_cursor cursor = { status.data, status.size, 0 };
   struct wire_view key, value;
   struct status_map map;
@@ -123,10 +131,11 @@ int replica_privacy_status (struct wire_view status, raft_time wall,
   while (count-- > 0 && next_pair (&cursor, &key, &value)) {
     if (wire_view_is (key, "members")) {
       map_add_sized (&map, key, put_members (value, &map.values));
-    } else if (!wire_view_is (key, "troubles")) {
+    } else if (wire_view_is (key, "troubles")) {
+      map_add_sized (&map, key, put_troubles (status, value, &map.values));
+    } else {
       map_add_sized (&map, key, put_value (key, value, &map.values));
     }
   }
-  replica_troubles_map (&map, wall);
   return map_end (&map, out);
 }

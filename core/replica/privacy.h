@@ -10,10 +10,8 @@
 #include "wire/rpc.h"
 
 /* Appends to 'out' what every caller may see of the encoded 'status' of any
-** member. 'wall' is the time in microseconds since 1970.
-** Errors: RAFT_EMALFORMED, RAFT_ENOMEM. */
-int replica_privacy_status (struct wire_view status, raft_time wall,
-                            struct raft_buffer *out);
+** member. Errors: RAFT_EMALFORMED, RAFT_ENOMEM. */
+int replica_privacy_status (struct wire_view status, struct raft_buffer *out);
 /* Replaces the text of a trace record, unless every caller may see it. */
 void replica_privacy_trace (struct raft_trace *trace);
 

@@ -26,18 +26,18 @@ static void map_raft (const struct replica *replica,
   const char *address = replica_address_of (replica, raft->leader);
   map_text (map, "role", replica->options.is_waiting
                            ? "waiting" : replica_role_name (raft->role));
-  map_number (map, "term", raft->term);
-  map_number (map, "leader", raft->leader);
+  MAP_NUMBER (map, term, raft->term);
+  MAP_NUMBER (map, leader, raft->leader);
   if (address != NULL) {
     map_text (map, "leader_address", address);
   }
   if (raft->leader != RAFT_ID_NONE) {
-    map_number (map, "leader_age_us",
+    MAP_NUMBER (map, leader_age_us,
                 replica->now - replica->counts.leader_since);
   }
   map_number (map, "commit", raft->commit);
-  map_number (map, "commit_term", raft->commit_term);
-  map_number (map, "commit_stuck_us", raft->stuck_us);
+  MAP_NUMBER (map, commit_term, raft->commit_term);
+  MAP_NUMBER (map, commit_stuck_us, raft->stuck_us);
   map_number (map, "last", raft->last);
   map_number (map, "elections", replica->counts.elections);
   map_number (map, "leaderships", replica->counts.leaderships);
@@ -52,7 +52,7 @@ static void map_identity (const struct replica *replica,
                           struct status_map *map) {
   const char *name = replica_configuration (replica)->name;
   bool is_waiting = replica->options.is_waiting; /* its ids mean nothing */
-  map_number (map, "id", is_waiting ? RAFT_ID_NONE : replica->identity.member);
+  MAP_NUMBER (map, id, is_waiting ? RAFT_ID_NONE : replica->identity.member);
   map_text (map, "name", name);
   map_text (map, "cluster_name", name);
   if (is_waiting) {
@@ -76,19 +76,19 @@ static void map_queues (const struct replica *replica,
                         const struct raft_status *raft,
                         struct status_map *map) {
   const struct raft_limits *limits = &replica->options.limits;
-  map_number (map, "unapplied_bytes",
+  MAP_NUMBER (map, unapplied_bytes,
               raft->unapplied_bytes + replica_lanes_bytes (replica));
-  map_number (map, "unapplied_bytes_limit", limits->unapplied_bytes);
-  map_number (map, "pending_reads_limit", limits->reads);
-  map_number (map, "waiting_reads_limit", limits->waits);
+  MAP_NUMBER (map, unapplied_bytes_limit, limits->unapplied_bytes);
+  MAP_NUMBER (map, pending_reads_limit, limits->reads);
+  MAP_NUMBER (map, waiting_reads_limit, limits->waits);
   map_number (map, "messages_refused", replica->malformed);
   map_number (map, "messages_dropped", replica->dropped);
 }
 
 static void map_health (const struct replica *replica,
                         struct status_map *map) {
-  map_boolean (map, "apply_stalled", replica->stall.is_apply);
-  map_boolean (map, "sync_stalled", replica->stall.is_sync);
+  MAP_BOOLEAN (map, apply_stalled, replica->stall.is_apply);
+  MAP_BOOLEAN (map, sync_stalled, replica->stall.is_sync);
   map_number (map, "apply_age_us", replica->stall.apply_age);
 }
 
@@ -119,33 +119,14 @@ static void map_last_error (const struct replica *replica,
   map_number (map, "last_error_age_us", replica->now - last->time);
 }
 
-/* Adds the values that the runtime provides (struct replica_extra). */
-static void map_extras (const struct replica *replica,
-                        struct status_map *map) {
-  const struct replica_extra *extra = replica->options.extras;
-  uint32_t i;
-  for (i = 0; i < replica->options.extra_count; i++, extra++) {
-    if (extra->numbers == NULL) {
-      if (extra->text[0] != '\0') {
-        map_text (map, extra->key, extra->text);
-      }
-    } else if (extra->count == 0) {
-      map_number (map, extra->key, extra->numbers[0]);
-    } else {
-      map_numbers (map, extra->key, extra->numbers, extra->count);
-    }
-  }
-}
-
-static int end_public (struct status_map *map, raft_time wall,
-                       struct raft_buffer *out) {
+static int end_public (struct status_map *map, struct raft_buffer *out) {
   struct raft_buffer whole;
   int status;
   raft_buffer_init (&whole, map->values.memory);
   status = map_end (map, &whole);
   if (status == RAFT_OK) {
     status = replica_privacy_status (
-      (struct wire_view){ whole.data, whole.size }, wall, out);
+      (struct wire_view){ whole.data, whole.size }, out);
   }
   raft_buffer_free (&whole);
   return status;
@@ -156,10 +137,12 @@ int replica_status_encode (struct replica *replica,
                            struct raft_buffer *out,
                            const struct replica_state_hash *state) {
   struct port_clock *clock = replica->options.clock;
+  struct replica_facts facts = { .wall_s = clock->wall (clock) / RAFT_SECOND };
   struct raft_status raft;
   struct status_map map;
   raft_get_status (replica->raft, &raft);
   map_init (&map, replica->memory);
+  map.facts = &facts;
   map_identity (replica, &map);
   map_raft (replica, &raft, &map);
   map_queues (replica, &raft, &map);
@@ -173,14 +156,13 @@ int replica_status_encode (struct replica *replica,
   map_health (replica, &map);
   replica_probes_map (replica, &map);
   map_last_error (replica, &map);
-  map_extras (replica, &map);
+  if (replica->options.describe != NULL) {
+    replica->options.describe (replica->options.owner, &map);
+  }
   if (state != NULL) {
     map_hash (&map, "state_hash", state->hash);
     map_number (&map, "state_hash_index", state->index);
   }
-  if (!caller->is_trusted) {
-    return end_public (&map, clock->wall (clock), out);
-  }
-  replica_troubles_map (&map, clock->wall (clock));
-  return map_end (&map, out);
+  replica_troubles_map (&map);
+  return caller->is_trusted ? map_end (&map, out) : end_public (&map, out);
 }

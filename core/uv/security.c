@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "replica/common/status_map.h"
 #include "uv/inside.h"
 
 bool real_security_start (struct real_server *server) {
@@ -81,22 +82,23 @@ void real_security_refresh (struct real_server *server) {
   }
 }
 
-void real_security_describe (struct real_server *server,
-                             void (*add) (struct real_server *server,
-                                          const char *key,
-                                          const uint64_t *numbers,
-                                          uint32_t count)) {
+void real_security_describe (const struct real_server *server,
+                             struct status_map *map) {
+  const char *unused = server->security.unused.finding.text;
   const struct tls_facts *facts = &server->security.facts;
-  add (server, "unauthenticated_connections", &server->admission.count, 0);
-  add (server, "unauthenticated_bytes", &server->admission.bytes, 0);
+  map_number (map, "unauthenticated_connections", server->admission.count);
+  map_number (map, "unauthenticated_bytes", server->admission.bytes);
   if (server->options.tls != NULL) {
-    add (server, "certificate_expires", &facts->expires, 0);
-    add (server, "authority_expires", &facts->authority_expires, 0);
-    add (server, "certificate_renew_by", &facts->renew_by, 0);
-    add (server, "authority_renew_by", &facts->authority_renew_by, 0);
-    add (server, "tls_connections", &server->tls_connections, 0);
-    add (server, "plain_connections", &server->plain_connections, 0);
-    add (server, "handshakes_failed", &server->handshakes_failed, 0);
+    MAP_NUMBER (map, certificate_expires, facts->expires);
+    MAP_NUMBER (map, authority_expires, facts->authority_expires);
+    MAP_NUMBER (map, certificate_renew_by, facts->renew_by);
+    MAP_NUMBER (map, authority_renew_by, facts->authority_renew_by);
+    map_number (map, "tls_connections", server->tls_connections);
+    map_number (map, "plain_connections", server->plain_connections);
+    map_number (map, "handshakes_failed", server->handshakes_failed);
+  }
+  if (unused[0] != '\0') {
+    MAP_TEXT (map, certificate_unused, unused);
   }
 }
 

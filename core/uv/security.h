@@ -10,6 +10,7 @@
 #define REAL_STRANGERS 16 /* more than the hosts of one cluster */
 
 struct real_server;
+struct status_map;
 
 struct real_security {
   /* NULL without TLS. Also NULL until the member's id has been read from the
@@ -35,15 +36,9 @@ bool real_security_is_ready (const struct real_server *server);
 ** problem, and about a newer certificate that is not in use. */
 void real_security_refresh (struct real_server *server);
 
-/* Calls 'add' for each figure about TLS or authentication that the member's
-** status should show. 'key' is the figure's name in the status, and 'numbers'
-** points to its value. 'count' is always 0, which means that the value is a
-** single number. */
-void real_security_describe (struct real_server *server,
-                             void (*add) (struct real_server *server,
-                                          const char *key,
-                                          const uint64_t *numbers,
-                                          uint32_t count));
+/* Adds the figures about TLS and authentication to the member's status. */
+void real_security_describe (const struct real_server *server,
+                             struct status_map *map);
 
 /* Formats the reason why a connection was denied, and passes it to
 ** replica_deny, which counts and traces the denial. */

@@ -15,6 +15,8 @@ void map_init (struct status_map *map, struct raft_memory *memory) {
   map->count = 0;
   map->started = 0;
   map->status = RAFT_OK;
+  map->facts = NULL;
+  map->peer = NULL;
   raft_buffer_init (&map->values, memory);
 }
 
@@ -85,6 +87,12 @@ void map_text (struct status_map *map, const char *key,
   map_add (map, key, wire_value_text (&map->values, text));
 }
 
+void map_text_fact (struct status_map *map, const char *key, const char *text,
+                    struct raft_detail *fact) {
+  map_text (map, key, text);
+  (void)raft_fail (fact, RAFT_OK, "%s", text);
+}
+
 void map_hash (struct status_map *map, const char *key,
                       uint64_t hash) {
   char digits[17];
@@ -112,4 +120,22 @@ int map_end (struct status_map *map, struct raft_buffer *out) {
   }
   raft_buffer_free (&map->values);
   return status;
+}
+
+uint64_t map_number_of (struct wire_view encoded) {
+  struct wire_cursor cursor = { encoded.data, encoded.size, 0 };
+  uint64_t number;
+  return wire_cursor_unsigned (&cursor, UINT64_MAX, &number) == RAFT_OK
+           ? number : 0;
+}
+
+struct raft_detail map_text_of (struct wire_view encoded) {
+  struct wire_cursor cursor = { encoded.data, encoded.size, 0 };
+  struct raft_detail copy = { "" };
+  struct wire_view text;
+  if (wire_cursor_string (&cursor, &text) == RAFT_OK) {
+    (void)raft_fail (&copy, RAFT_OK, "%.*s", (int)text.size,
+                     (const char *)text.data);
+  }
+  return copy;
 }

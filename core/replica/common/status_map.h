@@ -10,6 +10,7 @@
 #define RAFT_REPLICA_COMMON_STATUS_MAP_H
 
 #include "base/buffer.h"
+#include "replica/common/facts.h"
 #include "wire/rpc.h"
 
 /* A status with all its optional keys must fit; map_add asserts that. */
@@ -28,6 +29,8 @@ struct status_map {
   uint32_t count;
   size_t started; /* offset of the value that is being written */
   int status;     /* RAFT_ENOMEM: the map is incomplete */
+  struct replica_facts *facts; /* NULL unless the map is a member's status */
+  struct peer_facts *peer;     /* NULL unless it is an item of "members" */
 };
 
 void map_init (struct status_map *map, struct raft_memory *memory);
@@ -46,5 +49,24 @@ void map_hash (struct status_map *map, const char *key, uint64_t hash);
 /* Appends the map to 'out' and frees the map's memory. If memory ran out, now
 ** or earlier, returns RAFT_ENOMEM and leaves 'out' unchanged. */
 int map_end (struct status_map *map, struct raft_buffer *out);
+
+/* These read an encoded value. If it is missing or of another type, they return
+** 0 or an empty text. */
+uint64_t map_number_of (struct wire_view encoded);
+struct raft_detail map_text_of (struct wire_view encoded);
+
+/* These add a key, and set the fact of the same name. */
+#define MAP_NUMBER(map, key, value) \
+  map_number (map, #key, (map)->facts->key = (value))
+#define MAP_BOOLEAN(map, key, value) \
+  map_boolean (map, #key, (map)->facts->key = (value))
+#define MAP_TEXT(map, key, value) \
+  map_text_fact (map, #key, value, &(map)->facts->key)
+#define MAP_QUOTE(map, key, value) \
+  map_text_fact (map, #key, value, &(map)->facts->quoted.key)
+#define MAP_PEER(type, map, key, value) \
+  map_##type (map, #key, (map)->peer->key = (value))
+void map_text_fact (struct status_map *map, const char *key, const char *text,
+                    struct raft_detail *fact);
 
 #endif

@@ -112,36 +112,45 @@ int replica_waiting_on_greet (struct replica *replica,
   return status;
 }
 
-/* Adds the params of the latest 'show' under 'keys', which ends with NULL. */
-static void map_shown (const struct replica *replica, struct status_map *map,
-                       const char *const *keys) {
+/* Adds the param 'place' of the latest 'show' under 'key', unless it is false.
+** Returns its encoded value, which is empty if there is none. */
+static struct wire_view map_shown (const struct replica *replica,
+                                   struct status_map *map, uint32_t place,
+                                   const char *key) {
   static const uint8_t absent = 0xc2; /* false in MessagePack */
   const struct replica_waiting *waiting = &replica->members->waiting;
   struct wire_cursor cursor = { waiting->shown.data, waiting->shown.size, 0 };
   struct wire_view value;
   uint32_t count = 0;
   (void)wire_cursor_array (&cursor, &count);
-  for (uint32_t i = 0; i < count && keys[i] != NULL
-                       && wire_cursor_value (&cursor, &value) == RAFT_OK; i++) {
-    if (value.data[0] != absent) {
-      map_add (map, keys[i],
+  for (uint32_t i = 0;
+       i < count && wire_cursor_value (&cursor, &value) == RAFT_OK; i++) {
+    if (i == place && value.data[0] != absent) {
+      map_add (map, key,
                raft_buffer_append (&map->values, value.data, value.size));
+      return value;
     }
   }
+  return (struct wire_view){ NULL, 0 };
 }
 
 void replica_list_map (const struct replica *replica, struct status_map *map) {
-  static const char *const keys[]
-    = { "other_cluster", "list_mismatch", "list_mismatch_us", NULL };
-  map_shown (replica, map, keys);
+  map->facts->other_cluster
+    = map_text_of (map_shown (replica, map, 0, "other_cluster"));
+  map->facts->list_mismatch
+    = map_text_of (map_shown (replica, map, 1, "list_mismatch"));
+  map->facts->list_mismatch_us
+    = map_number_of (map_shown (replica, map, 2, "list_mismatch_us"));
 }
 
 void replica_waiting_map (const struct replica *replica,
                           struct status_map *map) {
-  static const char *const keys[] = { "waiting_for", "founding", NULL };
   const struct replica_waiting *waiting = &replica->members->waiting;
   raft_assert (replica->members->dialled.count == 0);
-  map_shown (replica, map, keys);
+  map->facts->is_waiting = true;
+  map->facts->waiting_for
+    = map_text_of (map_shown (replica, map, 0, "waiting_for"));
+  (void)map_shown (replica, map, 1, "founding");
   map_number (map, "greetings_dropped", waiting->greetings);
   map_text (map, "greeted_by", waiting->greeter);
   map_number (map, "bootstrap_requests", waiting->bootstraps);

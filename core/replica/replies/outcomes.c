@@ -60,16 +60,19 @@ void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
 
 void replica_outcomes_map_recent (const struct replica_outcomes *outcomes,
                                   struct status_map *map, const char *key,
-                                  raft_time now) {
+                                  raft_time now, struct recent_facts *recent) {
   struct replica_outcomes at = *outcomes;
   struct status_map inner;
   if (now >= at.period_end) {
     begin_period (&at, now);
   }
   map_init (&inner, map->values.memory);
-  map_number (&inner, "count", at.latest.count + at.earlier.count);
-  map_number (&inner, "failed", at.latest.failed + at.earlier.failed);
-  if (at.latest.failed + at.earlier.failed > 0) {
+  recent->count = at.latest.count + at.earlier.count;
+  recent->failed = at.latest.failed + at.earlier.failed;
+  recent->last_failure = at.last_failure;
+  map_number (&inner, "count", recent->count);
+  map_number (&inner, "failed", recent->failed);
+  if (recent->failed > 0) {
     map_text (&inner, "last_failure", raft_error_name (at.last_failure));
   }
   map_add (map, key, map_end (&inner, &map->values));

@@ -10,6 +10,7 @@
 
 #define REPLICA_OUTCOME_CODES 64 /* greater than every error number */
 
+struct recent_facts;
 struct status_map;
 
 /* The requests of one period, except those that were sent on to the leader. */
@@ -37,7 +38,7 @@ void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
 /* Adds the requests of the last 30 to 60 s to the status, under 'key'. */
 void replica_outcomes_map_recent (const struct replica_outcomes *outcomes,
                                   struct status_map *map, const char *key,
-                                  raft_time now);
+                                  raft_time now, struct recent_facts *recent);
 /* Adds three values to the status: the number of requests per outcome, the
 ** histogram of their durations, and the sum of those durations. 'counts',
 ** 'buckets' and 'total' are the keys of these values, in that order. */

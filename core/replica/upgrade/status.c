@@ -171,14 +171,14 @@ static void map_trouble (const struct replica *replica,
   struct raft_detail why;
   if (stopped != RAFT_ID_NONE && replica_is_member (replica, stopped)
       && decide->stopped.start == replica_upgrade_start_of (replica, stopped)) {
-    map_text (map, "upgrade_trouble", decide->stopped_why.text);
+    MAP_QUOTE (map, upgrade_trouble, decide->stopped_why.text);
   } else if (!replica->options.mixed_vm
              && strcmp (current->value.vm, replica_machine_vm (replica)) != 0) {
     (void)raft_fail (&why, RAFT_OK, "version %llu began under %s, and runs "
                      "under %s here: luaraft upgrade records the change",
                      (unsigned long long)current->number, current->value.vm,
                      replica_machine_vm (replica));
-    map_text (map, "upgrade_trouble", why.text);
+    MAP_QUOTE (map, upgrade_trouble, why.text);
   }
 }
 
@@ -202,15 +202,15 @@ void replica_upgrade_map (const struct replica *replica,
   const struct machine_versions *versions = replica_versions (replica);
   const struct decoded_version *current = &versions->current;
   struct raft_detail why = { "it is being written" };
-  map_number (map, "machine_version", current->number);
+  MAP_NUMBER (map, machine_version, current->number);
   if (replica_code (replica)->running.code.is_sandboxed) {
     map_number (map, "upgrade_semantics", replica_upgrade_semantics (replica));
   }
   if (current->number == 0) {
     (void)replica_first_obstacle (replica, &why);
-    map_text (map, "machine_version_pending", why.text);
+    MAP_TEXT (map, machine_version_pending, why.text);
     if (replica_first_blocks_commands (replica)) {
-      map_boolean (map, "ticks_blocked", true);
+      MAP_BOOLEAN (map, ticks_blocked, true);
     }
     return;
   }

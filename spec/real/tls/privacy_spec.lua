@@ -172,12 +172,27 @@ describe("the public part of a status", function()
       new_text = "MARK", new_map = { MARK = 1 }, new_list = { 1, { "MARK" } },
       new_numbers = { 1, 2 }, upgrade_trouble = "MARK", restore_change = "MARK",
       members = { { id = 1, address = "a:1", new_text = "MARK" } },
-      troubles = { { name = "timers_failed", text = "MARK" } } })
+      service_failed_timers = 2, troubles = {
+        { name = "snapshot_failed", text = "MARK" },
+        { name = "restore_changes_state", text = "MARK" },
+        { name = "timers_failed", text = "MARK" },
+        { name = "upgrade_trouble", text = "MARK" },
+        { name = "new_trouble", text = "MARK" },
+        { name = "peer_behind", text = "far behind", peer = 2, new = "MARK" },
+      } })
     assert.not_matches("MARK", json.encode(shown))
     assert.same({ 1, 2 }, shown.new_numbers)
     assert.equal("a:1", shown.members[1].address)
-    assert.same({ "restore_changes_state", "upgrade_trouble" },
-      { shown.troubles[1].name, shown.troubles[2].name })
+    local texts = {}
+    for i, trouble in ipairs(shown.troubles) do
+      texts[i] = trouble.text
+    end
+    assert.same({ "snapshot failed: (for admins only)",
+      "a restore would change the state: (for admins only)",
+      "failed timers: 2, see luaraft timers; the oldest is (for admins only)",
+      "(for admins only)", "far behind" }, texts)
+    assert.same({ name = "peer_behind", severity = "warning", peer = 2,
+      text = "far behind" }, shown.troubles[5])
   end)
 
   it("is refused if another member sends too many keys", function()
