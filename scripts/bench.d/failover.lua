@@ -62,7 +62,7 @@ end
 -- namespaces.
 local function bench_partition(dir)
   shell.run("mkdir -p -- %s", dir)
-  local ok, hosts = pcall(chaos_hosts.new, { nodes = 3, dir = dir })
+  local ok, hosts = pcall(chaos_hosts.new, { member_count = 3, dir = dir })
   if not ok then
     print("network partition: not measured: " .. tostring(hosts))
     return

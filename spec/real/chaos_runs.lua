@@ -55,7 +55,7 @@ local function ready(cluster)
   for _, id in ipairs(cluster:members()) do
     assert(cluster:wait_until(function()
       return cluster:status(id).machine_version == 1
-        and (handle.nodes < 3 or handle:may_lose(id))
+        and (handle.member_count < 3 or handle:may_lose(id))
     end))
   end
   return cluster:await_leader()

@@ -67,7 +67,7 @@ end
 
 function Fake:members()
   local list = {}
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     list[id] = id
   end
   return list
@@ -75,7 +75,7 @@ end
 
 function Fake:spares()
   local list = {}
-  for id = self.nodes - self.spare_count + 1, self.nodes do
+  for id = self.member_count - self.spare_count + 1, self.member_count do
     list[#list + 1] = id
   end
   return list
@@ -104,7 +104,7 @@ end
 
 function Fake:others(id)
   local list = {}
-  for other = 1, self.nodes do
+  for other = 1, self.member_count do
     list[#list + 1] = other ~= id and other or nil
   end
   return list
@@ -234,18 +234,18 @@ function Fake:client()
 end
 
 --- Creates a mock cluster. The fields of 'given' include:
---   nodes     the number of nodes (default: 5)
+--   member_count  the number of members (default: 5)
 --   leader    the id of the initial leader
 --   lasts     the duration of the run (default: "10s")
---   spares    how many of the nodes are spares
+--   spares    how many of the members are spares
 --   refuses   fault methods that return false, such as { rot = true }
 --   machine   the class of the state machine
 --   doubt     how many calls per thousand get no response
 --   verb_us   how long it takes to inject a fault
 function fake_cluster.new(given)
   local cluster = setmetatable({
-    nodes = given.nodes or 5, spare_count = given.spares or 0, names = {},
-    leading = given.leader, time = 0,
+    member_count = given.member_count or 5, spare_count = given.spares or 0,
+    names = {}, leading = given.leader, time = 0,
     ends = quantity.duration(given.lasts or "10s"), log = {},
     processes = {}, chance = helper.random(given.seed or 1),
     refuses = given.refuses or {},

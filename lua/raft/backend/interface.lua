@@ -146,7 +146,7 @@ local random = require "raft.support.random"
 
 --- What luaraft chaos also asks of "processes" and of a "service".
 ---@class RealBackend: Backend
----@field nodes integer
+---@field member_count integer
 ---@field report_progress fun(self, progress: function?)
 ---@field keep_journal fun(self): ScheduledFault[]
 ---@field merged fun(self): table[], integer the latest records, and since when

@@ -10,7 +10,7 @@ local shell = require "raft.support.shell"
 
 ---@class ChaosCertificates
 ---@field dir string the folder, for members and clients
----@field nodes integer
+---@field member_count integer
 ---@field renewals integer
 ---@field due integer time of the next renewal
 local Certificates = {}
@@ -31,16 +31,16 @@ local function check(ok, message)
 end
 
 ---@param dir string
----@param nodes integer
+---@param member_count integer
 ---@param cluster string? the cluster's name, if it is not that of a chaos run
 ---@return ChaosCertificates
-function certificates.new(dir, nodes, cluster)
+function certificates.new(dir, member_count, cluster)
   check(cert.authority { tls = dir, name = cluster or NAME })
   check(cert.client { tls = dir, name = NAME, role = "write" })
-  for id = 1, nodes do
+  for id = 1, member_count do
     check(cert.member { tls = dir, id = id })
   end
-  return setmetatable({ dir = dir, nodes = nodes, renewals = 0,
+  return setmetatable({ dir = dir, member_count = member_count, renewals = 0,
     due = RENEW_US }, Certificates)
 end
 
@@ -78,7 +78,7 @@ function Certificates:maybe_renew(now)
   end
   self.renewals = self.renewals + 1
   self.due = now + RENEW_US + math.floor(now / 200)
-  local id = self.renewals % (self.nodes + 1)
+  local id = self.renewals % (self.member_count + 1)
   if id == 0 then
     check(cert.client { tls = self.dir, name = NAME, renew = true })
   else

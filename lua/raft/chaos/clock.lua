@@ -17,7 +17,7 @@ local tables = require "raft.support.tables"
 
 ---@class RealClock: RealBackend
 ---@field began integer monotonic time at the start of the run
----@field nodes integer
+---@field member_count integer
 ---@field records Records
 ---@field progress fun(result: SimResult, stage: string?)?
 ---@field seed integer

@@ -311,7 +311,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 
 ---@class RealClusterOptions
 ---@field dir string
----@field nodes integer
+---@field member_count integer
 ---@field founders integer? size of the first configuration; members with higher
 --- ids are spares that can be added later
 ---@field settings table? leases and priorities, as parameters of set_members
@@ -334,12 +334,12 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@return RealCluster
 function chaos_cluster.new(given)
   local self = setmetatable({
-    dir = given.dir, nodes = given.nodes, seed = given.seed,
+    dir = given.dir, member_count = given.member_count, seed = given.seed,
     addresses = given.addresses, began = core.now(), check_time = 0,
     iteration_time = 0, keeps_copies = given.keeps_copies,
     generator = random.new(given.seed + 77), members = {}, counts = {},
     cuts = {}, slow_links = {}, hit_counts = {}, hosts = given.hosts,
-    founders = given.founders or given.nodes, settings = given.settings,
+    founders = given.founders or given.member_count, settings = given.settings,
     tries_wrong_index = given.tries_wrong_index,
     duration_us = given.duration_us,
   }, { __index = RealCluster })
@@ -347,10 +347,11 @@ function chaos_cluster.new(given)
     self.counts[name] = 0
   end
   if given.tls then
-    self.certificates = certificates.new(given.dir .. "/tls", given.nodes)
+    self.certificates = certificates.new(given.dir .. "/tls",
+      given.member_count)
     given.member.tls = self.certificates.dir
   end
-  for id = 1, given.nodes do
+  for id = 1, given.member_count do
     self.members[id] = chaos_process.new { id = id, dir = given.dir,
       options = given.member, modules = given.modules,
       witnesses = given.witnesses,
@@ -369,7 +370,8 @@ function chaos_cluster.new(given)
       return self:now()
     end }
   self.began = core.now()
-  self.records = records.new { nodes = given.nodes, wall = core.wall(),
+  self.records = records.new { member_count = given.member_count,
+    wall = core.wall(),
     keep = given.keep_traces,
     path = function(id)
       return self.members[id].log

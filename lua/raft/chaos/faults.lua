@@ -89,8 +89,8 @@ end
 
 --- Restores all links that were cut or slowed down.
 function RealCluster:heal()
-  for from = 0, self.nodes do
-    for to = 0, self.nodes do
+  for from = 0, self.member_count do
+    for to = 0, self.member_count do
       if (self.cuts[link_key(from, to)] or 0) > 0 then
         self.cuts[link_key(from, to)] = 0
         send_link(self, from, to)

@@ -26,7 +26,7 @@ end
 
 -- In namespaces, the relay injects some faults of the network.
 function RealCluster:hits(name, from, to)
-  if from > self.nodes or to > self.nodes
+  if from > self.member_count or to > self.member_count
      or not IS_OF_DISK[name] and (self.hosts or self:app_names()) then
     return nil
   end

@@ -105,7 +105,7 @@ local function end_faults(self)
   if self.hosts then
     self:set("bandwidth", 0)
   end
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     self:resume(id)
     self:slow(id, 0)
     self:fill(id)

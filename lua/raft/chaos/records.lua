@@ -11,7 +11,7 @@
 local json = require "raft.support.json"
 
 ---@class RecordsOptions
----@field nodes integer
+---@field member_count integer
 ---@field wall integer the wall clock when the run began
 ---@field keep integer how many records are kept
 ---@field path (fun(id: integer): string)? returns the path of a member's trace
@@ -39,7 +39,7 @@ local chaos_records = { LINE = LINE }
 ---@return Records
 function chaos_records.new(given)
   return setmetatable({
-    nodes = given.nodes, wall = given.wall, keep = given.keep,
+    member_count = given.member_count, wall = given.wall, keep = given.keep,
     path = given.path, on_record = given.on_record, files = {}, rests = {},
     list = {}, notes = {},
     first = 1, last = 0, leaders = {}, elections = 0,
@@ -142,13 +142,13 @@ end
 --- Reads the lines appended to the members' trace logs since the last call.
 ---@param id integer? reads only this member's log; nil: all logs
 function Records:read(id)
-  for one = id or 1, id or self.nodes do
+  for one = id or 1, id or self.member_count do
     read_log(self, one)
   end
 end
 
 function Records:close()
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     if self.files[id] then
       self.files[id]:close()
       self.files[id] = nil
@@ -275,7 +275,7 @@ function Records:around(from, to)
       list[#list + 1] = record
     end
   end
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     add_around(self, list, id, from, to)
   end
   return by_time(list)

@@ -91,7 +91,7 @@ function Mirror:sync(given)
   local own = state_of(self, "sync")
   local o = options.check("mirror:sync", given, SYNC)
   return own.tasks.run(own.client, function(task)
-    return sync(self, own.copy, task, o.timeout or task.client.deadline)
+    return sync(self, own.copy, task, o.timeout or task.client.timeout_us)
   end)
 end
 

@@ -106,12 +106,13 @@ local function check_members(cluster, verb, value, takes_sides)
   local list = takes_sides and type(value) == "table" and value or { value }
   for _, id in ipairs(list) do
     local is_member = type(id) == "number" and id % 1 == 0 and id >= 1
-      and id <= cluster.nodes
+      and id <= cluster.member_count
     if id and not is_member and not (takes_sides and id == "clients")
        and not pcall(cluster.ids, cluster, id) then
       active_faults.of(cluster).is_misused = true
       user_line.raise(("nemesis.schedule: %s: %s"):format(verb, select(2,
-        messages.expected(("a member, 1 to %d"):format(cluster.nodes), id))))
+        messages.expected(("a member, 1 to %d"):format(cluster.member_count),
+        id))))
     end
   end
 end

@@ -60,7 +60,7 @@ local PASSING = { busy = true, closed = true, no_memory = true,
 
 local function new(task, timeout, call)
   local client = task.sender
-  timeout = timeout or client.deadline
+  timeout = timeout or client.timeout_us
   call.task, call.client, call.tries, call.unresolved = task, client, 0, 0
   call.deadline, call.due = client.sockets.now() + timeout, 0
   call.silence_us = math.max(SILENCE_MIN_US,
@@ -389,7 +389,7 @@ function request.query(task, question, read, timeout, ...)
       or "\146" .. body .. encode(read)
   end)
   if response and call.is_slow and call.role == "reader" then
-    maybe_leave_slow(call, timeout or task.client.deadline)
+    maybe_leave_slow(call, timeout or task.client.timeout_us)
   end
   return results_of(call, response, message, code)
 end

@@ -36,9 +36,10 @@ end
 ---@param id any
 ---@return integer
 function arguments.check_id(cluster, where, id)
-  if type(id) ~= "number" or id % 1 ~= 0 or id < 1 or id > cluster.nodes then
+  if type(id) ~= "number" or id % 1 ~= 0 or id < 1
+     or id > cluster.member_count then
     user_line.raise(("%s: %s"):format(where, select(2, messages.expected(
-      ("a member, 1 to %d"):format(cluster.nodes), id))))
+      ("a member, 1 to %d"):format(cluster.member_count), id))))
   end
   return id
 end
@@ -46,7 +47,7 @@ end
 -- Returns the processes that an id or a name stands for, if any.
 local function find(cluster, target)
   local ids = {}
-  for id = 1, cluster.nodes do
+  for id = 1, cluster.member_count do
     if target == id or target == "store" then
       table.insert(ids, id)
     end
@@ -62,7 +63,7 @@ end
 local function add_processes(ids, cluster, where, target)
   local found = find(cluster, target)
   if not found[1] then
-    local known = { ("a member, 1 to %d"):format(cluster.nodes) }
+    local known = { ("a member, 1 to %d"):format(cluster.member_count) }
     for _, name in ordered.pairs(cluster.names) do
       table.insert(known, name)
     end

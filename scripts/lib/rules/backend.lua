@@ -17,7 +17,7 @@ local CALLERS = { "chaos%.lua", "chaos/directory", "chaos/schedule/",
 
 -- The fields of the interface that are not methods.
 local FIELDS = { kind = true, journal = true, startup_timeout = true,
-                 nodes = true }
+                 member_count = true }
 
 local function is_caller(path)
   for _, pattern in ipairs(CALLERS) do

@@ -65,7 +65,7 @@ describe("a store whose log keeps growing", function()
       return { id = 1, leader = 1, term = 1, last = last, commit = last - 1,
         applied = last - 1, result_hash_index = 0 }
     end }
-    return quiet_phase.settle { nodes = 0, members = { member },
+    return quiet_phase.settle { member_count = 0, members = { member },
       heal = nothing, set = nothing, start = nothing, configured = nothing,
       records = { note = nothing }, calls = { outstanding = 0 },
       app_names = function() return names end,

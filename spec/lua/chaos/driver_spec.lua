@@ -268,7 +268,7 @@ describe("a client of a service", function ()
   it("receives nothing from a member during a partition, and times it",
       function ()
     local now, is_cut, answer = 0, false, ""
-    local calls = service_calls.new { nodes = 1, driver = driver.load {
+    local calls = service_calls.new { member_count = 1, driver = driver.load {
         start = print, encode = tostring, decode = redis.decode,
         connect = function ()
           return { fd = -1, send = function () return true end,
@@ -290,7 +290,8 @@ describe("a client of a service", function ()
   end)
 
   it("that is bound to one member takes a refusal at once", function ()
-    local calls = service_calls.new { nodes = 2, now = function () return 0 end,
+    local calls = service_calls.new { member_count = 2,
+      now = function () return 0 end,
       driver = { call = function (conn) conn:refuse "a follower" end },
       connection_to = function () return connection.new {} end,
       target = function (id) return id end, is_cut = function () end }
@@ -310,7 +311,7 @@ describe("a client of a service", function ()
           return { fd = -1, send = function () return true end,
             close = function () end, receive = function () return "" end }
         end }
-      local calls = service_calls.new { nodes = 2,
+      local calls = service_calls.new { member_count = 2,
         driver = { call = function (conn, command)
           table.insert(asked, conn.place.id)
           if failure == "conn:fail" then
@@ -339,7 +340,7 @@ describe("a client of a service", function ()
       function ()
     for has_leader, expected in pairs { [false] = "1221", [true] = "1222" } do
       local now, asked = 0, {}
-      local calls = service_calls.new { nodes = 2,
+      local calls = service_calls.new { member_count = 2,
         driver = { has_leader = has_leader, call = function (conn)
           table.insert(asked, conn.place.id)
           return asked[2] or conn:refuse "not yet"
@@ -373,7 +374,7 @@ describe("the ports that all peers of a member share", function ()
 
   local function options(cuts)
     return { driver = { cuts = cuts, faults = {}, peer_port = 100 }, dir = "d",
-      port = 100, nodes = 2 }
+      port = 100, member_count = 2 }
   end
 
   after_each(function ()

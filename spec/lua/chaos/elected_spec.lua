@@ -17,7 +17,8 @@ describe("the leaders of a service", function ()
       return "ok", terms[conn.id]
     end
     function connection.close() end
-    local roles = elected.new({ driver = { leads = print }, nodes = 2 }, {
+    local roles = elected.new({ driver = { leads = print },
+      member_count = 2 }, {
       ledger = book,
       places = { connection_to = function (_, id)
         return { id = id }

@@ -17,7 +17,7 @@ describe("chaos_records", function ()
 
   before_each(function ()
     names, told = { os.tmpname(), os.tmpname() }, {}
-    list = records.new { nodes = 2, wall = 1000, keep = 5,
+    list = records.new { member_count = 2, wall = 1000, keep = 5,
       path = function (id)
         return names[id]
       end,
@@ -75,7 +75,7 @@ describe("chaos_records", function ()
     end
     assert.same({ { 1, 2, "sim.cut" }, { 2, 2, "raft.commit", 2 },
       { 3, 3, "raft.commit", 3 }, { 4, 4, "raft.commit", 4 } }, seen)
-    assert.equal(-math.huge, select(2, records.new { nodes = 0, wall = 0,
+    assert.equal(-math.huge, select(2, records.new { member_count = 0, wall = 0,
       keep = 5 }:merged(3)))
   end)
 

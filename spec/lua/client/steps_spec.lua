@@ -17,7 +17,8 @@ end
 -- Proposes a command whose requests get 'answers', each after its field 'us'.
 -- Returns the results, and the task with its requests.
 local function propose(answers, o)
-  local task = { time = 0, client = { deadline = 5 * S, addresses = { "a" } } }
+  local task = { time = 0, client = { timeout_us = 5 * S,
+    addresses = { "a" } } }
   function task.now() return task.time end
   function task.sleep(_, us) task.time = task.time + us end
   function task.copy(_, value) return { unpack(value) } end

@@ -8,7 +8,7 @@ local steps = require "raft.client.steps"
 -- requests, and what on_contact was told after which of them.
 local function watch(codes)
   local waits, told = {}, {}
-  local task = { client = { deadline = 5e6 }, sleep = function() end,
+  local task = { client = { timeout_us = 5e6 }, sleep = function() end,
     is_over = function() return false end }
   function task.send(...)
     waits[#waits + 1] = select(8, ...)
@@ -46,7 +46,7 @@ describe("a watch", function()
   -- Runs a watch whose requests get 'answers'; false is a timeout. The call is
   -- cancelled while the last one is under way.
   local function run(answers, o)
-    local task = { client = { deadline = 5e6 }, pauses = 0 }
+    local task = { client = { timeout_us = 5e6 }, pauses = 0 }
     function task.sleep() task.pauses = task.pauses + 1 end
     function task.is_over() return #task >= #answers end
     function task.send(_, _, question)
@@ -88,7 +88,7 @@ describe("a call that follows a reported failure", function()
     follow = { steps.of_follow, { "a" }, { "b" } },
     mirror = { require("raft.client.mirror").steps, "a", "b" } } do
     it("has contact, by its subject or callback: " .. name, function()
-      local client, told = { deadline = 5e6 }, {}
+      local client, told = { timeout_us = 5e6 }, {}
       local function note(has) told[#told + 1] = has end
       local function run(subject, answers, on_contact)
         local body, report = case[1](subject,

@@ -78,7 +78,7 @@ local function verbs_of(row)
   end
   local one = nemesis.limit(1, nemesis[row[1]](given))
   local spares = row[2].kind == "replace" and 1 or 0
-  local log = fake.attack(one, { nodes = 3 + spares, spares = spares,
+  local log = fake.attack(one, { member_count = 3 + spares, spares = spares,
     leader = 1, lasts = "3s" })
   local first, last = {}, {}
   for _, line in ipairs(log) do
@@ -111,7 +111,7 @@ describe("nemesis: a fault of the kind", function ()
     assert.same({ "1.000 rot 2", "1.000 restart 2", "2.000 rot 2",
                   "2.000 restart 2" },
       (fake.attack(nemesis.disk { kind = "rot", target = 2 },
-        { nodes = 3, lasts = "2500ms", refuses = { rot = true } })))
+        { member_count = 3, lasts = "2500ms", refuses = { rot = true } })))
   end)
 
   it("is covered by this spec, for every kind", function ()

@@ -11,12 +11,12 @@ local attack = fake.attack
 describe("nemesis: losses", function ()
   it("destroy the disks of only a minority in one run #slow", function ()
     for seed = 1, 50 do
-      for nodes = 3, 7 do
+      for member_count = 3, 7 do
         local rot = nemesis.disk { kind = "rot", every = "10ms",
                                    lasts = "1ms" }
         local wipe = nemesis.wipe { every = "15ms", lasts = "2ms" }
         local log = attack(nemesis.all { rot, wipe },
-          { seed = seed, nodes = nodes, lasts = "1s" })
+          { seed = seed, member_count = member_count, lasts = "1s" })
         local lost, wiped = {}, 0
         for _, line in ipairs(log) do
           local verb, id = line:match("(%a+) (%d)$")
@@ -25,7 +25,7 @@ describe("nemesis: losses", function ()
             wiped = wiped + (verb == "wipe" and 1 or 0)
           end
         end
-        assert.equal(math.floor((nodes - 1) / 2), #lost)
+        assert.equal(math.floor((member_count - 1) / 2), #lost)
         assert.is_true(wiped <= 1)
       end
     end
@@ -36,7 +36,8 @@ describe("nemesis: losses beside spares", function ()
   it("are limited by the number of voters", function ()
     for seed = 1, 20 do
       local log = attack(nemesis.disk { kind = "rot", every = "10ms",
-        lasts = "1ms" }, { seed = seed, nodes = 5, spares = 2, lasts = "1s" })
+        lasts = "1ms" }, { seed = seed, member_count = 5, spares = 2,
+        lasts = "1s" })
       assert.equal(2, #log) -- one disk fault and one restart
     end
   end)
@@ -52,7 +53,7 @@ describe("nemesis: losses beside spares", function ()
     log = attack(nemesis.all {
       nemesis.limit(1, nemesis.wipe { target = 2, lasts = "10ms" }),
       nemesis.kill { target = "random", every = "50ms", lasts = "1ms" },
-    }, { nodes = 3, lasts = "9s" })
+    }, { member_count = 3, lasts = "9s" })
     local wiped
     for _, line in ipairs(log) do
       assert.falsy(wiped and line:find "kill 2$")
@@ -66,13 +67,13 @@ describe("nemesis: wipes", function ()
   it("happen at most once in a run",
     function ()
       local log = attack(nemesis.wipe { every = "15ms", lasts = "2ms" },
-        { nodes = 7, lasts = "1s" })
+        { member_count = 7, lasts = "1s" })
       assert.equal(2, #log) -- one fault and one restart
     end)
 
   it("are tried again after a refusal", function ()
     local log = attack(nemesis.wipe { every = "15ms", lasts = "2ms" },
-      { nodes = 7, lasts = "100ms", refuses = { wipe = true } })
+      { member_count = 7, lasts = "100ms", refuses = { wipe = true } })
     assert.matches("wipe.*wipe", table.concat(log))
   end)
 end)

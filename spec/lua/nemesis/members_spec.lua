@@ -14,19 +14,19 @@ describe("nemesis: membership", function ()
   it("demotes a voter and promotes it again", function ()
     assert.same({ "1.000 set_members 1 2 | 3", "1.500 set_members 1 2 3 | " },
       attack(nemesis.membership { target = 3 },
-        { nodes = 3, lasts = "1600ms" }))
+        { member_count = 3, lasts = "1600ms" }))
   end)
 
   it("keeps more than half of the voters", function ()
     local one = nemesis.membership { every = "10ms", lasts = "300ms" }
-    for nodes = 3, 7 do
+    for member_count = 3, 7 do
       local most = 0
       for _, line in ipairs(attack(nemesis.all { one, one, one, one },
-        { nodes = nodes, lasts = "2s" })) do
+        { member_count = member_count, lasts = "2s" })) do
         local count = select(2, line:match("|(.*)$"):gsub("%d", ""))
         most = math.max(most, count)
       end
-      assert.equal(math.min(4, math.floor((nodes - 1) / 2)), most)
+      assert.equal(math.min(4, math.floor((member_count - 1) / 2)), most)
     end
   end)
 
@@ -37,11 +37,11 @@ describe("nemesis: membership", function ()
         nemesis.membership { kind = "replace", target = 2 },
         nemesis.membership { kind = "replace", target = 1 },
         nemesis.membership { target = 2 },
-      }, { nodes = 5, spares = 2, lasts = "4500ms" }))
+      }, { member_count = 5, spares = 2, lasts = "4500ms" }))
   end)
 
   it("retries a promotion while there is no leader", function ()
-    local cluster = fake.new { nodes = 3, leader = 1, lasts = "2s" }
+    local cluster = fake.new { member_count = 3, leader = 1, lasts = "2s" }
     local one = nemesis.membership { target = 3, lasts = "100ms",
                                      every = "500ms" }
     cluster:spawn(function ()
@@ -57,7 +57,7 @@ describe("nemesis: membership", function ()
   end)
 
   it("changes nothing where nobody leads", function ()
-    local cluster = fake.new { nodes = 5, lasts = "3s" }
+    local cluster = fake.new { member_count = 5, lasts = "3s" }
     local one = nemesis.membership {}
     cluster:spawn(one.run, one, cluster)
     cluster:run()
@@ -66,7 +66,7 @@ describe("nemesis: membership", function ()
   end)
 
   it("delays the demotion until there is a leader", function ()
-    local cluster = fake.new { nodes = 3, lasts = "1200ms" }
+    local cluster = fake.new { member_count = 3, lasts = "1200ms" }
     local one = nemesis.membership { target = 3, lasts = "100ms",
                                      every = "500ms" }
     cluster:spawn(function ()

@@ -50,7 +50,7 @@ describe("nemesis: a fault that a cluster can never have", function ()
     local name = row[1] .. (row[2] and " " .. row[2] or "")
     it(name .. " is not applicable with too few members", function ()
       local one = nemesis[row[1]] { kind = row[2] }
-      local log, why = attack(one, { nodes = row[3] - 1 })
+      local log, why = attack(one, { member_count = row[3] - 1 })
       assert.is_nil(log)
       assert.equal(("nemesis.%s %s needs at least %d members, got %d"):format(
         row[1], row[2] and ('{ kind = "%s" }'):format(row[2]) or "{}", row[3],
@@ -66,12 +66,13 @@ describe("nemesis: a fault that a cluster can never have", function ()
       for _, word in ipairs(is_built_in and words or {}) do
         local least = least_of(name, word or nil)
         local is_replace = word == "replace"
-        for nodes = 1, 4 do
+        for member_count = 1, 4 do
           local one = nemesis[name] { kind = word or nil }
-          local log = attack(one, { nodes = nodes + (is_replace and 1 or 0),
+          local log = attack(one, {
+            member_count = member_count + (is_replace and 1 or 0),
                                     spares = is_replace and 1 or 0 })
-          assert.equal(nodes >= least, log ~= nil and #log > 0,
-            ("%s %s, %d members"):format(name, tostring(word), nodes))
+          assert.equal(member_count >= least, log ~= nil and #log > 0,
+            ("%s %s, %d members"):format(name, tostring(word), member_count))
         end
       end
     end
@@ -95,21 +96,21 @@ describe("nemesis: a fault that a cluster can never have", function ()
     local one = nemesis.membership { kind = "replace" }
     assert.equal('nemesis.membership { kind = "replace" } needs at least 1'
       .. " spare (sim_options = { spares = 1 }), got 0",
-      select(2, attack(one, { nodes = 5 })))
-    assert.equal(1, #attack(one, { nodes = 4, spares = 1 }))
+      select(2, attack(one, { member_count = 5 })))
+    assert.equal(1, #attack(one, { member_count = 4, spares = 1 }))
   end)
 
   it("is a loss where only spares would make it survivable", function ()
     local wipe = nemesis.wipe {}
-    assert.is_nil((attack(wipe, { nodes = 4, spares = 2 })))
-    assert.equal(2, #attack(wipe, { nodes = 5, spares = 2 }))
+    assert.is_nil((attack(wipe, { member_count = 4, spares = 2 })))
+    assert.equal(2, #attack(wipe, { member_count = 5, spares = 2 }))
   end)
 
   it("is a follower fault in a single-member cluster", function ()
     local one = nemesis.kill { target = "follower" }
     assert.equal("nemesis.kill {} needs at least 2 members, got 1",
-      select(2, attack(one, { nodes = 1 })))
-    assert.is_true(#attack(one, { nodes = 2 }) > 0)
+      select(2, attack(one, { member_count = 1 })))
+    assert.is_true(#attack(one, { member_count = 2 }) > 0)
   end)
 end)
 
@@ -142,7 +143,7 @@ describe("nemesis: parts that a cluster can never have", function ()
   local NEED = "nemesis.wipe {} needs at least 3 members, got 2"
 
   local function why(one)
-    return select(2, attack(one, { nodes = 2 }))
+    return select(2, attack(one, { member_count = 2 }))
   end
 
   it("make sequence and all fail immediately", function ()

@@ -51,7 +51,7 @@ describe("nemesis: single faults", function ()
     assert.same({ "1.000 kill 4" }, log)
     assert.same({}, (attack(nemesis.kill { target = "leader" })))
     log = attack(nemesis.kill { target = "follower", every = "10ms",
-      lasts = "1ms" }, { nodes = 2, leader = 1 })
+      lasts = "1ms" }, { member_count = 2, leader = 1 })
     for _, line in ipairs(log) do
       assert.matches(" 2$", line)
     end
@@ -72,7 +72,7 @@ describe("nemesis: single faults", function ()
     local log = attack(nemesis.all {
       nemesis.kill { target = 2, lasts = "3s" },
       nemesis.crash_all { every = "2s" },
-    }, { nodes = 3, lasts = "2600ms" })
+    }, { member_count = 3, lasts = "2600ms" })
     assert.same({ "1.000 kill 2", "2.000 crash 1", "2.000 crash 3",
                   "2.500 restart 1", "2.500 restart 3" }, log)
   end)

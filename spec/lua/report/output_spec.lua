@@ -23,7 +23,7 @@ describe("the output of a service", function()
 
   before_each(function()
     folder = sim_command.open()
-    records = chaos_records.new { nodes = 0, wall = 1e15, keep = 10 }
+    records = chaos_records.new { member_count = 0, wall = 1e15, keep = 10 }
     output = service_output.new(folder.folder,
       { { id = 1, log = folder.folder .. "/1.log" } }, records)
   end)

@@ -146,7 +146,7 @@ describe("a strict disk #once", function()
 
   it("writes records that fit into one report", function()
     local records = {}
-    local devices = service_devices.new({ nodes = 1, seed = 1 }, {
+    local devices = service_devices.new({ member_count = 1, seed = 1 }, {
       places = { dir_of = tostring }, needs = { device = function() end },
       ledger = { count = function() end, note = function(_, kind, _, fields)
         table.insert(records, { number = 1, time = 0, member = 1, term = 0,

@@ -73,7 +73,7 @@ describe("a mirror that stands still after its first copy", function()
   local function open(given, present)
     local now, answers = 0, { { cursor = { position = "1-1", epoch = 1 },
       rows = {}, key = { "id" } } }
-    local task = { client = { deadline = 1e4 }, is_over = function() end,
+    local task = { client = { timeout_us = 1e4 }, is_over = function() end,
       now = function() return now end,
       sleep = function(_, us) now = now + us end }
     function task.run(_, body) return body(task) end
@@ -113,7 +113,7 @@ describe("a mirror that is behind", function()
         for i = n, n + 19 do self.command.set(self, "k" .. i, i) end
       end ]] .. source))
     local count, last = 0, nil
-    local task = { client = { deadline = 5e6 }, now = function() return 0 end,
+    local task = { client = { timeout_us = 5e6 }, now = function() return 0 end,
       is_over = function() return last end }
     function task.send(_, _, question)
       if last then
@@ -157,7 +157,7 @@ describe("a mirror's warning", function()
   local function warnings(options, writes)
     local rig = Rig.new('S = require "raft.services.store"', options)
     local told, second, stderr = {}, 0, io.stderr
-    local task = { client = { deadline = 5e6 }, is_over = function() end,
+    local task = { client = { timeout_us = 5e6 }, is_over = function() end,
       now = function() return second * 1e6 end }
     function task.send(_, _, question)
       second = second + 1

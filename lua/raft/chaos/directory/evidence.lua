@@ -77,14 +77,14 @@ local DOWN = { ["sim.crash"] = true, ["sim.kill"] = true, ["sim.stop"] = true,
                ["sim.start"] = false }
 
 -- Lists the members that were down just before a time.
-local function down_before(handle, nodes, time)
+local function down_before(handle, member_count, time)
   local is_up, list = {}, {}
   for _, note in ipairs(handle:fault_records()) do
     if note.time < time and DOWN[note.kind] ~= nil then
       is_up[note.member] = not DOWN[note.kind]
     end
   end
-  for id = 1, nodes do
+  for id = 1, member_count do
     list[#list + 1] = not is_up[id] and id or nil
   end
   return list
@@ -153,7 +153,7 @@ function evidence.collect(handle, result, cluster, given)
     return completed(run, result, cluster)
   end
   local records, window = records_of(handle, result)
-  local recorded = { members = handle.nodes, handle = handle,
+  local recorded = { members = handle.member_count, handle = handle,
     result = function()
       return result
     end,
@@ -174,7 +174,7 @@ function evidence.collect(handle, result, cluster, given)
     run.nodes = math.max(run.nodes, id)
   end
   if run.names then
-    app_evidence.name_links(run, handle.nodes)
+    app_evidence.name_links(run, handle.member_count)
   end
   run.down = down_before(handle, run.nodes, records[1] and records[1].time
     or window and window.from or 0)

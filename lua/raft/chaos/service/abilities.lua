@@ -36,7 +36,7 @@ local function cluster_of(read, folder, given)
   local flat = sim.read_options(sim.mix(read.sim_options or {},
     { members = given.members or read.members }), 1)
   local handle = read.driver and service_cluster.described {
-    nodes = flat.members,
+    member_count = flat.members,
     driver = driver.load(read.driver, folder, read.apps ~= nil),
     namespaces = given.namespaces, owns_process = true, is_forecast = true }
   return nemesis_needs.stand_in(handle or luaraft_members(given), flat.members,

@@ -11,7 +11,7 @@ local core = require "raft.core"
 
 ---@class ServiceRoles
 ---@field driver table
----@field nodes integer
+---@field member_count integer
 ---@field ledger ServiceLedger
 ---@field places ServicePlaces
 ---@field processes ServiceProcesses
@@ -34,7 +34,8 @@ service_elected.elections = { limit_us = 10 * 1000 * 1000 } -- longest wait
 ---@param parts ServiceParts
 ---@return ServiceRoles
 function service_elected.new(given, parts)
-  return setmetatable({ driver = given.driver, nodes = given.nodes,
+  return setmetatable({ driver = given.driver,
+    member_count = given.member_count,
     ledger = parts.ledger, places = parts.places, processes = parts.processes,
     roles = {}, led_time = 0 }, Roles)
 end
@@ -85,7 +86,7 @@ end
 ---@return integer?
 function Roles:leader()
   local leader, highest = nil, -math.huge
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     local term = self.roles[id] and self.roles[id].term
     if term and term > highest and self.processes:is_running(id) then
       leader, highest = id, term
@@ -145,7 +146,7 @@ function Roles:run_once()
   if not self.driver.leads then
     return
   end
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     if self.processes:is_running(id) then
       ask(self, id)
     else

@@ -20,7 +20,7 @@ local SHOWN_BYTES = 1000
 function forbidden.follow(parts)
   local patterns, logs = parts.places.driver.never_prints, {}
   if patterns then
-    for id = 1, parts.places.given.nodes do
+    for id = 1, parts.places.given.member_count do
       logs[id] = { id = id, path = parts.places:log_of(id) }
     end
   end

@@ -25,7 +25,7 @@ local ledger = {}
 ---@return ServiceLedger
 function ledger.new(keep, first_leader)
   return setmetatable({ began = core.now(),
-    records = records.new { nodes = 0, wall = core.wall(), keep = keep },
+    records = records.new { member_count = 0, wall = core.wall(), keep = keep },
     counts = { kills = 0, pauses = 0, resets = 0 }, crashes = {}, exits = {},
     leaders = { first_leader and { time = 0, member = first_leader } } },
     Ledger)

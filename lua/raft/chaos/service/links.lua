@@ -74,7 +74,8 @@ local function new_proxy(self, pids)
     local own, other = link:ports()
     return own and other and owner.of(own, other, pids())
   end
-  return proxy.new { host = self.given.host, nodes = self.given.nodes,
+  return proxy.new { host = self.given.host,
+    member_count = self.given.member_count,
     port = function(id)
       return peer_port(self, id)
     end,
@@ -93,7 +94,8 @@ function Links:open(is_needed, pids)
   local given = self.given
   local is_wanted = given.driver.faults.network or is_needed
   if given.namespaces or is_wanted and not self.needs:network() then
-    self.hosts = chaos_hosts.new { nodes = given.last_id or given.nodes,
+    self.hosts = chaos_hosts.new {
+      member_count = given.last_id or given.member_count,
       dir = given.dir, seed = given.seed }
     return
   elseif is_wanted then
@@ -248,7 +250,7 @@ end
 --- Restores all links that were cut or slowed down.
 ---@param time integer of the trace records
 function Links:restore(time)
-  local last = self.given.last_id or self.given.nodes
+  local last = self.given.last_id or self.given.member_count
   for from = CLIENTS, last do
     for to = CLIENTS, last do
       change(self, from, to, -math.huge, time)

@@ -20,7 +20,7 @@ local connection = require "raft.chaos.driver.connection"
 
 ---@class ServiceMembership
 ---@field driver table
----@field nodes integer
+---@field member_count integer
 ---@field places ServicePlaces
 ---@field processes ServiceProcesses
 ---@field wanted table<integer, true>? nil: nothing has been requested
@@ -38,7 +38,8 @@ local ANSWER_US = 10 * 1000 * 1000 -- then the next member is asked
 ---@param parts ServiceParts
 ---@return ServiceMembership
 function service_membership.new(given, parts)
-  return setmetatable({ driver = given.driver, nodes = given.nodes,
+  return setmetatable({ driver = given.driver,
+    member_count = given.member_count,
     places = parts.places, processes = parts.processes }, Membership)
 end
 
@@ -53,7 +54,7 @@ end
 
 local function next_change(self)
   local removal
-  for id = 1, self.nodes do
+  for id = 1, self.member_count do
     if self.wanted[id] and not self.places.is_in[id] then
       return { id = id, step = "add_member", asked = 0 }
     elseif self.places.is_in[id] and not self.wanted[id] then
@@ -101,7 +102,7 @@ end
 -- Makes the next attempt, on the next member, or goes on with the current one.
 local function attempt(self, change)
   if not change.conn then
-    change.asked = change.asked % self.nodes + 1
+    change.asked = change.asked % self.member_count + 1
     if change.step == "ready" then
       change.asked = change.id
     end

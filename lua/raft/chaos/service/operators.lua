@@ -36,7 +36,7 @@ local ANSWER_US = 10 * 1000 * 1000 -- then the announcement is repeated
 ---@return ServiceOperator
 function service_operators.new(given, parts)
   local members = {}
-  for id = 1, given.nodes do
+  for id = 1, given.member_count do
     members[id] = {}
   end
   return setmetatable({ driver = given.driver, ledger = parts.ledger,

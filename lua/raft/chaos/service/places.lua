@@ -38,7 +38,7 @@ local PORT_STEP = 20 -- between named ports; more than there can be members
 ---@return ServicePlaces
 function service_places.new(given, links, programs)
   local is_in = {}
-  for id = 1, given.nodes - (given.spares or 0) do
+  for id = 1, given.member_count - (given.spares or 0) do
     is_in[id] = true
   end
   return setmetatable({ given = given, driver = given.driver, links = links,
@@ -144,7 +144,8 @@ function Places:of(id)
   local driver, links = self.driver, self.links
   local spares = self.given.spares or 0
   local place = { service = driver.name, id = id, spares = spares,
-    nodes = self.given.nodes - spares, members = ordered.keys(self.is_in),
+    nodes = self.given.member_count - spares,
+    members = ordered.keys(self.is_in),
     was_added = self.was_added[id] == true,
     dir = self:dir_of(id), host = links:host_of(id),
     port = self.given.port + id, ports = {}, leader = self.primary,

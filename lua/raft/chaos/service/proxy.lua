@@ -49,7 +49,7 @@ local function add_listener(self, from, to)
 end
 
 --- Creates the proxy and opens its listening sockets.
----@param given { host: string, nodes: integer, port: function,
+---@param given { host: string, member_count: integer, port: function,
 --- cut_of: function, sender: function? } port(id) returns the port of a member,
 --- and cut_of(from, to) the cut that blocks a link, in which the proxy counts
 --- the connections that it stops. sender(connection) returns the member that
@@ -60,11 +60,11 @@ function service_proxy.new(given)
   local self = setmetatable({ host = given.host, port = given.port,
     cut_of = given.cut_of, sender = given.sender,
     listeners = {}, links = {} }, Proxy)
-  for to = 1, given.nodes do
+  for to = 1, given.member_count do
     if self.sender then
       add_listener(self, nil, to)
     end
-    for from = 1, self.sender and 0 or given.nodes do
+    for from = 1, self.sender and 0 or given.member_count do
       if from ~= to then
         add_listener(self, from, to)
       end

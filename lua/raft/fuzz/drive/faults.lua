@@ -20,7 +20,7 @@ local function inflict(self, ...)
 end
 
 local function any_member(self, generator)
-  local id = self.current.member or generator:number(self.cluster.nodes)
+  local id = self.current.member or generator:number(self.cluster.member_count)
   self.current.member = id
   self.report.texts[#self.report.steps] = "member " .. id
   return id
@@ -56,7 +56,7 @@ end
 -- It misses the calls of the steps that follow.
 ---@param self DriveRun
 function STEPS.install(self)
-  if self.cluster.nodes < 3 or not self.cluster.takes_snapshots() then
+  if self.cluster.member_count < 3 or not self.cluster.takes_snapshots() then
     return
   end
   inflict(self, nemesis.partition { target = "follower", kind = "isolate",

@@ -25,7 +25,7 @@ local CONFIRM_US = 6 * 1000000
 
 -- Lets time pass without its heartbeats.
 local function jump(cluster, us)
-  for id = 1, cluster.nodes do
+  for id = 1, cluster.member_count do
     cluster.handle:jump(id, us - CONFIRM_US)
   end
   cluster:sleep(CONFIRM_US .. "us")

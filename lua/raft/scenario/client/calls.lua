@@ -200,7 +200,7 @@ function scenario_calls.start(client, where, request, is_background)
     request.sending.caller = client.caller
   end
   local number, message, code = client.handle:invoke(client.number,
-    request.kind, bytes, request.timeout or client.deadline or nil,
+    request.kind, bytes, request.timeout or client.timeout_us or nil,
     request.max_age, request.wait, request.index, request.sending)
   if number then
     call.number, client.calls[number] = number, call

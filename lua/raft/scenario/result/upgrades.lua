@@ -25,7 +25,7 @@ local IMAGE_VALUE = "v" -- MACHINE_IMAGE_VALUE, the first byte of a snapshot
 --- the first upgrade that took effect
 
 local function is_active(cluster, hash)
-  for id = 1, cluster.nodes do
+  for id = 1, cluster.member_count do
     if hash and cluster.handle:status(id).machine_version_hash == hash then
       return true
     end

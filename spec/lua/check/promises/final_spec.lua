@@ -164,7 +164,7 @@ describe("the final reads", function ()
         return value
       end
     end
-    local cluster = { nodes = 2, now = constant(0), client = constant {},
+    local cluster = { member_count = 2, now = constant(0), client = constant {},
       handle = { servers = constant { 1, 2 }, pin = constant() } }
     local count = 0
     assert.error_matches(function ()
@@ -254,7 +254,7 @@ describe("a final read that fails", function ()
   -- first 'count' reads. Returns the keys that it has asked for.
   local function asked(given)
     local keys, now = "", 0
-    local cluster = { nodes = 2, sleep = nothing,
+    local cluster = { member_count = 2, sleep = nothing,
       now = function () return now end, client = function () return {} end,
       handle = { kind = given.kind or "service", pin = nothing,
         servers = function () return { 1, 2 } end } }

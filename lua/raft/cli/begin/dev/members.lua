@@ -47,7 +47,7 @@ function Members.new(given)
     self[id] = chaos_process.new { id = id, dir = given.scratch, options = {} }
     self[id].dir = ("%s/%d"):format(given.dir, id)
   end
-  self.records = chaos_records.new { nodes = COUNT, wall = 0, keep = 1,
+  self.records = chaos_records.new { member_count = COUNT, wall = 0, keep = 1,
     path = function(id) return self[id].log end,
     on_record = function(record)
       local member = self[record.member]
