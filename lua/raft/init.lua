@@ -92,7 +92,7 @@ end
 local MODULES = {
   backup = "raft.backup",
   cert = "raft.cert",
-  check_report = "raft.check.report",
+  check_report = "raft.check_report",
   client = "raft.client",
   history = "raft.history",
   kv = "raft.kv",

@@ -7,7 +7,7 @@
 --
 -- Whatever a service promises, its reads must return only what was written.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local losses = require "raft.check.promises.losses"
 local messages = require "raft.support.messages"
 local objects = require "raft.check.promises.objects"

@@ -2,7 +2,7 @@
 --
 -- lesson.lua - explains a failure of the course to the learner.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local rules = require "raft.lab.rules"
 local scenario_result = require "raft.scenario.result"
 local story = require "raft.lab.story"

@@ -50,7 +50,7 @@ describe('require "raft"', function ()
     for field, name in pairs { history = "raft.history",
       report = "raft.report", schedule = "raft.schedule",
       shrink = "raft.shrink", trace = "raft.trace",
-      check_report = "raft.check.report" } do
+      check_report = "raft.check_report" } do
       assert.equal(require(name), raft[field])
     end
   end)

@@ -4,7 +4,7 @@
 -- client operations is linearizable. If it is not, the check returns a
 -- counterexample: a small part of the history that shows the violation.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local history = require "raft.history"
 
 -- Builds a history of sequential operations. Each row lists an operation's

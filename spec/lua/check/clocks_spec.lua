@@ -4,7 +4,7 @@
 -- tests times that go back a little.
 
 local check = require "raft.check"
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local checkers = require "raft.check.checkers"
 local clocks = require "spec.support.clocks"
 local command_line = require "spec.support.command_line"

@@ -3,7 +3,7 @@
 -- linear_spec.lua - the checks of queues and sets, which need no search. Their
 -- verdicts are compared with the search, which 'partition = false' selects.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local helper = require "spec.support.helper"
 local history = require "raft.history"
 local naive = require "spec.support.naive_check"

@@ -2,7 +2,7 @@
 --
 -- names_spec.lua - tests unusual names of operations in reports and files.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local file = require "raft.history.file"
 local history = require "raft.history"
 

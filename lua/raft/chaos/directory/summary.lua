@@ -3,7 +3,7 @@
 -- summary.lua - the text of summary.txt, which says where to begin with a run
 -- that has been saved.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local evidence = require "raft.chaos.directory.evidence"
 local guilty = require "raft.scenario.result.guilty"
 local picture = require "raft.scenario.result.picture"

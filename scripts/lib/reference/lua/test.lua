@@ -275,7 +275,7 @@ operation's number, from 1. time_us is the time of an event, in microseconds.
   { "history", "History.bytes", as = "history:bytes" },
   { heading = "The result of a check", class = "CheckResult" },
   rows("Checks and their reports", nil, "History"),
-  { "check/report", "check_report.", as = "raft.check_report." },
+  { "check_report", "check_report.", as = "raft.check_report." },
   { "check", "check.", as = "raft.check.", only = "run transactions" },
   { heading = "A counterexample of transactions",
     class = "TransactionsCounterexample", without = "examples" },

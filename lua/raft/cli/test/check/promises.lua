@@ -2,7 +2,7 @@
 --
 -- promises.lua - luaraft check --promises.
 
-local check_report = require "raft.check.report"
+local check_report = require "raft.check_report"
 local list = require "raft.support.list"
 local objects = require "raft.check.promises.objects"
 local promises = require "raft.check.promises"

@@ -6,7 +6,7 @@
 
 local check = require("raft.check")
 local check_evidence = require("raft.check.evidence")
-local check_report = require("raft.check.report")
+local check_report = require("raft.check_report")
 local checkers = require("raft.check.checkers")
 local cli_promises = require("raft.cli.test.check.promises")
 local cli_transactions = require("raft.cli.test.check.transactions")

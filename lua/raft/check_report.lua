@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- report.lua - shows as text why a history is not linearizable.
+-- check_report.lua - shows as text why a history is not linearizable.
 --
 --   key "x": no order of 2 operations explains what was seen:
 --
