@@ -33,6 +33,9 @@ void binding_node_open (lua_State *L);
 ** table exists. Raises an error for an invalid option. */
 void binding_node_read_options (lua_State *L, int index,
                                 struct real_server_options *options);
+/* Pushes core.member_options: the type and the giver of each row of
+** REPLICA_OPTIONS, by its option. */
+void binding_node_push_member_options (lua_State *L);
 /* Reads the options for a new cluster from the Lua table at 'index': this
 ** member's directory and id, the limits, the cluster's name, and the id and
 ** address of every member. */

@@ -26,7 +26,8 @@ bool real_security_start (struct real_server *server) {
   } else {
     tls_folder_limit (server->security.folder,
                       server->options.limits.greeting_bytes);
-    if (!server->options.has_peers && !server->options.is_waiting) {
+    if (!server->options.member.has_peers
+        && !server->options.member.is_waiting) {
       server->security.unused.member = member.identity.member;
     }
   }
@@ -47,7 +48,7 @@ static void look_for_unused (struct real_server *server) {
   struct tls_unused *unused = &server->security.unused;
   struct real_address own;
   const char *host = NULL;
-  if (server->options.has_peers) {
+  if (server->options.member.has_peers) {
     struct replica_status member;
     const char *address;
     replica_get_status (server->replica, &member);

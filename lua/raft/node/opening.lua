@@ -46,30 +46,28 @@ function opening.open(node)
   if refusal then
     return nil, refusal, "diverged"
   end
-  bug.set(o.bug)
-  local handle, message, code = core.node_start(bounds.copy_timings(o, {
-    addresses = o.addresses, replace_state = o.replace_state,
-    dir = o.dir,
-    hold_features = o.hold_features, awaits_upgrade = o.awaits_upgrade,
+  local given = bounds.copy_timings(o, {
+    addresses = o.addresses, dir = o.dir, listen = o.listen, limits = limits,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
     tls = o.tls, tls_allow_plain = o.tls_allow_plain,
+    accept_any_id = o.accept_any_id,
     is_controlled = o.is_controlled, http = http_options,
     -- A change of role wakes node:step by a record of the level info.
     levels = math.max(node.levels, o.on_leadership and LEVELS.info or 0),
-    is_repair = o.repair ~= nil, limits = limits,
-    listen = o.listen, mixed_vm = o.mixed_vm, witness = o.witness,
-    admit = o.admit, is_joining = o.join ~= nil,
-    accept_any_id = o.accept_any_id, has_peers = o.peers ~= nil,
-    awaits_vote = o.awaits_vote,
-    voters = o.voters, replace_after = o.replace_after,
-    swap_after = o.swap_after, abandoned = o.abandoned,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
       interpreted = limits ~= nil and limits.query_time_us ~= nil,
       memory = o.memory, instructions = o.instructions, unversioned = true,
       repairs = o.repair,
     },
-  }))
+  })
+  for name in pairs(core.member_options) do
+    given[name] = o[name]
+  end
+  given.is_repair, given.is_joining = o.repair ~= nil, o.join ~= nil
+  given.has_peers = o.peers ~= nil
+  bug.set(o.bug)
+  local handle, message, code = core.node_start(given)
   bug.set(nil)
   if code == "not_initialised" then
     local stray = o.join and join.find_file(o.dir)
