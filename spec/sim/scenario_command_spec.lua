@@ -266,7 +266,7 @@ describe("luaraft sim #once", function()
       ["return require 'raft'.scenario { schedule = {}, of = 'no.lua' }"]
         = "bad.lua:1: raft.scenario: option of: no.lua: No such file",
       ["local n = require 'raft' return n.scenario { members = 99 }"]
-        = "bad.lua:1: raft.scenario: option nodes: expected an integer",
+        = "bad.lua:1: raft.scenario: option members: expected an integer",
     } do
       write("bad.lua", source)
       local code, out, err = sim "bad.lua"

@@ -123,9 +123,9 @@ describe("trace: operations", function()
     simulation:partition({ leader }, simulation:others(leader))
     client:propose({ "set", "x", 2 }, { timeout = "5ms" })
     simulation:run_for(50 * 1000)
-    client:query({ "get", "x" }, false, 5000)
+    client:query({ "get", "x" }, { timeout = "5ms" })
     simulation:run_for(50 * 1000)
-    client:query({ "get", "x" }, false, 60 * 1000 * 1000)
+    client:query({ "get", "x" }, { timeout = "1min" })
     local list = trace.of(simulation).operations
     assert.equal(4, #list)
     assert.same({ "set", "x", 1, "ok", 1 }, { list[1].f, list[1].key,
