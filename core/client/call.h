@@ -19,7 +19,7 @@ enum client_kind {
 };
 
 /* Each lane has a limit of its own, so that calls of one kind cannot keep those
-** of another from being sent (lanes.c). */
+** of another from being sent (call.c). */
 enum client_lane {
   CLIENT_LANE_PLAIN,
   CLIENT_LANE_PACED,  /* a proposal that is queued while many are under way */
@@ -78,7 +78,7 @@ struct client_call {
   enum client_kind kind;
   enum client_place place;
   uint32_t id;              /* the request id in MessagePack-RPC */
-  /* Holds the encoded command, query or params (message.c). */
+  /* Holds the encoded command, query or params (call.c). */
   struct raft_block *block;
   size_t body_size;
   char method[CLIENT_METHOD_MAX]; /* used only by CLIENT_INVOKE */

@@ -6,8 +6,19 @@
 #define RAFT_CLIENT_ENDPOINT_H
 
 #include "client/client.h"
-#include "client/learned.h"
 #include "wire/configuration.h"
+
+/* The addresses that a client has learned from members.
+**
+** The "round" is the addresses that the client was given. For a member's own
+** client, it is the present members. Any other address may have lost its host,
+** or belong to another cluster by now.
+**
+** Rule: at a learned address, the client sends calls only to the cluster that
+**       it last met at a given address. */
+
+/* The status_due of a connection on which the member has denied the status. */
+#define CLIENT_STATUS_DENIED RAFT_TIME_MAX
 
 /* The timeout for connecting. TCP, TLS and the greeting need a round trip each,
 ** so the timeout grows up to CLIENT_DIAL_MAX_US if the latency to the cluster
@@ -50,15 +61,15 @@ struct client_endpoint {
   /* True if 'reason' describes a failed connection attempt. */
   bool failed_to_connect;
   /* An endpoint that stopped responding is avoided until this time
-  ** (target.c). */
+  ** (endpoint.c). */
   raft_time silent_until;
   raft_time overloaded_at; /* when it last said that it is overloaded */
   bool is_probing; /* client_probe began the latest connection attempt */
-  bool is_in_round;      /* see learned.h */
+  bool is_in_round;      /* see endpoint.h */
   char cluster[CLIENT_CLUSTER_SIZE]; /* on this connection; empty: unknown */
   bool has_answered;     /* a call, on this connection */
   raft_time status_due;  /* when a call may bring a status request again */
-  /* On this connection (forward.h): the leader for which a check is pending,
+  /* On this connection: the leader for which a check is pending,
   ** and the one in whose place the member was asked to serve. */
   raft_id checked, forwards_to;
   raft_time checked_at;
@@ -66,12 +77,62 @@ struct client_endpoint {
   bool is_leaving; /* the connection gets no more calls, and is then closed */
 };
 
-/* The search for an endpoint that serves (target.c). */
+/* The search for an endpoint that serves (endpoint.c). */
 struct client_search {
   unsigned next;         /* the endpoint to try next in the round */
   unsigned tries;        /* since the last success */
   raft_time round_until;
   unsigned position;     /* in client->newest, after the round */
+};
+
+/* Moves follower reads and stale reads away from a slow member.
+**
+** A slow member answers as usual, but first sends the hint [2, "alive",
+** ["slow"]]. Along with its next read, the client then sends a "trial" to
+** another member: a follower read without a query. Reads move there if the
+** trial succeeds quickly and without that hint.
+**
+** Rule: no call depends on a trial. So no read fails or moves if the other
+**       members are unreachable, distant, cut off or slow too. */
+
+#define CLIENT_TRIAL_ID UINT32_MAX /* no call has this id */
+
+struct client_trial {
+  unsigned endpoint; /* of the latest trial */
+  bool is_due;       /* the next read sends it */
+  raft_time until;   /* its answer counts before this time */
+  raft_time next_at; /* hints start no other trial before this time */
+};
+
+/* Leaves a connection that fails one kind of call.
+** docs/reference/protocol.md has the rule, in "When to connect again".
+**
+** If calls still need that connection, it is "parked": it moves with them to an
+** endpoint that gets no new calls, and is closed after the last of them. */
+
+/* A kind of call is an enum wire_read, or this. */
+#define CLIENT_WRITES (WIRE_READ_FOLLOWER + 1)
+
+/* Lets a follower serve in the place of an unreachable leader.
+**
+** If a redirect names a leader that the client fails to reach, the client sends
+** the follower a follower read without a query. If that succeeds, the client
+** sends the notification [2, "forward", [leader]], and goes on with its search.
+** The follower serves it when it comes back. The client then dials the leader
+** now and then, in the background.
+**
+** Rule: the client asks only after that read has shown that the leader lives.
+**       A command that is forwarded to a dead leader has an unknown outcome.
+** Rule: on the return to the leader, no command overtakes an earlier one. */
+
+#define CLIENT_CHECK_ID (UINT32_MAX - 1) /* of that read; no call has it */
+
+/* The latest redirect, until a member serves without forwarding. */
+struct client_forward {
+  unsigned leader;    /* its endpoint, or CLIENT_NO_ENDPOINT */
+  raft_id member;     /* the leader's id */
+  unsigned follower;  /* CLIENT_NO_ENDPOINT once it has been asked */
+  raft_time probe_at; /* when the leader is dialled again */
 };
 
 #endif

@@ -11,7 +11,7 @@
 ** finished ones. Completion comes last because the application may do anything
 ** in the callback 'done', including freeing the client.
 **
-** Paced and urgent proposals are "queued" before they are waiting (lanes.c).
+** Paced and urgent proposals are "queued" before they are waiting (call.c).
 **
 ** A "request" is either a call that the application has started, or the
 ** client's own call that opens a session. An "endpoint" is a member's address
@@ -29,12 +29,11 @@
 #include "client/client.h"
 #include "client/denied.h"
 #include "client/endpoint.h"
-#include "client/forward.h"
-#include "client/lanes.h"
-#include "client/learned.h"
-#include "client/reconnect.h"
 #include "client/timeout.h"
-#include "client/trial.h"
+
+static inline bool client_is_queued (const struct client_call *call) {
+  return call->place == CLIENT_QUEUED || call->place == CLIENT_QUEUED_URGENT;
+}
 
 #define CLIENT_PLAIN_MAX 1024 /* the limit of CLIENT_LANE_PLAIN */
 /* The first number of slots: for those calls, and a request that opens a
@@ -89,7 +88,7 @@ struct client {
   ** session is being opened. */
   struct client_call open;
   raft_time sent_due;     /* no sent request has a timeout before this time */
-  /* scratch buffer for encoding a request without its body (message.c) */
+  /* scratch buffer for encoding a request without its body (call.c) */
   struct raft_buffer envelope;
   struct raft_buffer result;
   unsigned spare_count;
@@ -104,17 +103,6 @@ static inline bool client_is_given (const struct client *client,
   return client->options.is_own ? endpoint == 0
                                 : endpoint < client->options.address_count;
 }
-
-/* ---- client.c --------------------------------------------------------- */
-void client_enter (struct client *client);
-void client_leave (struct client *client);
-raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
-/* Closes the connection to a failed endpoint, and retries its requests. */
-void client_hang_up (struct client *client, unsigned endpoint,
-                     const char *reason);
-/* Closes a connection without blaming the endpoint, and retries its
-** requests. */
-void client_reconnect (struct client *client, unsigned endpoint);
 
 /* ---- call.c: slots and lists -------------------------------------------- */
 void client_list_init (struct client_link *list);
@@ -163,18 +151,27 @@ struct client_call *client_request_find (const struct client *client,
 ** client_leave. 'text' may be NULL to use the description of 'status'. */
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text);
-/* Returns the lowest sequence number among the pending calls of the session,
-** or the next unused number if no call is pending. */
-uint64_t client_first_unacknowledged (const struct client *client);
 /* Empties the list of the session's unanswered proposals. Called when the
 ** session has expired. */
 void client_ordered_clear (struct client *client);
+raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
+/* Puts a request back into the waiting list, for at least 'pause'. */
+void client_retry (struct client *client, struct client_call *request,
+                   raft_time pause);
+/* Returns whether any member can answer this request. */
+bool client_accepts_any_member (const struct client_call *request);
+/* Returns whether this request is a proposal that is sent in a session. */
+bool client_uses_session (const struct client *client,
+                          const struct client_call *request);
+/* Returns the time since the first attempt of a proposal with a key that may
+** have been applied, rounded up. Returns 0 if there is no such attempt. */
+uint64_t client_age_ms (const struct client *client,
+                        const struct client_call *request);
+/* Returns whether it is safe to send this request again. */
+bool client_may_resend (const struct client *client,
+                        const struct client_call *request);
 
-/* ---- message.c: the bytes of a request ---------------------------------- */
-/* Copies 'body' (a command, a query or RPC parameters) into a new message
-** buffer for the request. Errors: RAFT_ENOMEM. */
-int client_message_store (struct client *client, struct client_call *request,
-                          struct wire_view body);
+/* ---- call.c: the bytes of a request ------------------------------------ */
 /* Sets *message to the bytes of the next attempt. The caller owns the
 ** reference. Errors: RAFT_ENOMEM. */
 int client_message_encode (struct client *client,
@@ -182,11 +179,8 @@ int client_message_encode (struct client *client,
                            struct raft_slice *message);
 /* Returns the command, query or params of a request that has not finished. */
 struct wire_view client_message_body (const struct client_call *request);
-/* Releases the message buffer of a finished request, or keeps it for reuse. */
-void client_message_release (struct client *client,
-                             struct client_call *request);
 
-/* ---- target.c: choice of the endpoint ----------------------------------- */
+/* ---- endpoint.c: choice of the endpoint -------------------------------- */
 /* Returns the connected endpoint for requests to the leader. Returns
 ** CLIENT_NO_ENDPOINT while the client is connecting, or waiting to reconnect
 ** after a failure. */
@@ -199,8 +193,6 @@ void client_reader_drop (struct client *client, unsigned endpoint);
 ** The client does not soon return to that endpoint by preference. */
 void client_reader_avoid (struct client *client, unsigned endpoint,
                           raft_time lost_us);
-/* Makes this endpoint the reader, in place of a slow member. */
-void client_reader_move (struct client *client, unsigned endpoint);
 /* Starts to connect to an idle endpoint, unless the pause after its last
 ** failure is still running. Returns whether the endpoint is already
 ** connected. */
@@ -222,31 +214,20 @@ raft_time client_endpoints_deadline (const struct client *client);
 raft_time client_pause (struct client *client, unsigned tries);
 raft_time client_pause_hinted (struct client *client, unsigned tries,
                                raft_time hint);
+/* Closes the connection to a failed endpoint, and retries its requests. */
+void client_hang_up (struct client *client, unsigned endpoint,
+                     const char *reason);
+/* Closes a connection without blaming the endpoint, and retries its
+** requests. */
+void client_reconnect (struct client *client, unsigned endpoint);
+/* Sends a copy of client->envelope. Returns false if memory runs out. */
+bool client_send_envelope (struct client *client, unsigned endpoint);
 
 /* ---- send.c ----------------------------------------------------------- */
 /* Sends all waiting requests that can be sent. */
 void client_send_waiting (struct client *client);
-/* Sends a copy of client->envelope. Returns false if memory runs out. */
-bool client_send_envelope (struct client *client, unsigned endpoint);
-/* Sends a follower read without a query. Returns false if memory runs out. */
-bool client_send_check (struct client *client, unsigned endpoint, uint32_t id);
-/* Puts a request back into the waiting list, for at least 'pause'. */
-void client_retry (struct client *client, struct client_call *request,
-                   raft_time pause);
-/* Returns whether any member can answer this request. */
-bool client_accepts_any_member (const struct client_call *request);
-/* Returns whether this request is a proposal that is sent in a session. */
-bool client_uses_session (const struct client *client,
-                          const struct client_call *request);
-/* Returns the time since the first attempt of a proposal with a key that may
-** have been applied, rounded up. Returns 0 if there is no such attempt. */
-uint64_t client_age_ms (const struct client *client,
-                        const struct client_call *request);
-/* Returns whether it is safe to send this request again. */
-bool client_may_resend (const struct client *client,
-                        const struct client_call *request);
 
-/* ---- failure.c -------------------------------------------------------- */
+/* ---- call.c: calls that end without a response ------------------------- */
 /* Returns whether the request is a proposal that may have been applied already
 ** or may still be applied. */
 bool client_outcome_is_unknown (const struct client_call *request);
@@ -258,9 +239,70 @@ void client_refused (struct client *client, struct client_call *request,
 void client_expire (struct client *client, struct client_call *request);
 /* Finishes a request because the only endpoint it may use is unreachable. */
 void client_unreachable (struct client *client, struct client_call *request);
+/* Retries or fails each request that was awaiting a response on the lost
+** connection to 'endpoint'. */
+void client_lose_sent (struct client *client, unsigned endpoint);
 
 /* ---- answer.c --------------------------------------------------------- */
 void client_on_answer (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc);
+
+/* ---- endpoint.c: learned addresses ------------------------------------- */
+/* Returns the endpoint with this address, which becomes the newest. In a full
+** table, it replaces the oldest learned one. Returns CLIENT_NO_ENDPOINT if the
+** address is invalid, or if all endpoints are in use. */
+unsigned client_learn (struct client *client, struct wire_view address);
+/* Called when a call is sent. Asks for the status if the client needs it. */
+void client_maybe_ask_status (struct client *client, unsigned endpoint);
+void client_on_status (struct client *client, unsigned endpoint,
+                       const struct wire_rpc *rpc);
+/* Called when a connection ends. A member hangs up after its first answer to a
+** client without a certificate. If that was the denial of the status, the calls
+** behind that request get it too (answer.c). */
+void client_pass_on_denial (struct client *client, unsigned endpoint);
+/* Called when a member answers a call. At a given address, the member's cluster
+** becomes that of the client. */
+void client_meet (struct client *client, unsigned endpoint);
+
+/* ---- endpoint.c: a follower in the place of an unreachable leader ------ */
+/* Called when the endpoint 'follower' redirects to the endpoint 'leader'. */
+void client_forward_on_redirect (struct client *client, unsigned follower,
+                                 unsigned leader, raft_id member);
+/* Returns when client_forward_maybe_check must be called, or RAFT_TIME_MAX. */
+raft_time client_forward_deadline (const struct client *client);
+void client_forward_maybe_check (struct client *client);
+void client_forward_on_check (struct client *client, unsigned endpoint,
+                              const struct wire_rpc *rpc);
+/* Called when a request that needs the leader has succeeded. */
+void client_forward_on_success (struct client *client, unsigned endpoint);
+/* Forgets the leader, and lets all followers redirect again. */
+void client_forward_end (struct client *client);
+
+/* ---- endpoint.c: leaving a connection that fails one kind of call ------ */
+unsigned client_kind_of (const struct client_call *request);
+void client_on_served (struct client *client, unsigned kind);
+/* Called when the member at this endpoint cannot serve this kind of call. */
+void client_on_unserved (struct client *client, unsigned endpoint,
+                         unsigned kind);
+void client_on_slow (struct client *client, unsigned endpoint);
+/* Closes or parks a silent connection. Returns false if it has to stay. */
+bool client_leave_silent (struct client *client, unsigned endpoint);
+/* Closes the parked connections that no call needs any more. */
+void client_close_parked (struct client *client);
+
+/* ---- endpoint.c: moving reads away from a slow member ------------------ */
+/* Called when a member says that it is slow. */
+void client_trial_on_hint (struct client *client, unsigned endpoint);
+/* Called when a read that any member can answer has been sent. */
+void client_trial_on_read (struct client *client,
+                           const struct client_call *read);
+void client_trial_on_answer (struct client *client, unsigned endpoint,
+                             const struct wire_rpc *rpc);
+
+/* ---- call.c: lanes ----------------------------------------------------- */
+/* Counts a call that was just started, and queues it if its lane is paced. */
+void client_lane_enter (struct client *client, struct client_call *call);
+/* Moves queued calls to the waiting list while there is room. */
+void client_lanes_advance (struct client *client);
 
 #endif

@@ -32,9 +32,6 @@
 ** the error of an earlier attempt. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
 
-/* Returns whether the connection may be closed. It must stay open if it carries
-** a request that cannot be sent again, whose response may still arrive. */
-bool client_may_hang_up (const struct client *client, unsigned endpoint);
 /* Returns the time at which a sent request times out if nothing arrives on its
 ** connection. */
 raft_time client_silence_end (const struct client *client,

@@ -21,7 +21,7 @@
 **       id. Members of the old and the new cluster refuse each other's
 **       connections.
 ** Rule: that entry also has the old directory's incarnation, by which the old
-**       members recognise their successor (replica/members/successor.c).
+**       members recognise their successor (replica/members/greeting.c).
 ** Rule: until the new directory is complete and durable, it is marked as
 **       unfinished and cannot be opened (wal/record.h). Recovery creates the
 **       marker file first and removes it last, so the marker remains after an

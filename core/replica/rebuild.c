@@ -6,7 +6,7 @@
 #include "replica/common/activity.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/replay.h"
-#include "replica/requests/cancel.h"
+#include "replica/requests/lanes.h"
 #include "replica/requests/runaway.h"
 #include "replica/slow.h"
 #include "replica/snapshot/snapshot.h"

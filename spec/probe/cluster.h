@@ -199,7 +199,7 @@ int cluster_greet (struct cluster *cluster, raft_id id, const uint8_t *data,
 int cluster_request (struct cluster *cluster, raft_id id, uint64_t connection,
                      const struct wire_view *bytes, bool is_admin);
 /* Asks for a snapshot as an operator does, or with 'is_by_product' as an
-** upgrade does, which removes no files of the log (snapshot/history.c). */
+** upgrade does, which removes no files of the log (snapshot/retention.c). */
 int cluster_snapshot (struct cluster *cluster, raft_id id, bool is_by_product);
 void cluster_hang_up (struct cluster *cluster, raft_id id, uint64_t connection);
 

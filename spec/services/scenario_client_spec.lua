@@ -207,7 +207,7 @@ describe("a watch in a scenario", function()
     assert.equal("ok", verdict_of(raft.scenario { settle = false,
       run = function(cluster)
         local client, last = cluster:client(), nil
-        for _ = 1, 12288 + 1 do -- see core/client/lanes.c
+        for _ = 1, 12288 + 1 do -- see core/client/call.c
           last = client:watch("changes", error)
         end
         cluster:sleep "1us"

@@ -25,7 +25,7 @@ local Runtime = { encode = encode, decode = decode }
 Runtime.__index = Runtime
 
 -- 'options' are those of probe.client. A client asks each member for its status
--- (core/client/learned.h), and the runtime answers for them all that they are
+-- (core/client/endpoint.h), and the runtime answers for them all that they are
 -- of one cluster. With the option 'shows_status', the spec has to answer. So
 -- it has for the endpoint to which it sets the runtime's field 'silent'.
 function Runtime.new(options)

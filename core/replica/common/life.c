@@ -66,3 +66,9 @@ void replica_commit_from (struct replica *replica, raft_index index) {
 const struct wire_version *replica_version (const struct replica *replica) {
   return &replica->version;
 }
+
+void replica_warn (struct replica *replica, const char *why) {
+  replica_enter (replica);
+  replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0, why);
+  replica_leave (replica);
+}

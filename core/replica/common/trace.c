@@ -58,9 +58,3 @@ void replica_trace_text (struct replica *replica, enum raft_trace_kind kind,
   const uint64_t fields[3] = { a, b, 0 };
   emit (replica, kind, fields, text);
 }
-
-void replica_warn (struct replica *replica, const char *why) {
-  replica_enter (replica);
-  replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0, why);
-  replica_leave (replica);
-}

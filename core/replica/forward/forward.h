@@ -57,7 +57,7 @@ void replica_admin_drain (struct replica *replica,
                           const struct replica_caller *caller,
                           struct wire_view params);
 
-/* ---- follower.c ------------------------------------------------------- */
+/* ---- forward.c: at the follower ---------------------------------------- */
 
 /* Returns whether only a redirect can serve the client with this name. */
 bool replica_must_redirect (const struct replica *replica,

@@ -71,27 +71,6 @@ struct replica_log {
   struct replica_load loads[REPLICA_LOADS];
 };
 
-/* ---- write.c ---------------------------------------------------------- */
-
-/* Each log write has a sequence number, its ticket. The engine numbers only the
-** writes that it has requested, so the engine's tickets differ from the log's:
-**
-**   log      1  2  3  4  5  6
-**   engine   1  2     3     4
-**   others         x     x      (incarnations of peers, emptying the log)
-**
-** Converts the log's ticket 'wal_ticket' to the engine's ticket. For a write
-** that the engine did not request, returns the engine's ticket of the last
-** write before it: above, 5 gives 3. */
-uint64_t replica_engine_ticket (const struct replica_log *log,
-                                uint64_t wal_ticket);
-/* Callbacks of the write-ahead log. */
-void replica_log_on_durable (void *owner, uint64_t ticket);
-void replica_log_on_voted (void *owner, uint64_t ticket);
-void replica_log_on_failed (void *owner, int status,
-                            const struct raft_detail *detail);
-void replica_log_on_full (void *owner, bool yes);
-
 /* ---- reads.c ---------------------------------------------------------- */
 void replica_loads_free (struct replica *replica);
 

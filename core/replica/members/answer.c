@@ -2,7 +2,7 @@
 **
 ** answer.c - answers an operator's request about members or leadership, on the
 ** operator's connection or through the member that has forwarded the request
-** (upgrade/forward.c). */
+** (upgrade/request.c). */
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** hint.h - what a member tells its clients beside an answer. A slow member
-** suggests that its readers move (client/trial.h). */
+** suggests that its readers move (client/endpoint.h). */
 
 #ifndef RAFT_REPLICA_REPLIES_HINT_H
 #define RAFT_REPLICA_REPLIES_HINT_H

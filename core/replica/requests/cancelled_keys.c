@@ -38,11 +38,6 @@ struct cancelled_keys {
   raft_time until; /* the latest of the senders' */
 };
 
-uint64_t replica_name_of_key (struct wire_view client, struct wire_view key) {
-  uint64_t salt = raft_checksum (client.data, client.size, 0);
-  return raft_checksum (key.data, key.size, salt) | 1;
-}
-
 static uint64_t id_of_sender (struct wire_view client, struct wire_mark mark) {
   return raft_checksum (client.data, client.size, 0) ^ mark.sender;
 }

@@ -18,8 +18,6 @@
 
 struct replica;
 
-/* Returns a hash of a client's idempotency key, which is never 0. */
-uint64_t replica_name_of_key (struct wire_view client, struct wire_view key);
 /* Remembers that 'client' has cancelled these keys. Errors: RAFT_ENOMEM. */
 int replica_cancelled_keys_add (struct replica *replica,
                                 struct wire_view client, struct wire_mark mark,

@@ -20,8 +20,8 @@
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/replay.h"
-#include "replica/requests/cancel.h"
 #include "replica/requests/inside.h"
+#include "replica/requests/lanes.h"
 
 #define LOST_MAX_US (10 * RAFT_SECOND) /* or the grace; more is not counted */
 #define REMEMBERED_TIMES 10

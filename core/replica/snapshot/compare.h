@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** compare.h - all members take a snapshot when they apply a SNAPSHOT entry
-** (mark.c), and then compare the hashes of their states (compare.c). Unequal
+** (compare.c), and then compare the hashes of their states (compare.c). Unequal
 ** hashes prove that the states differ only if the hashes are "reliable", that
 ** is, independent of how a machine happens to save its state. Only files
 ** in this directory may include this header. */
@@ -59,21 +59,17 @@ struct replica_compare {
   raft_time request_at; /* no further request before this time */
 };
 
-/* ---- mark.c ----------------------------------------------------------- */
+/* ---- compare.c: marks -------------------------------------------------- */
 bool replica_process_marks (struct replica *replica);
 raft_time replica_marks_deadline (const struct replica *replica);
 /* Returns a threshold in bytes. Once the entries applied since this member's
 ** last snapshot reach that size, the member takes a snapshot even without a
 ** SNAPSHOT entry. */
 uint64_t replica_marks_threshold (const struct replica *replica);
-/* Returns the bytes of entries between two regular snapshots. */
-uint64_t replica_marks_interval (const struct replica *replica);
 /* Returns whether a cluster-wide snapshot is due at the applied index. */
 bool replica_mark_is_due (const struct replica *replica);
 /* Called when the due snapshot has begun, or cannot be taken. */
 void replica_mark_clear (struct replica *replica);
-/* Makes a leader propose a SNAPSHOT entry soon. */
-void replica_mark_want (struct replica *replica);
 
 /* ---- compare.c -------------------------------------------------------- */
 /* Records the hash of this member's state after entry 'index', compares it with
@@ -92,5 +88,9 @@ bool replica_process_compare (struct replica *replica);
 raft_time replica_compare_deadline (const struct replica *replica);
 void replica_compare_map (const struct replica *replica,
                           struct status_map *map);
+
+/* ---- retention.c ------------------------------------------------------- */
+/* Returns the bytes of entries between two regular snapshots. */
+uint64_t replica_marks_interval (const struct replica *replica);
 
 #endif

@@ -6,6 +6,7 @@
 #ifndef RAFT_REPLICA_SNAPSHOT_RETENTION_H
 #define RAFT_REPLICA_SNAPSHOT_RETENTION_H
 
+#include "base/types.h"
 #include "replica/replica.h"
 
 /* A follower that is receiving a snapshot, or the entries after it. */
@@ -25,18 +26,10 @@ struct replica_retention {
   struct retention_receiver receivers[REPLICA_PEERS_MAX];
 };
 
-/* Called when 'member' reports progress with the snapshot of 'index'. */
-void replica_retention_on_receiver (struct replica *replica, raft_id member,
-                                    raft_index index);
-/* Returns the index after which receivers need all entries; 0: none does. */
-raft_index replica_retention_needed (struct replica *replica);
-/* Called when the disk is full, or nearly so. Returns whether the log will give
-** up files. */
-bool replica_retention_give_up (struct replica *replica);
-bool replica_retention_is_tight (const struct replica *replica);
-/* Makes replica_process_retention apply the limits again. */
-void replica_retention_review (struct replica *replica);
-/* Shortens the log, if that is due. Called while no snapshot is being taken. */
-void replica_process_retention (struct replica *replica);
+struct replica_history {
+  raft_index index;      /* of the third snapshot; 0: none */
+  raft_time short_until; /* disk space counts as short before this time */
+  bool must_go;          /* space has become short, and nothing is freed yet */
+};
 
 #endif

@@ -10,15 +10,16 @@
 #ifndef RAFT_REPLICA_UPGRADE_INSIDE_H
 #define RAFT_REPLICA_UPGRADE_INSIDE_H
 
+#include "port/machine.h"
 #include "replica/inside.h"
 #include "replica/machine/start.h"
 #include "replica/machine/versions.h"
 #include "replica/members/peer.h"
 #include "replica/replies/replies.h"
-#include "replica/upgrade/forward.h"
-#include "replica/upgrade/preflight.h"
 #include "replica/upgrade/upgrade.h"
 #include "wire/machine_version.h"
+#include "wire/upgrade.h"
+#include "wire/value.h"
 
 /* Interval at which a member repeats an upgrade message to the leader. */
 #define UPGRADE_REPEAT_US (50 * RAFT_MILLISECOND)
@@ -93,7 +94,7 @@ struct upgrade_request {
 enum upgrade_stage {
   DECIDE_IDLE,
   DECIDE_ACCEPTED, /* VERSION has to be appended */
-  DECIDE_TRYING,   /* the leader tries the code first (preflight.c) */
+  DECIDE_TRYING,   /* the leader tries the code first (decide.c) */
   DECIDE_POLLING,  /* members convert their states */
   DECIDE_DECIDED,  /* SWITCH has to be appended */
   DECIDE_APPENDED
@@ -111,7 +112,7 @@ struct upgrade_decide {
   bool is_disk_full;
   bool is_preflight_due;
   bool is_compile_due; /* after the preflight */
-  /* The background trial of the new code (preflight.c) has succeeded. The trial
+  /* The background trial of the new code (decide.c) has succeeded. The trial
   ** checks that the new code can restore its own snapshots, so the leader skips
   ** that check when converting the leader's own state. */
   bool has_passed_preflight;
@@ -124,7 +125,7 @@ struct upgrade_decide {
   struct raft_detail stopped_why;
 };
 
-/* forward.c: a request that this member has sent to the leader. */
+/* request.c: a request that this member has sent to the leader. */
 struct upgrade_forward {
   bool is_pending;
   bool is_upgrade; /* otherwise one of the requests of the method 'forward' */
@@ -139,13 +140,25 @@ struct upgrade_forward {
   uint8_t answer[WIRE_UPGRADE_TEXT_MAX + 1];
 };
 
+struct upgrade_request;
+
+struct upgrade_preflight {
+  struct machine_request request;
+  struct machine_entry entry;
+  struct raft_slice code; /* keeps the code of the pending request alive */
+  raft_time poll_at;
+};
+
+struct upgrade_caller;
+struct upgrade_request;
+
 struct replica_upgrade {
   struct upgrade_convert convert;
   struct upgrade_first first;
   struct upgrade_decide decide;
   struct upgrade_forward forward;
   struct upgrade_preflight preflight;
-  /* forward.c: the ids of the latest forwarded requests, the newest first. */
+  /* request.c: the ids of the latest forwarded requests, the newest first. */
   uint64_t received[16];
   /* status.c: the version that was active when the file was found to be new. */
   uint64_t new_file_at;
@@ -166,6 +179,17 @@ void replica_reports_put (const struct replica *replica,
 const struct upgrade_report *replica_reports_find (
   const struct replica *replica, const struct upgrade_reports *reports,
   raft_id member);
+/* Answers an upgrade request, directly or through the member that forwarded it.
+** 'answer' is the encoded result, or a zero-terminated message if 'status' is
+** an error. */
+void replica_upgrade_reply (struct replica *replica,
+                            const struct upgrade_caller *caller, int status,
+                            struct wire_view answer);
+/* Answers an upgrade request with the error 'status' and the text 'why'. If
+** 'why' is NULL or empty, the operator gets the standard text of 'status'. */
+void replica_upgrade_refuse (struct replica *replica,
+                             const struct upgrade_caller *caller, int status,
+                             const char *why);
 
 /* ---- reload.c --------------------------------------------------------- */
 
@@ -207,25 +231,16 @@ int replica_first_obstacle (const struct replica *replica,
 /* Returns whether commands and ticks cannot run, because they need a version
 ** and the leader's log has none. */
 bool replica_first_blocks_commands (const struct replica *replica);
+/* Appends a VERSION entry. Errors: those of replica_propose_now. */
+int replica_version_propose (struct replica *replica,
+                             struct wire_machine_version version);
 
-/* ---- majority.c ------------------------------------------------------- */
-/* Returns the message that announces this member's code. */
-struct wire_upgrade_report replica_own_report (const struct replica *replica);
-/* On the leader: checks that enough members run its code. 'expects_more' says
-** that members may still announce theirs. Results: as of
-** replica_first_obstacle. */
-int replica_majority_check (const struct replica *replica, bool expects_more,
-                            struct raft_detail *why);
-/* On the leader: returns whether a member has announced other code, or none. */
-bool replica_majority_has_odd (const struct replica *replica);
+/* ---- first.c: the code that a majority runs ---------------------------- */
 /* On the leader: returns a voter whose code differs from the leader's, and has
 ** enough members to become version 1; or 0. It prefers one that answers. */
 raft_id replica_majority_rival (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */
-/* Appends a VERSION entry. Errors: those of replica_propose_now. */
-int replica_version_propose (struct replica *replica,
-                             struct wire_machine_version version);
 /* Starts an upgrade. Takes ownership of the request's reference to the code. */
 void replica_decide_start (struct replica *replica,
                            const struct upgrade_request *request);
@@ -236,13 +251,6 @@ void replica_decide_on_report (struct replica *replica, raft_id from,
 /* Abandons the upgrade. The operator gets the error 'refusal' if the leader has
 ** not appended the VERSION entry yet, and RAFT_EUNKNOWN otherwise. */
 void replica_decide_abandon (struct replica *replica, int refusal);
-
-/* ---- request.c -------------------------------------------------------- */
-/* Checks an operator's upgrade request. Then starts the upgrade, forwards the
-** request to the leader, or refuses it. */
-void replica_upgrade_request (struct replica *replica,
-                              struct upgrade_caller caller,
-                              struct wire_view params);
 
 /* ---- status.c --------------------------------------------------------- */
 /* Returns the highest revision of the sandbox ('semantics') that all
@@ -255,5 +263,23 @@ uint64_t replica_upgrade_semantics (const struct replica *replica);
 void replica_upgrade_answer (struct replica *replica,
                              const struct upgrade_caller *caller,
                              bool is_changed);
+
+/* ---- decide.c: preflight ----------------------------------------------- */
+void replica_preflight_on_code (struct replica *replica, raft_id from,
+                                struct wire_view code);
+
+/* ---- request.c: passing requests to the leader ------------------------- */
+/* Handles a forwarded request other than an upgrade, or the answer to one.
+** Returns false if the report is neither. */
+bool replica_forward_on_admin (struct replica *replica, raft_id from,
+                               const struct wire_upgrade_report *report);
+void replica_forward_on_request (struct replica *replica, raft_id from,
+                                 const struct wire_upgrade_report *report);
+void replica_forward_on_answer (struct replica *replica,
+                                const struct wire_upgrade_report *report);
+/* Ends the forwarded request, if one is pending, and answers its operator. The
+** answer is RAFT_EUNKNOWN if the leader has not replied yet. */
+void replica_forward_end (struct replica *replica);
+void replica_process_forward (struct replica *replica);
 
 #endif

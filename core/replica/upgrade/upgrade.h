@@ -60,7 +60,7 @@ struct replica_own_machine replica_own_machine (const struct replica *replica);
 ** on. */
 void replica_first_version_hold (struct replica *replica);
 
-/* ---- request.c, status.c, forward.c ----------------------------------- */
+/* ---- request.c, status.c, request.c ------------------------------------ */
 void replica_admin_forward (struct replica *replica,
                             const struct replica_caller *caller,
                             struct wire_view params);

@@ -45,7 +45,7 @@ static bool may_wait (const struct head *head) {
          && query.wait_us > 0;
 }
 
-/* A client's first request may check the cluster (client/learned.h). Only the
+/* A client's first request may check the cluster (client/endpoint.h). Only the
 ** call behind it needs a place. A refused check would end the connection before
 ** that call is read, and a check would hold a reserved place for a wait. */
 static bool is_probe (const struct real_connection *connection,

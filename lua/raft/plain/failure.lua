@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- failure.lua - the error with which a request ends. The rules and the messages
--- are those of core/client/failure.c.
+-- are those of core/client/call.c.
 --
 -- Invariant: a command ends with a refusal (errors.is_refusal) only if each of
 --            its attempts was refused.

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- forward.lua - lets a follower serve in the place of an unreachable leader.
--- The rules are those of core/client/forward.h.
+-- The rules are those of core/client/endpoint.h.
 
 local encode = require "raft.plain.encode"
 local exchange = require "raft.plain.exchange"

@@ -182,8 +182,8 @@ local function results_of(call, response, message, code)
 end
 
 -- Moves later reads to another member if that passes a trial, as in
--- core/client/trial.h. Nothing runs in the background here, so the trial uses
--- time that the answered 'read' has left.
+-- core/client/endpoint.h. Nothing runs in the background here, so the trial
+-- uses time that the answered 'read' has left.
 local function maybe_leave_slow(read, timeout)
   local members, now = read.client.members, read.client.sockets.now
   local began = now()
