@@ -208,11 +208,12 @@ int binding_sim_end_turn (lua_State *L) {
 int binding_sim_restart_turn (lua_State *L) {
   lua_Number extra = luaL_optnumber (L, 1, 0);
   struct turn *turn = get_turn (L);
+  lua_pushboolean (L, turn->count > turn->limit);
   if (turn->thread != NULL) {
     turn->count = -extra;
     begin_turn (turn);
   }
-  return 0;
+  return 1;
 }
 
 int binding_sim_current_line (lua_State *L) {

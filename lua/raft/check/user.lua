@@ -91,9 +91,9 @@ end
 ---@return table? model
 ---@return string? message
 function check_user.model(given)
-  local ok, o = pcall(options.check, "model", given, SCHEMA, 0)
-  if not ok then
-    return nil, (tostring(o):gsub("^[^:]*:%d+: ", ""))
+  local o, problem = options.read(given, SCHEMA)
+  if not o then
+    return nil, "model: " .. problem
   end
   local states, state_of, classes, class_of = {}, {}, {}, {}
   local model = { name = o.name, keyed = o.key ~= nil }

@@ -8,7 +8,6 @@ local core = require "raft.core"
 local date = require "raft.unit.date"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
-local scenario_options = require "raft.scenario.options"
 local subject = require "raft.machine.subject"
 local user_line = require "raft.support.user_code.user_line"
 
@@ -26,12 +25,11 @@ end
 ---@param schema table as for options.check
 ---@return table
 function arguments.options(where, given, schema)
-  local ok, o = pcall(options.check, where, given, schema,
-    scenario_options.NO_PLACE)
-  if not ok then
-    user_line.raise(o --[[@as string]])
+  local o, message = options.read(given, schema)
+  if not o then
+    user_line.raise(where .. ": " .. message)
   end
-  return o
+  return o --[[@as table]]
 end
 
 ---@param where string

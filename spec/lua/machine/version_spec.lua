@@ -174,6 +174,13 @@ describe("a version", function()
     end)
   end
 
+  it("says how to repair an old state that cannot be encoded", function()
+    local machine = running
+      "function M.snapshot() return { ('a'):gmatch '.' } end"
+    assert.matches("^the old state cannot be encoded: .* FILE %-%-repair 1$",
+      (select(2, upgrade(machine, code_of ""))))
+  end)
+
   it("leaves it usable if its snapshot() runs out of memory", function()
     local machine = running("function M.snapshot() ('x'):rep(2^24) end",
       { memory = 2 ^ 22 })

@@ -27,11 +27,7 @@ local REASON = ": expected a directory made by init, got none"
 ---@return table? detail
 function missing_dir.failure(dir, message, code, detail)
   if CODES[code] and not core.file_look(dir) then
-    -- Keep the C core's message if it already ends in REASON. That message may
-    -- show 'dir' in a shortened form.
-    local is_kept = message and message:sub(-#REASON) == REASON
-    return nil, is_kept and message or dir .. REASON, code,
-      { missing_dir = dir }
+    return nil, dir .. REASON, code, { missing_dir = dir }
   end
   return nil, message --[[@as string]], code, detail
 end

@@ -82,12 +82,8 @@ function limits.resume_within(limit, thread, ...)
     return limits.resume(limit, nil, thread, ...)
   end
   local ok, what = coroutine.resume(thread, ...)
-  local has_met = not ok and type(what) == "string"
-    and what:find "a loop without end%?$" ~= nil
-  if has_met then
-    core.sim_watch_step() -- or the caller would fail at once, too
-  end
-  return ok, what, has_met
+  -- After a failure the count begins anew, or the caller would fail too.
+  return ok, what, not ok and core.sim_watch_step()
 end
 
 --- Restarts the instruction count and the timer before each call of a user's
