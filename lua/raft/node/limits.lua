@@ -85,7 +85,7 @@ local UNITS = {
   bytes = { "size", min = 1, max = 2 ^ 30 },
   ["bytes/s"] = { "size", min = 1024, max = 2 ^ 30 },
   blocks = { "whole", min = 1, max = 64 },
-  microseconds = { "microseconds", min = 1, max = HOUR },
+  microseconds = { "duration", min = 1, max = HOUR },
 }
 local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 
@@ -100,8 +100,8 @@ local OWN_RANGES = {
   -- A lower value closes connections of clients that read late, so the default
   -- is more than the default number of connections can take.
   http_unread_bytes = { "size", min = 1, max = 2 ^ 40 },
-  query_time_us = { "microseconds", min = 0, max = HOUR },
-  key_expire_us = { "microseconds", min = 1, max = 30 * 24 * HOUR },
+  query_time_us = { "duration", min = 0, max = HOUR },
+  key_expire_us = { "duration", min = 1, max = 30 * 24 * HOUR },
 }
 
 --- Returns the values that a user may give to a limit.
@@ -150,6 +150,9 @@ function bounds.limits(where, given, level)
   local slip = type(given) == "table" and find_slip(given)
   if slip then
     error(where .. ": limits: option " .. slip, level + 1)
+  end
+  if type(given) == "table" and given.query_time == 0 then
+    given = tables.copy(given, { query_time = "0" }) -- zero needs no unit
   end
   local schema = {}
   for _, limit in ipairs(core.limits) do

@@ -13,7 +13,7 @@ local sections = require "scripts.lib.reference.sections"
 local limits = {}
 
 local WRITERS = { size = quantity.size_text, whole = number.text,
-  microseconds = quantity.duration_text }
+  duration = quantity.duration_text }
 
 -- Values appear as a user would write them.
 local function facts_of(limit)
