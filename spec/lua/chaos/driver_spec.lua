@@ -214,23 +214,17 @@ describe("a changed driver", function ()
     assert.is_nil(etcd.faults)
   end)
 
-  it("keeps its own use of a name that later became a field", function ()
-    local stderr, said = io.stderr, {}
-    finally(function () rawset(io, "stderr", stderr) end)
-    rawset(io, "stderr", { write = function (_, text)
-      table.insert(said, text)
-    end })
+  it("is refused if a field has an invalid value", function ()
     local own = { add_member = "ADD %d", remove_member = {}, may_exit = { 7 },
                   serves_clients = true, keeps_files = { "log" },
-                  never_prints = { "[" }, several_leaders = {} }
+                  never_prints = { "[" }, several_leaders = {},
+                  time_limits = { call = 3 }, isolation = "docker",
+                  faults = { disk = "hard" } }
     for name, value in pairs(own) do
-      assert.is_nil(driver.load { start = print, call = print,
-        [name] = value }[name])
-      assert.matches(name .. ": expected a.*ignored", table.remove(said))
+      local _, message = pcall(driver.load, { name = "mine", start = print,
+        call = print, [name] = value })
+      assert.matches("^driver mine: " .. name .. ": ", message)
     end
-    assert.same({}, driver.load { start = print, call = print,
-      time_limits = { call = 3 } }.time_limits)
-    assert.matches("time_limits: .*ignored", table.remove(said))
   end)
 
   it("gets a remark for what probably has no effect", function ()

@@ -6,7 +6,6 @@ local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local check = require "raft.check"
-local driver = require "raft.chaos.driver"
 local enough = require "spec.real.enough"
 local raft = require "raft"
 
@@ -119,13 +118,6 @@ describe("a driver with transactions #once", function()
     assert.is_nil(result.violation)
     assert.matches("not judged.*the strongest level that held is"
       .. " read%-uncommitted; the next one forbids G1a", result.unknown)
-  end)
-
-  it("may use the field 'isolation' for something else", function()
-    local made = service(print, "docker")
-    assert.is_nil(driver.load(made).isolation)
-    assert.equal("serializable",
-      driver.load { made, isolation = "serializable" }.isolation)
   end)
 
   local it_postgres = Cluster.sh("command -v initdb"

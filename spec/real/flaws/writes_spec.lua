@@ -132,11 +132,6 @@ describe("the writes of another service #once #slow", function()
     assert.matches("x is lost", check(1, given))
   end)
 
-  it("reach a driver that has a helper named serves_clients", function()
-    assert.matches("serves_clients: [^\n]*the field is ignored",
-      check(0, { driver = "driver.serves_clients = driver.ready" }))
-  end)
-
   it("have a scripted kill in the summary, beside named faults", function()
     check(1, { run = [[
       local active = require("raft.nemesis.active").of(cluster)

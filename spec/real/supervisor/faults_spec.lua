@@ -270,10 +270,6 @@ describe("a service under the supervisor #once", function()
     assert.matches("cluster:clock on witness needs a driver with faults = {"
       .. " clock = true }", check(3, 'cluster:clock(1, { jump = "1h" })'), 1,
       true)
-    assert.matches("driver witness: faults: .*disks.*disk",
-      check(0, "", "{ disks = true }"))
-    assert.matches('disk: expected true, false or "strict"',
-      check(0, "", '{ disk = "hard" }'))
     -- The process makes itself not dumpable, which hides it from its own user.
     local code, said = user.run(runs, scenario [[
       if see "os.getuid()" == 0 then
