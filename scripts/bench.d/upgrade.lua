@@ -44,7 +44,7 @@ function S.command:fill(first, last)
   end
 end
 function S.command:sell(id) self.orders:update(id, { state = "sold" }) end
-function S.question:get(id) return self.orders:get(id) end
+function S.query:get(id) return self.orders:get(id) end
 %s
 return S]]
 local FIVE_LINES = [[

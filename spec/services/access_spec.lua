@@ -67,7 +67,7 @@ describe("callers.allow", function()
     it("denies every handler to a stranger, with " .. kind, function()
       open("local ann = " .. rule .. [[
 
-function S.question:all()
+function S.query:all()
   local all = {}
   for verb, noun in pairs { propose = "command", query = "question" } do
     for _, from in ipairs { S, (require "raft.service.firing") } do
@@ -215,7 +215,7 @@ callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
       unit = raft.unit(machine(
         'callers.allow(S, { get = true, ["lease.grant"] = "bob" })',
         [[local Store = require "raft.services.store"
-          function Store.question:get() self:refuse "hidden" end ]]))
+          function Store.query:get() self:refuse "hidden" end ]]))
       assert.equal("denied", revoke "ann/a")
     end)
   end)
@@ -238,7 +238,7 @@ callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
 
   it("lets a user's own rows and handlers win", function()
     open [[function S.command:done_many() return "mine" end
-function S.question:purge() return "mine" end
+function S.query:purge() return "mine" end
 callers.allow(S, { take = true, extend = false, purge = true })]]
     assert.is_false(propose("ann", "done", 1))
     assert.equal("denied", propose("ann", "done_many", {}))
@@ -248,7 +248,7 @@ callers.allow(S, { take = true, extend = false, purge = true })]]
   end)
 
   it("gives a rule the declared arguments", function()
-    open [[args.command(S, "pay", { cents = args.optional(args.whole(), 5) })
+    open [[args.command(S, "pay", { cents = args.optional(args.integer(), 5) })
 function S.command:pay(cents) return cents end
 callers.allow(S, { pay = function(self, cents)
   return self:caller() == "boss" or cents < 10
@@ -271,12 +271,12 @@ end })]]
 local POST = args.object { text = args.string(),
   note = args.optional(args.string()), tags = args.list(args.integer()) }
 args.command(S, "post", { post = POST })
-args.question(S, "peek", { post = POST })]] or "") .. [[
+args.query(S, "peek", { post = POST })]] or "") .. [[
 local function show(_, post)
   return { post.text, post.note or "none", table.concat(post.tags, " "),
     #post.tags, getmetatable(post.tags) or "none" }
 end
-S.command.post, S.question.peek = show, show
+S.command.post, S.query.peek = show, show
 local WRITES = {
   function(post) post.text, post.note, post.tags = nil, "x", {} end,
   function(post) rawset(post, "text", "x") end,
@@ -419,7 +419,7 @@ callers.allow(S, { put = "ann", set = "bob", purge = "cy" })]],
     local report = report_of(machine [[
 function S.command:flip() self.is_closed = not self.is_closed end
 function S.command:ring() self.rings = not self.rings self:wake "bell" end
-function S.question:idle() if not self.rings then self:wait "bell" end end
+function S.query:idle() if not self.rings then self:wait "bell" end end
 callers.allow(S, { flip = true, ring = true,
   idle = function(self) return not self.is_closed end })]])
     assert.same({ {} }, { report.warnings, report.finding })
@@ -444,7 +444,7 @@ callers.allow(S, { set = true, put = function() error "oops" end })]])
     local report = report_of(files.machine [[
 local args = require "raft.arguments"
 local Queue = require "raft.services.queue"
-args.command(Queue, "put", { queue = args.text() }, { value = args.text() })
+args.command(Queue, "put", { queue = args.string() }, { value = args.string() })
 return require("raft.service").new(Queue)]])
     assert.matches("built%-in handlers: .*purge, put_many",
       report.remarks[1].text)

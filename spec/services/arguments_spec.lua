@@ -10,8 +10,8 @@ local S = 1000 * 1000
 local INVALID = { nil, "invalid" }
 local ALL = [[
   S = service.new((require "raft.services"))
-  function S.question:duration(text) return service.duration(text) end
-  function S.question:warnings()
+  function S.query:duration(text) return service.duration(text) end
+  function S.query:warnings()
     return self["service.report"](self).warnings
   end
   function S.command:mine(...) return "fine" end

@@ -46,7 +46,7 @@ describe("an override", function()
   end)
 
   it("of get closes list, and the events of the store only", function()
-    local rig = overriding { "store.question.get" }
+    local rig = overriding { "store.query.get" }
     assert.same(CLOSED, { rig:ask "list" })
     assert.same(CLOSED, { rig:ask("events", "changes", "0-0") })
     assert.same({}, rig:ask("events", "other", "0-0").events)

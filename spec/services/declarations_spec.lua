@@ -35,9 +35,9 @@ end
 
 describe("the comparison of declarations #long", function()
   it("names handlers that no client can call any more", function()
-    local old = "function S.command:f() end function S.question:g() end "
+    local old = "function S.command:f() end function S.query:g() end "
     assert.equal("removed command f: it is removed", compare(old,
-      "function S.question:f() end function S.question:g() end"))
+      "function S.query:f() end function S.query:g() end"))
     assert.equal("removed query g: callers.allow lets nobody call it",
       compare(old, old .. 'require("raft.callers").allow(S, { f = true })'))
     assert.equal("", compare("", old))

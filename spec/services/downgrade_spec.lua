@@ -89,7 +89,7 @@ describe("a lower version", function()
 
   it("leaves no trace under semantics that older members run", function()
     local rig = Rig.new(file(2))
-    rig:upgrade(file(1) .. [[ function S.question:highest()
+    rig:upgrade(file(1) .. [[ function S.query:highest()
       return self._service.highest_version or 0 end]], nil, 7)
     assert.equal(0, rig:ask "highest")
   end)

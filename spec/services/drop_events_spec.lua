@@ -102,7 +102,7 @@ end
 
   it("is open to a named caller if all commands are built in", function()
     assert.same({ count = 0 }, drop_as_ann("store, queue, election, rate",
-      "function S.question:own() end"))
+      "function S.query:own() end"))
   end)
 
   for _, noun in ipairs { "command", "ready" } do

@@ -17,7 +17,7 @@ local BASE = [[
   function S.timer:sweep() self.swept = true end
   function S.ready:enter() return false, "door" end
   function S.command:enter() end
-  function S.question:get(name) return self[name] end
+  function S.query:get(name) return self[name] end
 ]]
 
 local function migrate(body)

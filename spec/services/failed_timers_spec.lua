@@ -19,8 +19,8 @@ local SOURCE = workshop.NO_ROLLBACK .. [[
   function S.command:at(key) self:at(self:time "1s", "ring", key) end
   function S.command:cancel(key) return self:cancel("ring", key) end
   function S.command:mend() self.broken = false end
-  function S.question:runs() return self.runs end
-  function S.question:report() return self["service.report"](self) end
+  function S.query:runs() return self.runs end
+  function S.query:report() return self["service.report"](self) end
   local ACTS = {
     good = function() return true end,
     rearm = function(self) self:after("1h", "ring", "rearm") end,

@@ -45,9 +45,9 @@ describe("a built-in handler", function()
     rig = assert(Rig.new(ALL .. [[require "raft.records"
       local firing = require "raft.service.firing"
       local forms = require "raft.service.forms"
-      function S.question:formless()
+      function S.query:formless()
         local names = {}
-        for _, handlers in ipairs { S.command, S.question, firing.command,
+        for _, handlers in ipairs { S.command, S.query, firing.command,
                                     firing.question } do
           for name, handler in pairs(handlers) do
             if not forms.of[handler] then names[#names + 1] = name end
@@ -130,7 +130,7 @@ local TIMED = ARGS .. [[
   args.command(S, "plan", { ttl = args.optional(TTL, 20000) },
     { steps = args.optional(args.list(args.object { pause = TTL })) })
   function S.command:plan(ttl) return ttl end
-  function S.question:check(ttl) return args.check(TTL, ttl) end
+  function S.query:check(ttl) return args.check(TTL, ttl) end
 ]]
 
 describe("a declared duration", function()
@@ -151,9 +151,9 @@ describe("an empty answer", function()
       local NODES = args.answer(args.list(args.object { roles = MAP,
         tags = args.list(args.string()) }))
       function S:init() self.nodes = { { roles = {}, tags = {} } } end
-      function S.question:roles() return {} end
-      function S.question:nodes() return self.nodes end
-      S.command.nodes, S.command.raw = S.question.nodes, S.question.nodes
+      function S.query:roles() return {} end
+      function S.query:nodes() return self.nodes end
+      S.command.nodes, S.command.raw = S.query.nodes, S.query.nodes
       args.query(S, "roles", args.answer(MAP))
       args.query(S, "nodes", NODES)
       args.command(S, "nodes", NODES)]]))

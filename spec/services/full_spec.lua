@@ -15,8 +15,8 @@ local ALL = [[
       service.recount(self, name)
     end
   end
-  function S.question:bytes() return self._service.bytes end
-  function S.question:timers() return self._service.timers.count end
+  function S.query:bytes() return self._service.bytes end
+  function S.query:timers() return self._service.timers.count end
 ]]
 
 local function new_random(seed)
@@ -135,7 +135,7 @@ end)
 describe("a waiter that has missed its turn", function()
   it("leaves little behind, however long the name of its line", function()
     local rig = Rig.new(ALL .. [[
-      function S.question:size()
+      function S.query:size()
         local _, timer = next(self._service.timers.due)
         return service.size(timer)
       end

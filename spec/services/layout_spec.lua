@@ -10,7 +10,7 @@ local HANDLERS = [[
     self:publish(topic, 1)
     return self:position(topic)
   end
-  function S.question:kind() return type(self._service.topics.counters) end
+  function S.query:kind() return type(self._service.topics.counters) end
 ]]
 local CHAT = 'require "raft.no_rollback"\n' .. HANDLERS
 local OWN_RESTORE = [[
@@ -164,7 +164,7 @@ describe("the last timer of its kind", function()
     local rig = Rig.new [[require "raft.no_rollback"
       function S.command:start() self:after(0, "ring") end
       function S.timer:ring() self:cancel "ring" error "broken" end
-      function S.question:count() return self._service.timers.count end]]
+      function S.query:count() return self._service.timers.count end]]
     rig:run "start"
     assert.matches("broken", select(2, rig:apply { elapsed = 0 }))
     assert.equal(0, rig:ask "count")

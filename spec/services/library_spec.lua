@@ -14,7 +14,7 @@ local TIMERS = [[
     table.insert(self.fired, key)
     assert(key ~= "bad")
   end
-  function S.question:fired() return self.fired end
+  function S.query:fired() return self.fired end
 ]]
 local EVENTS = 'function S.command:say(value) self:publish("t", value) end'
 
@@ -73,7 +73,7 @@ describe("raft.service", function()
   it("restores no field that was removed, and keeps a new one", function()
     local source = [[function S:init() self.a = 1 %s end
       function S.command:drop() self.a = nil end
-      function S.question:all() return { a = self.a, b = self.b } end]]
+      function S.query:all() return { a = self.a, b = self.b } end]]
     local old, new = Rig.new(source:format ""),
       Rig.new(source:format "self.b = 2")
     old:run "drop"
@@ -101,7 +101,7 @@ describe("raft.service", function()
   it("tells refusals from errors, whose texts have no lines", function()
     local rig = Rig.new(TIMERS .. [[
       function S.command:no() self:refuse("sold_out", "none left") end
-      function S.question:write() self:after(1, "ring") end]])
+      function S.query:write() self:after(1, "ring") end]])
     assert.same({ nil, "sold_out" }, { rig:run "no" })
     assert.same({ nil, "invalid" }, { rig:run("after", "soon") })
     assert.matches("^after: expected a command", (select(2, rig:ask "write")))
@@ -155,7 +155,7 @@ end)
 
 describe("the events of a service", function()
   it("wake their topic, and leave the state when they are dropped", function()
-    local rig = Rig.new(EVENTS .. [[ function S.question:stored()
+    local rig = Rig.new(EVENTS .. [[ function S.query:stored()
       return #require("raft.ordered").keys(self._service.topics.events)
     end]], { keep = { bytes = 300 } }) -- an event counts about 100 bytes
     for value = 1, 9 do
@@ -190,7 +190,7 @@ describe("the methods of a service", function()
   local METHODS = [[
     function S.timer:ring() end
     function S.command:call(method, ...) return self[method](self, ...) end
-    S.question.call = S.command.call]]
+    S.query.call = S.command.call]]
 
   it("refuse what they cannot use", function()
     local rig = Rig.new(METHODS)

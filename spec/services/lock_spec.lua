@@ -10,14 +10,14 @@ local S = 1000 * 1000
 local HOUR = 3600 * S
 local SOURCE = [[
   S = service.new((require "raft.services"))
-  function S.question:bytes() return self._service.bytes end
+  function S.query:bytes() return self._service.bytes end
   function S.command:seize(name)
     return self.command.acquire(self, name, "", "1h")
   end
   function S.command:recount() service.recount(self, "locks") end
   function S.command:share(...) return self.command.acquire_slot(self, ...) end
   function S.command:erase(name) self.locks[name] = nil end
-  function S.question:holds()
+  function S.query:holds()
     return (require("raft.services.lock.slots").check(self))
   end
   function S.command:force(name) self.timer.unlock(self, name) end]]
@@ -368,7 +368,7 @@ describe("locks and the first library", function()
   it("open no way round a user's checks", function()
     local rig = assert(Rig.new([[local Lock = require "raft.services.lock"
       function Lock.ready.acquire() return false, "never" end
-      function Lock.question.holder() end
+      function Lock.query.holder() end
       S = service.new(Lock)]]))
     for _, command in ipairs { slot("ann", 2), { "forget_period", "a" },
       { "claim_period", "a", "ann", "1h" } } do
@@ -383,7 +383,7 @@ describe("locks and the first library", function()
       function S.command.acquire_slot() return 1 end
       function S.command.claim_period() return 2 end
       function S.command.forget_period() return 3 end
-      function S.question.locks() return 4 end]]))
+      function S.query.locks() return 4 end]]))
     assert.same({ 1, 2, 3, 4 }, { rig:run "acquire_slot",
       rig:run "claim_period", rig:run "forget_period", rig:ask "locks" })
   end)

@@ -17,7 +17,7 @@ local LISTING = [[
   local firing = require "raft.service.firing"
   local All, Empty = require "raft.services", service.new()
   local S = service.new(All)
-  function S.question.handlers()
+  function S.query.handlers()
     local own, common = {}, {}
     for noun, kind in pairs { command = "Command", question = "Query" } do
       for name in pairs(All[noun]) do
@@ -37,7 +37,7 @@ local LISTING = [[
 
 local OVERRIDING = [[
   local Part, name = require "raft.services.%s", %q
-  local handlers = Part.command[name] and Part.command or Part.question
+  local handlers = Part.command[name] and Part.command or Part.query
   local handler = handlers[name]
   handlers[name] = function(...) return handler(...) end
   return (require "raft.services")]]

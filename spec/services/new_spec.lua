@@ -16,7 +16,7 @@ local BODY = [[
     local text = ("x"):rep(9000)
     return #text:gsub("x", text)
   end
-  function S.question:n() return self.n end
+  function S.query:n() return self.n end
 ]]
 
 local function rig_of(source) return assert(Rig.new(source)) end
@@ -49,7 +49,7 @@ describe("a service", function()
       local args = require "raft.arguments"
       args.query(S, "plus", { by = args.integer() })
       function S.query:plus(by) return S.query.n(self) + by end
-      function S.question:twice() return 2 * self.question.plus(self, 3) end]])
+      function S.query:twice() return 2 * S.query.plus(self, 3) end]])
     assert.equal(2, rig:ask("plus", 2))
     assert.equal(6, rig:ask "twice")
     assert.same({ nil, "invalid" }, { rig:ask("plus", "x") })
@@ -103,7 +103,7 @@ describe("a service", function()
       local rig = rig_of([[
         local With, Without = service.new { defaults = "1.9" }, service.new()
         function With.query.a() return 1 end
-        function Without.question.b() return 2 end
+        function Without.query.b() return 2 end
         S = ]] .. made .. "\n" .. BODY)
       rig:run "spoil"
       assert.same({ 1, 2, 0 }, { rig:ask "a", rig:ask "b", (rig:ask "n") })
@@ -162,7 +162,7 @@ describe("raft.defaults_1_9", function()
   it("returns no table, which 1.8 would name among the constants", function()
     local rig = rig_of [[
       local returned = require "raft.defaults_1_9"
-      function S.question.returned() return returned end]]
+      function S.query.returned() return returned end]]
     assert.is_true(rig:ask "returned")
   end)
 

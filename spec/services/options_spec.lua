@@ -12,7 +12,7 @@ local version = require "raft.upgrade.version"
 describe("service.option", function()
   local SOURCE = [[
     function S:init(options) self.shared = options and options.list end
-    function S.question:get(name) return service.option(self, name) end
+    function S.query:get(name) return service.option(self, name) end
     function S.command:spoil()
       table.insert(self.shared, "state")
       table.insert(service.option(self, "list"), "copy")

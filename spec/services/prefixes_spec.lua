@@ -15,9 +15,9 @@ local NEWS = [[
   function S.command:say_map(key)
     self:publish("t", service.compact { key = key })
   end
-  function S.question:both(after)
-    return { self.question.events(self, "t", after, "a"),
-      self.question.events(self, "t", after, "b") }
+  function S.query:both(after)
+    return { S.query.events(self, "t", after, "a"),
+      S.query.events(self, "t", after, "b") }
   end
 ]]
 

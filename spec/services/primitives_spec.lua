@@ -35,11 +35,11 @@ local SOURCE = [[
     return { { measure(self.map, "k", "value") }, service.size(box),
       service.size(pack(box)), self.map.k.value }
   end
-  function S.question:measure(key, name)
+  function S.query:measure(key, name)
     return { measure(self.map, key, name) }
   end
-  function S.question:peek(key, count) return { peek(self.map, key, count) } end
-  function S.question:sortable(...) return primitives.sortable(...) end
+  function S.query:peek(key, count) return { peek(self.map, key, count) } end
+  function S.query:sortable(...) return primitives.sortable(...) end
 ]]
 
 local function encoded(value)

@@ -27,7 +27,7 @@ local SOURCE = [[
     return { bytes, self._service.bytes }
   end
   local function add(counts, key) counts[key] = (counts[key] or 0) + 1 end
-  function S.question:counts()
+  function S.query:counts()
     local all, own = self._service.lines, self._service
     local kept, counted = {}, {}
     for ticket in pairs(all.grouped) do assert(all.tickets[ticket]) end
@@ -58,7 +58,7 @@ local SOURCE = [[
       ["kind "] = own.timers.kinds } do
       for key, count in pairs(counts) do kept[prefix .. key] = count end
     end
-    for _, queue in ipairs(self.question.queues(self).queues) do
+    for _, queue in ipairs(S.query.queues(self).queues) do
       kept["free " .. queue.name] = queue.free > 0 and queue.free or nil
     end
     for key in pairs(kept) do

@@ -21,7 +21,7 @@ local NOTES = [[
     service.add_bytes(self, "notes", 2)
   end
   function S.timer:later() end
-  function S.question:bytes()
+  function S.query:bytes()
     return { self._service.accounts.any, self._service.accounts.notes }
   end
 ]]
@@ -99,7 +99,7 @@ describe("a built-in service", function ()
     local FILE = ASK .. [[local service = require "raft.service"
       local S = service.new((require "raft.services.%s"))
       function S.command:skew(name) service.add_bytes(self, name, 1) end
-      function S.question:bytes() return self._service.bytes end
+      function S.query:bytes() return self._service.bytes end
       function S:migrate(image) self:restore(image) %s end
       return S]]
 

@@ -18,7 +18,7 @@ end
 function S.timer:other() end
 function S.command:other() self:after("1s", "other") end
 function S.command:set_broken(is_broken) self.is_broken = is_broken end
-function S.question:runs() return table.concat(self.runs, ", ") end
+function S.query:runs() return table.concat(self.runs, ", ") end
 ]]
 local OFTEN = 'service.every(S, "10min", "sweep")'
 

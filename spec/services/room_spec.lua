@@ -12,9 +12,9 @@ local random_value = require "spec.support.random_value"
 local S, MIB = 1000 * 1000, 1024 * 1024
 local ALL = [[
   S = service.new((require "raft.services"))
-  function S.question:report() return self["service.report"](self) end
-  function S.question:slices() return service.map(self, "slices") end
-  function S.question:size(value) return service.size(value) end
+  function S.query:report() return self["service.report"](self) end
+  function S.query:slices() return service.map(self, "slices") end
+  function S.query:size(value) return service.size(value) end
 ]]
 
 local function usage(rig, name)
@@ -126,7 +126,7 @@ describe("the option bytes", function()
         image.items.a = nil
         self:restore(image)
       end
-      function S.question:bytes() return self._service.bytes end
+      function S.query:bytes() return self._service.bytes end
       return S]]
     finally(function() os.remove(path) end)
     story.check(0, function(cluster)
@@ -242,7 +242,7 @@ describe("a topic", function()
   end
 
   local STORE = [[S = service.new((require "raft.services.store"))
-    function S.question:kept()
+    function S.query:kept()
       local counters = self._service.topics.counters.changes
       return counters.last - counters.dropped
     end]]

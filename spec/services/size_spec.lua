@@ -26,15 +26,15 @@ local SIZES = Rig.file_of [[
       { [true] = 1 }, { type }, 0 / 0, -1 / 0, { service.compact { a = 1 } },
       setmetatable({ a = 1 }, { __index = counted(3), __pairs = error }) }
   end
-  function S.question:odd()
+  function S.query:odd()
     local sizes = {}
     for i, value in ipairs(odd_values()) do
       sizes[i] = { pcall(service.size, value) }
     end
     return sizes
   end
-  function S.question:size(value) return service.size(value) end
-  function S.question:in_c(value) return raft.size_of(value) end
+  function S.query:size(value) return service.size(value) end
+  function S.query:in_c(value) return raft.size_of(value) end
 ]]
 
 describe("the size of a value", function()

@@ -12,7 +12,7 @@ local SOURCE = [[
   function S.command:set(key, time) self:after(time or "1s", "ring", key) end
   function S.command:cancel(key) return self:cancel("ring", key) end
   function S.timer:ring(key) self.fired[#self.fired + 1] = key end
-  function S.question:fired() return self.fired end
+  function S.query:fired() return self.fired end
 ]]
 
 describe("timers with close numbers as keys", function()
@@ -71,7 +71,7 @@ describe("timers with close numbers as keys", function()
     local rig = Rig.new(SOURCE .. ([[
       require "raft.no_rollback"
       function S.timer:ring() self:after("1h", "ring", %.17g) error "bug" end
-      function S.question:count() return self._service.timers.count end
+      function S.query:count() return self._service.timers.count end
     ]]):format(B))
     rig:run("set", A)
     rig:pass(S)

@@ -14,8 +14,8 @@ local CHAT = [[
     return self:position(topic)
   end
   function S.command:drop(topic) return service.drop_topic(self, topic) end
-  S.question.drop = S.command.drop
-  function S.question:stored()
+  S.query.drop = S.command.drop
+  function S.query:stored()
     local counts = {}
     for slot in pairs(self._service.topics.events) do
       counts[slot:sub(17)] = (counts[slot:sub(17)] or 0) + 1

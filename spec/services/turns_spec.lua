@@ -11,11 +11,11 @@ local DOOR = [[
   function S.command:admit(name) self.admitted[name] = true self:wake "door" end
   function S.ready:enter() return self.admitted[self:caller()], "door" end
   function S.command:enter() return self:caller() end
-  function S.question:waiters() return self._service.lines.count end
+  function S.query:waiters() return self._service.lines.count end
 ]]
 local QUEUE = [[
   S = service.new((require "raft.services.queue"))
-  function S.question:waiters() return self._service.lines.count end
+  function S.query:waiters() return self._service.lines.count end
 ]]
 
 local function put(crowd, count)
@@ -96,7 +96,7 @@ describe("a line", function()
         guards = 0
         for _ = 1, 3 do self:wake "a" self:wake "b" end
       end
-      function S.question:guards() return guards end]]
+      function S.query:guards() return guards end]]
     crowd:join { "enter" }
     crowd.rig:run "stir"
     assert.equal(1, crowd.rig:ask "guards")

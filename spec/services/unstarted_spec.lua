@@ -16,9 +16,9 @@ local SOURCE = [[
   end
   function S.command:fail(key) self:after("9s", "ring", key) error "bug" end
   function S.timer:ring(key) self.fired[#self.fired + 1] = key end
-  function S.question:fired() return self.fired end
-  function S.question:left(key) return service.time_left(self, "ring", key) end
-  function S.question:state() return { _service = self._service } end
+  function S.query:fired() return self.fired end
+  function S.query:left(key) return service.time_left(self, "ring", key) end
+  function S.query:state() return { _service = self._service } end
 ]]
 
 local function set_all(rig, keys)
@@ -102,7 +102,7 @@ end)
 describe("the cache of durations", function()
   it("is no part of the state, and stays right when it is full", function()
     local source = [[require "raft.no_rollback"
-      function S.question:read(text) return service.duration(text) end]]
+      function S.query:read(text) return service.duration(text) end]]
     local rig = Rig.new(source)
     local digest = rig.machine:digest()
     for i = 1, 500 do

@@ -14,7 +14,7 @@ local SOURCE = [[
     return self.admitted and self.admitted == self:caller(), "door"
   end
   function S.command:enter() return true end
-  function S.question:usage() return self["service.report"](self).usage end
+  function S.query:usage() return self["service.report"](self).usage end
 ]]
 
 describe("a state of the first library", function()
@@ -42,7 +42,7 @@ describe("a state of the first library", function()
   end)
 
   it("gets the new maps, and loses the old index", function()
-    crowd:move_to(Rig.new(SOURCE .. [[function S.question:look()
+    crowd:move_to(Rig.new(SOURCE .. [[function S.query:look()
       return { service.map(self, "slices"), self._service.lines.topics }
     end]]))
     local digest = crowd.rig.machine:digest()
@@ -73,7 +73,7 @@ describe("a state of the first library", function()
   it("has its timers counted by kind", function()
     crowd.rig:run("acquire", "x", "ann", "1h")
     crowd:move_to(Rig.new(SOURCE
-      .. "function S.question:kinds() return self._service.timers.kinds end"))
+      .. "function S.query:kinds() return self._service.timers.kinds end"))
     assert.equal(1, crowd.rig:ask("kinds").unlock)
   end)
 

@@ -73,7 +73,7 @@ describe("generated calls", function()
     local report = check(DOOR:format(LISTED .. [[
       function S.command:open() assert(self:caller() == "eve") end
       function S.command:close() assert(self:caller() == nil) end
-      function S.question:look(n)
+      function S.query:look(n)
         assert(self:caller() and (n ~= 4711 or self:caller() == "eve"))
       end
       function S.commands(random, earlier)

@@ -191,7 +191,7 @@ function S.command:set(key, value)
   end
   if BUG ~= "loses" then self.values[key] = value end
 end
-function S.question:get(key)
+function S.query:get(key)
   return self.refused or self.values[key] or self:refuse("missing")
 end
 return S

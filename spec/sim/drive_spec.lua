@@ -199,7 +199,7 @@ describe("a driven run", function()
     local result = run(service [[
       function S.command:set() self:after("90min", "ring") end
       function S.timer:ring() self.rung = true end
-      function S.question:rung() return self.rung end]],
+      function S.query:rung() return self.rung end]],
       { { "call", 1 }, { "sleep", "2h" }, { "ask", 1 } })
     assert.matches("%-%-> true$", result.driven.texts[3])
   end)
@@ -289,7 +289,7 @@ describe("a generator", function()
     function S.command:enter(name, ticket)
       assert(self.tickets[name] == ticket)
     end
-    function S.question:check(name, ticket)
+    function S.query:check(name, ticket)
       assert(self.tickets[name] == ticket)
     end
     function S.commands(random, earlier)

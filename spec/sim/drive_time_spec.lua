@@ -17,7 +17,7 @@ local ALARM = [[
   local S = require("raft.service").new()
   function S.command:set() self:after("1min", "ring") end
   function S.timer:ring() self.rung = true end
-  function S.question:rung() return self.rung end
+  function S.query:rung() return self.rung end
   return S]]
 
 local function run(source, options)
@@ -73,7 +73,7 @@ describe("a sleep with leaps #slow", function()
     function S.timer:hour()
       table.insert(self.late, self:time() % 3600e6 / 1000)
     end
-    function S.question:punctual()
+    function S.query:punctual()
       local count = 0
       for _, ms in ipairs(self.late) do
         count = count + (ms >= 0 and ms < 300 and 1 or 0)

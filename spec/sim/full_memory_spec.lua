@@ -22,7 +22,7 @@ function S.command:cancel(seat) self.seats[seat] = nil return true end
 function S.timer:remind(seat)
   if self.seats[seat] then self.seats[seat].is_reminded = true end
 end
-function S.question:seats() return self.seats end
+function S.query:seats() return self.seats end
 return S]]
 
 describe("sim: a full memory", function ()

@@ -20,7 +20,7 @@ function S.command:add(key)
   for _ = 1, self.seen[key] and 0 or 10 do self.orders:put { amount = 1 } end
   self.seen[key] = true
 end
-function S.question:check()
+function S.query:check()
   local sum, keys = 0, {}
   for id = 1, self.orders:count() do sum = sum + self.orders:get(id).amount end
   for key in pairs(self.seen) do keys[#keys + 1] = key end

@@ -47,7 +47,7 @@ function Shop.command:buy(n)
   self:aftr("1s", "expire") -- slip
   self:prise(n) -- slip
 end
-function Shop.question:count() return self.count + 1 end
+function Shop.query:count() return self.count + 1 end
 function Shop.timer:expire() self:wake "shop" end
 
 ---@class Counter: raft.Machine

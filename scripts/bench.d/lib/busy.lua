@@ -13,6 +13,6 @@ local function compute()
   return value
 end
 
-Busy.command.write, Busy.question.read = compute, compute
+Busy.command.write, Busy.query.read = compute, compute
 
 return Busy

@@ -115,7 +115,7 @@ local LIBRARIES = {
   ["service."] = require "raft.service",
 }
 local S = require("raft.service").new()
-function S.question:names()
+function S.query:names()
   local names = {}
   for prefix, library in pairs(LIBRARIES) do
     names[prefix] = {}

@@ -220,7 +220,7 @@ local function named(self)
   end
 end
 service.invariant(S, "named", named)
-function S.question:no()
+function S.query:no()
   return false --!
 end]]))
   end)
@@ -240,9 +240,9 @@ local function shared() return util.both() end --!
 local MAKERS = { function() return deep(1) end }
 function MAKERS.more() return util.pick() end
 function S.helper() return MAKERS end
-function S.question:commands() return shared() end --!
+function S.query:commands() return shared() end --!
 function S.commands()
-  table.insert(S.helper(), shared(), util.both(), S.question)
+  table.insert(S.helper(), shared(), util.both(), S.query)
 end]]))
   end)
 

@@ -87,8 +87,8 @@ describe("a service under test", function()
 
   it("gets a remark for a declaration in another order", function()
     local path = service [[local args = require "raft.arguments"
-      args.command(S, "pay", { from = args.text() }, { to = args.text() })
-      args.command(S, "lend", { from = args.text() }, { to = args.text() })
+      args.command(S, "pay", { from = args.string() }, { to = args.string() })
+      args.command(S, "lend", { from = args.string() }, { to = args.string() })
       function S.command:pay(to, from) end
       function S.command:lend(from, other) end]]
     assert.same({ "pay declares (from, to), but its handler takes (to, from);"

@@ -171,7 +171,7 @@ describe("a metatable", function()
       local Unnamed = {} -- a subclass, which inherits 'allocate'
       assert(Dog.static.allocate(Unnamed).class == Unnamed)
       function S.command:buy() self.dog = Dog.static.allocate(Dog) end
-      function S.question:is_dog() return self.dog:is_dog() end]])
+      function S.query:is_dog() return self.dog:is_dog() end]])
     assert(unit:propose { "buy" })
     unit:restart()
     assert.same({ true, true }, { unit:query { "is_dog" } })

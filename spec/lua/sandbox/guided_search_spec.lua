@@ -227,7 +227,7 @@ describe("the guided search #slow", function()
       local all = {}
       for i = 1, 20000 do all[-i] = true end
       service.invariant(S, "sorts", function() pairs(all) end)]],
-    ["many handlers"] = "for i = 1, 800 do S.question['q' .. i] = print end",
+    ["many handlers"] = "for i = 1, 800 do S.query['q' .. i] = print end",
   } do
     it("counts the work of " .. name, function()
       finally(constants.lower("raft.fuzz.search", "WORK", 9500000, 200000))

@@ -76,7 +76,7 @@ local MISTAKES = {
     function S.timer:due() assert(not WRONG) end]] },
   { "a question after another warning", "error", 2, "allow = {", [[
     function S.command:set() self.x = 1; self:refuse("no", "no") end
-    function S.question:get() assert(not (self.x and WRONG)) end]],
+    function S.query:get() assert(not (self.x and WRONG)) end]],
     head = NO_ROLLBACK },
   { "a caller and an option", "error", 1, '{ caller = "bob" }', [[
     require("raft.callers").test_as(S, { "ann", "bob" })
@@ -118,7 +118,7 @@ describe("the search of lint #slow", function()
   it("finds a waiting query that writes when it is woken", function()
     local runner = runner_of(files.service [[require "raft.no_rollback"
       function S.command:open() self.is_open = true; self:wake "x" end
-      function S.question:get()
+      function S.query:get()
         if self.is_open then self.seen = true else self:wait "x" end
       end]])
     runner:replay { runner:step("query", { "get" }),
@@ -146,7 +146,7 @@ describe("the search of lint #slow", function()
 
   it("keeps a waiting query once for each caller", function()
     local runner = runner_of(files.service [[
-      function S.question:get() self:wait "x" end]])
+      function S.query:get() self:wait "x" end]])
     runner:reset()
     for _, caller in ipairs { "ann", "bob", "bob", "ann" } do
       runner:play(runner:step("query", { "get" }, caller))
@@ -171,7 +171,7 @@ describe("the search of lint #slow", function()
       function S.timer:ring(n)
         if n > 1 then self:after("1ms", "ring", n - 1) end
       end
-      function S.question:log() return { self.log, self:time() } end]]
+      function S.query:log() return { self.log, self:time() } end]]
     local runner, unit = runner_of(path), raft.unit(path)
     local random = require("raft.support.random").new(1)
     runner:reset()

@@ -21,7 +21,7 @@ function S.command:deny() self:refuse("no", "shop.lua:1: no") end
 function S.command:later(kind) self:after("1s", kind) end
 function S.timer:ring() print "ring" end
 function S.timer:typo() local cents = price(nil) return cents end
-function S.question:ask() print "asked" return self.count end
+function S.query:ask() print "asked" return self.count end
 return S
 ]]
 

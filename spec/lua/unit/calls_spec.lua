@@ -16,7 +16,7 @@ function S.command:buy()
   return self.left
 end
 function S.command:who() return self:caller() end
-function S.question:who() return self:caller() end
+function S.query:who() return self:caller() end
 ]]
 
 local function pack(...)

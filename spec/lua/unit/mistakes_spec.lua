@@ -26,7 +26,7 @@ describe("print in raft.unit", function()
 
   local TALKER = [[
     function S.command:say(it) print("said", it); self:after("1s", "echo") end
-    function S.question:ask() print "asked" end
+    function S.query:ask() print "asked" end
     function S.timer:echo() print "echo"; self:after("1s", "quiet") end
     function S.timer:quiet() self:after("1s", "quiet") end]]
 
@@ -60,7 +60,7 @@ describe("raft.unit raises an error", function()
   local TYPOS = [[
     local function price(self) return self.prices.apple end
     function S.command:buy() return price(self) + 1 end
-    function S.question:price() return price(self) + 1 end
+    function S.query:price() return price(self) + 1 end
     function S.command:later() self:after("1h", "buy") end
     function S.timer:buy() return price(self) + 1 end
     function S.command:pay() self.paid = true; self:refuse "closed" end]]

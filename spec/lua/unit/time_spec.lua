@@ -13,7 +13,7 @@ function S.command:after(time) self:after(time, "ring") end
 function S.command:at(time) self:at(self:time(time), "ring") end
 function S.command:every(time) self:after(time, "again", time) end
 function S.command:time() return self:time() end
-function S.question:time() return self:time() end
+function S.query:time() return self:time() end
 function S.timer:ring() self.rung = self.rung + 1 end
 function S.timer:again(time)
   self.rung = self.rung + 1

@@ -87,7 +87,7 @@ end)
 describe("a question that changes the state", function ()
   it("is a warning, as is such a guard", function ()
     local machine = watched.open(service [[
-      function S.question:peek() self.seen = true end
+      function S.query:peek() self.seen = true end
       function S.ready:take() self.asked = true return true end
       function S.command.take() end]])
     machine.handle:query { "peek" }

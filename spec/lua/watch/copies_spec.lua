@@ -15,7 +15,7 @@ local BANK = [[function S:init()
   local function find(self) return self.map.a end
   function S.timer:lose() find(self).n = 2 end
   function S.timer:fail() find(self).n = 2 self:refuse "no" end
-  function S.question:look() (find(self) or {}).n = 2 end
+  function S.query:look() (find(self) or {}).n = 2 end
 ]]
 
 local function source_of(body, head)

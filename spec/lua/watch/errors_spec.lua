@@ -48,7 +48,7 @@ describe("an error in a watched service", function ()
   it("is one warning for each line, whatever its values", function ()
     local machine = watched.open(service [[
       function S.command.buy(_, id) error("no order " .. id) end
-      function S.question.show(_, id) error("no order " .. id) end]])
+      function S.query.show(_, id) error("no order " .. id) end]])
     for id = 1, 300 do
       machine:propose("buy", "a" .. id)
     end

@@ -10,7 +10,7 @@ local shell = require "raft.support.shell"
 local MACHINE = [[
 local S = require("raft.service").new()
 function S.command:no(text) self:refuse("bad", text) end
-function S.question:why(text) self:refuse("bad", text) end
+function S.query:why(text) self:refuse("bad", text) end
 return S
 ]]
 

@@ -22,7 +22,7 @@ local SERVICE = [[
   records.task(S, "copy", function(self) self.items:put {} end, { batch = 1 })
   function S.command:copy() records.start(self, "copy", nil, self.items) end
   function S.command:fix() self.is_fixed = true end
-  function S.question:sum() return self.sum end
+  function S.query:sum() return self.sum end
   return S]]
 
 describe("a task on real members #once", function ()

@@ -30,9 +30,9 @@ function S.command:echo(...)
   self:after(0, "ring", select(7, ...) or nil)
   return show(...)
 end
-function S.question:echo(...) return show(...) end
+function S.query:echo(...) return show(...) end
 function S.timer:ring(key) self.rung[tostring(key)] = true end
-function S.question:rung(key) return self.rung[key] end
+function S.query:rung(key) return self.rung[key] end
 ]]
 local RULES = [[
 require("raft.callers").allow(S, { expect = true, rung = true,

@@ -17,7 +17,7 @@ require("raft.records").define(S, "rows", { indexes = { tag = { "tag" } } })
 function S:init() self.plain = {} end
 function S.command:record(key, n) self.rows:put { tag = key, n = n } end
 function S.command:plain(key, value) self.plain[key] = value end
-function S.question:view(key, kind)
+function S.query:view(key, kind)
   local view = { version = VERSION }
   if kind ~= "record" then view.plain = self.plain[key] end
   if kind ~= "plain" then
@@ -25,11 +25,11 @@ function S.question:view(key, kind)
   end
   return view
 end
-function S.question:get(key)
+function S.query:get(key)
   self:wait "never woken"
   return self.plain[key]
 end
-function S.question:deep(levels)
+function S.query:deep(levels)
   local value = 1
   for _ = 1, levels do value = { value } end
   return value

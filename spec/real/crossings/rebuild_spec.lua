@@ -16,8 +16,8 @@ local RULER = [[
   local S = require("raft.service").new()
   function S:init() self.steps = {} end
   function S.command:set(name, step) self.steps[name] = step self:wake(name) end
-  function S.question:is_unused() return raft.is_empty(self.steps) end
-  function S.question:marks(name, step)
+  function S.query:is_unused() return raft.is_empty(self.steps) end
+  function S.query:marks(name, step)
     step = self.steps[name] or step
     if not step then return self:wait(name) end
     local marks = {}

@@ -15,7 +15,7 @@ local SMALL = [[
 local Seats = require("raft.service").new()
 function Seats:init() self.owners = {} end
 function Seats.command:book(seat, name) self.owners[seat] = name end
-function Seats.question:owner(seat) return self.owners[seat] end
+function Seats.query:owner(seat) return self.owners[seat] end
 return Seats
 ]]
 
@@ -59,7 +59,7 @@ describe("luaraft dev #long", function ()
     assert.equal('"ann"', dev:type "owner A3")
     Runner.save(dir .. "/extra.lua", "return { word = 'one' }")
     dev:expect "version 2 runs"
-    add "function Seats.question:word() return { extra.word, self.added } end"
+    add "function Seats.query:word() return { extra.word, self.added } end"
     Runner.edit(seats, "self.owners = {}", "self.added, self.owners = 7, {}")
     dev.child:write "word\n" -- its echo may come before or after the reload
     dev:expect 'runs, with the state kept.-\n%["one",7%]\n'
@@ -115,7 +115,7 @@ describe("luaraft dev #long", function ()
       function Seats.command:slip() return self.missing.field end
       function Seats.command:later() self:after("1ms", "ring", 1) end
       function Seats.timer:ring() error "in the timer" end
-      function Seats.question:kill() return "mine" end]]
+      function Seats.query:kill() return "mine" end]]
     local dev = start()
     assert.equal('"mine"', dev:type "kill")
     assert.matches("^error: seats.lua:%d+: attempt", dev:type "slip")
@@ -128,10 +128,10 @@ describe("luaraft dev #long", function ()
     dev:type ":kill"
     assert.equal(1, dev:count "in the timer")
     -- An upgrade runs the timer again, whose error could follow a typed line.
-    add "function Seats.timer:ring() end function Seats.question:one() end"
+    add "function Seats.timer:ring() end function Seats.query:one() end"
     dev:expect "version 2 runs"
     dev:type ":kill"
-    add "function Seats.question:two() return 2 end"
+    add "function Seats.query:two() return 2 end"
     dev:expect "version 2 stays until a majority runs"
     assert.matches("no majority", dev:type "one")
     dev:type "start"
@@ -188,7 +188,7 @@ describe("luaraft dev #long", function ()
     assert.equal(0, (dev:wait()))
     local taken = assert(core.web_listen("127.0.0.1", port))
     finally(function () taken:close() end)
-    add "function Seats.question:new() return self.owners end"
+    add "function Seats.query:new() return self.owners end"
     dev = start { "--keep", "data" }
     assert.not_equal(port, dev:expect "LUARAFT_TO=127.0.0.1:(%d+)")
     dev:expect "version 2 runs"

@@ -13,7 +13,7 @@ local UP, LEFT = "\27[A", "\27[D"
 
 local MACHINE = [[
 local S = require("raft.service").new()
-function S.question:up(text) return text:upper() end
+function S.query:up(text) return text:upper() end
 return S
 ]]
 

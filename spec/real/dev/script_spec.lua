@@ -10,8 +10,8 @@ local shell = require "raft.support.shell"
 
 local MACHINE = [[
 local S = require("raft.service").new()
-function S.question:echo(text) return text end
-function S.question:count(...) return select("#", ...) end
+function S.query:echo(text) return text end
+function S.query:count(...) return select("#", ...) end
 function S.command:no() self:refuse("no", "no") end
 function S.command:remind() self:after("1h", "ring", "a") end
 function S.command:forget() self:cancel("ring", "a") end

@@ -17,7 +17,7 @@ function S.command:reset()
   if FLAW == "raises" then return self.none.x end
   self.n = 0
 end
-function S.question:get()
+function S.query:get()
   if FLAW == "question" and self.n == 2 then return self.none.x end
   return self.n
 end
@@ -34,7 +34,7 @@ client:try("propose", { "reset" })
 ]]
 
 local GENERATOR = [[
-S.question.get = nil
+S.query.get = nil
 function S.timer:late() end
 function S.commands() return { "add" } end
 ]]
@@ -107,7 +107,7 @@ describe("luaraft chaos on a user's service #slow", function()
     local own = [[require "raft.no_rollback"
       function S:snapshot() return {} end
       function S:restore() self.n = 0 end
-      function S.question:asked()
+      function S.query:asked()
         self.count = (self.count or 0) + 1 return self.count
       end]]
     service("none", own)
@@ -134,7 +134,7 @@ describe("luaraft chaos on a user's service #slow", function()
 
   it("only warns of a query that fills a cache", function()
     service("none", 'require "raft.no_rollback" '
-      .. "function S.question:memo() self.cache = self.n end")
+      .. "function S.query:memo() self.cache = self.n end")
     scenario(RESTART .. 'client:query { "memo" }')
     expect(0, "t.lua", "changed self.cache")
   end)
@@ -262,7 +262,7 @@ describe("luaraft chaos on a user's service #slow", function()
     service "question"
     scenario(jump .. STORY)
     expect(1, "t.lua --strict", "s.lua:13: Lua error in a query")
-    service("none", "function S.question:get() return ({ 1, 2 })[self.n] + 1"
+    service("none", "function S.query:get() return ({ 1, 2 })[self.n] + 1"
       .. " end")
     expect(0, "t.lua --strict")
   end)

@@ -56,11 +56,11 @@ function S.timer:ring()
   self.count = self.count + 1
 end
 
-function S.question:look()
+function S.query:look()
   return { cache, self.count }
 end
 
-S.question.ask = run
+S.query.ask = run
 S.command.order = run
 
 return S

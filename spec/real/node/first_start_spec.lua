@@ -26,7 +26,7 @@ local SHARE = [[
   local S = require("raft.service").new()
   function S:init() self.size = 0 end
   function S.command:set(total, parts) self.size = total / parts end
-  function S.question:is_positive() return self.size * 3000 > 0 end
+  function S.query:is_positive() return self.size * 3000 > 0 end
   return S]]
 
 describe("the first start of a cluster #once", function ()

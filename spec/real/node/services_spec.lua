@@ -186,7 +186,7 @@ describe("real services", function ()
     assert(client:propose { "set", "up", 1 })
     local path = workshop.write [[
       local S = require("raft.service").new((require "raft.services"))
-      function S.question:whoami()
+      function S.query:whoami()
         if not self.items.named then self:wait "changes" end
         return self:caller()
       end

@@ -71,18 +71,18 @@ function S.command:delete(id)
   return self.ads:delete(id)
 end
 
-function S.question:search(index, text, options)
+function S.query:search(index, text, options)
   local selection = self.ads:by(index, records.words(text))
   return { selection:count(), selection:page(options) }
 end
 
-function S.question:outcome(key)
+function S.query:outcome(key)
   local progress = records.progress(self, "visit", key)
   return { met = self.met[key], ends = self.ends[key],
     has_failed = progress and progress.error ~= nil }
 end
 
-function S.question:is_running(kind, key)
+function S.query:is_running(kind, key)
   return records.progress(self, kind, key) ~= nil
 end
 

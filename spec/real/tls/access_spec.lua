@@ -17,7 +17,7 @@ local function own(self, name) return name == self:caller() end
 function S.command:order()
   return self.command.put(self, self:caller(), "job", { delay = "500ms" })
 end
-function S.question:left()
+function S.query:left()
   return count(self.locks) + count(self.jobs)
 end
 require("raft.callers").allow(S, { order = true, acquire = own, take = own,

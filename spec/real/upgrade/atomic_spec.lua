@@ -10,14 +10,14 @@ local ATOMIC = 'require("raft.atomic").limit(20000)'
 local BANK = [[ local S = require("raft.service").new()
 function S.command:loop() self.n = 0 while true do end end
 function S.timer:loop() self.n = 0 while true do end end
-function S.question:loop() self.n = 0 while true do end end
+function S.query:loop() self.n = 0 while true do end end
 function S.command:pay() self.n = self.n - 1 self:refuse("no", "no") end
 function S.timer:pay() self.n = self.n - 1 error { code = "late" } end
 function S.command:work() for _ = 1, 30000 do end end
 function S.timer:work() for _ = 1, 30000 do end self.has_worked = true end
 function S.command:check() local t = {} t.x = 1 self:refuse("no", "no") end
 function S.command:later(kind) self:after("1ms", kind) end
-function S.question:get(name) return self[name] end
+function S.query:get(name) return self[name] end
 local ordered, raft = require "raft.ordered", require "raft"
 function S:init()
   self.n, self.map = 10, ordered.compact { { ("x"):rep(500) } }

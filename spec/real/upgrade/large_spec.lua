@@ -106,7 +106,7 @@ describe("an upgrade of much data #once", function()
   it("does not blame a computed index, which a task builds", function()
     local function source(indexes)
       return 'local records = require "raft.records"\n' .. shop {
-        indexes = indexes } .. [[function S.question:find(text)
+        indexes = indexes } .. [[function S.query:find(text)
           return self.orders:by("words", records.words(text)):first().number
         end ]]
     end

@@ -12,7 +12,7 @@ local write = whole_file.write
 local MINE = [[
 local service = require "raft.service"
 local Mine = service.new()
-function Mine.question:origin()
+function Mine.query:origin()
   return { library = service.is_other or false, file = %q }
 end
 return Mine

@@ -16,7 +16,7 @@ local SERVICE = [[
   local S = require("raft.service").new()
   function S:init() self:after("1ms", "ring") end
   function S.timer:ring() self.has_rung = true end
-  function S.question:rang() return self.has_rung end
+  function S.query:rang() return self.has_rung end
   return S]]
 
 local function new_cluster(member, source)

@@ -24,7 +24,7 @@ function S.command:note(sent)
   self.answers:put { sent = sent, answer = answer }
   return answer
 end
-function S.question:from(first)
+function S.query:from(first)
   local list = {}
   for id = first, math.min(first + 999, self.answers:count()) do
     list[#list + 1] = self.answers:get(id).answer

@@ -33,7 +33,7 @@ function S.timer:remind(key) self.archive[key] = true end
 function S.timer:expire(key) self.users[key] = nil end
 function S.timer:empty() self.archive = {} end
 function S.timer:beat() self.count = self.count + 1 self:after("1s", "beat") end
-function S.question:get(field, key)
+function S.query:get(field, key)
   return key == nil and self[field] or self[field][key] ~= nil
 end
 ]]
@@ -267,7 +267,7 @@ describe("an entry that is marked as full", function()
         records.start(self, kind, nil, self[name])
         return true
       end
-      function S.question:look()
+      function S.query:look()
         return { self.notes:get(3).text, self.drafts:count() }
       end]])
     assert(marked(rig, "start", "grow", "notes"))

@@ -79,9 +79,9 @@ end)
 describe("an atomic machine", function()
   it("may ask itself in init", function()
     assert.equal(7, service([[
-      function S.question:seven() return 7 end
+      function S.query:seven() return 7 end
       function S:init() self.x = self:query({ "seven" }, {}) end
-      function S.question:x() return self.x end]]):ask "x")
+      function S.query:x() return self.x end]]):ask "x")
   end)
 
   it("that has halted can be opened with other code", function()

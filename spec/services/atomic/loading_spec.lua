@@ -11,7 +11,7 @@ local COUNTER = [[
 function S:init() self.count = 0 end
 function S.command:fail() self.count = self.count + 1 error "no" end
 function S.command:loop() while true do end end
-function S.question:count() return self.count end
+function S.query:count() return self.count end
 ]]
 
 local function count_after_failure(rig)

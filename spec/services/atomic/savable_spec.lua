@@ -219,7 +219,7 @@ describe("an atomic service", function()
 
   it("lets a query use such keys", function()
     local rig = open({},
-      "function S.question:put(x) self.all[x] = 1 return true end")
+      "function S.query:put(x) self.all[x] = 1 return true end")
     assert(rig:ask("put", 1.5))
   end)
 

@@ -46,12 +46,12 @@ function S.command:open()
   self:wake "door"
   return true
 end
-function S.question:done(how)
+function S.query:done(how)
   self.done[#self.done + 1] = how
   while how == "loop" do end
   return self.done
 end
-function S.question:waiters() return service.waiters(self, "door") end
+function S.query:waiters() return service.waiters(self, "door") end
 ]]
 
 describe("an atomic service", function()
@@ -157,7 +157,7 @@ describe("the store as a part of an atomic service", function()
     local rig = assert(Rig.new [[require "raft.atomic"
       S = service.new(require "raft.services.store")
       function S.command:write(key, item) self.items[key] = item end
-      function S.question:stored() return (next(self.items)) end]])
+      function S.query:stored() return (next(self.items)) end]])
     local id = rig:run("lease.grant", "1s")
     rig:run("transact", { set = { a = 1, b = 2, c = 3 }, lease = id })
     local item = rig:ask("get", "b")

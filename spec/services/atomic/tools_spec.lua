@@ -15,7 +15,7 @@ local HINT = 'without end%? With rollback, only the call fails'
 -- The body is on line 2.
 local HANDLERS = {
   command = "function S.command:run()\n%s end",
-  question = "function S.question:run()\n%s end",
+  question = "function S.query:run()\n%s end",
   timer = "function S.timer:run()\n%s end"
     .. " function S.command:run() if self.is_set then return end"
     .. " self.is_set = true self:after('1s', 'run') end",
@@ -172,7 +172,7 @@ describe("raft.atomic in #long", function()
       function S.command:add()
         self.user = setmetatable({ admin(), guest() }, User)
       end
-      function S.question:is_whole()
+      function S.query:is_whole()
         return getmetatable(self.user) == User and self.user[1] == admin()
           and self.user[2] == guest()
       end]]

@@ -14,9 +14,9 @@ local ECHO = [[
   local INT = args.integer { max = 9 }
   local ANSWER = args.answer(%s)
   args.command(S, "get", { n = args.optional(INT) }, ANSWER)
-  args.question(S, "get", ANSWER)
+  args.query(S, "get", ANSWER)
   function S.command:get() local raft = require "raft" return %s end
-  S.question.get = S.command.get
+  S.query.get = S.command.get
 ]]
 
 -- A type, a right answer, a wrong answer, and a part of its message.
@@ -78,7 +78,7 @@ describe("declared answers", function()
   for _, case in ipairs(CASES) do
     it(("of %s exclude %s #long"):format(case[1], case[3]), function()
       local unit = unit_of(ECHO:format(case[1], case[2])
-        .. "function S.question:get() local raft = require 'raft' return "
+        .. "function S.query:get() local raft = require 'raft' return "
         .. case[3] .. " end")
       assert(unit:propose { "get" })
       fails(case[4], unit.query, unit, { "get" })

@@ -40,13 +40,13 @@ end
 describe("generated calls", function()
   it("are valid, reach the bounds, and repeat #slow", function()
     local source = [[
-      args.command(S, "all", { a = args.whole { min = -7e9, max = 1e15 } },
-        { a = args.text { max = 9 } }, { b = args.optional(args.boolean()) },
+      args.command(S, "all", { a = args.integer { min = -7e9, max = 1e15 } },
+        { a = args.string { max = 9 } }, { b = args.optional(args.boolean()) },
         { c = args.object { a = args.number { min = 0.25, max = 0.5 },
           b = args.duration { max = "1h" }, c = args.any(),
-          d = args.choice { 1, "x" }, e = args.whole { min = -9, max = -2 } } },
-        { a = args.text { pattern = "%u%d", examples = { "A1" } } },
-        { d = args.list(args.list(args.text { min = 20, max = 1e6 })) })
+          d = args.enum { 1, "x" }, e = args.integer { min = -9, max = -2 } } },
+        { a = args.string { pattern = "%u%d", examples = { "A1" } } },
+        { d = args.list(args.list(args.string { min = 20, max = 1e6 })) })
       function S.command:all() return 0.75 end]]
     local done, refused = drive(source, 300)
     assert.same({}, refused)
@@ -69,14 +69,14 @@ describe("generated calls", function()
     it("collide, and give a name its token from " .. row[1], function()
       local done, refused = drive(([[
         function S:init() self.tokens = {} end
-        args.command(S, "take", { name = args.text() })
+        args.command(S, "take", { name = args.string() })
         function S.command:take(name)
           local token = self:token()
           self.tokens[name] = token
           return %s
         end
-        args.command(S, "use", { name = args.text() },
-          { token = args.whole { %s } })
+        args.command(S, "use", { name = args.string() },
+          { token = args.integer { %s } })
         function S.command:use(name, token)
           if self.tokens[name] ~= token then self:refuse "stale" end
           self.tokens[name] = nil
@@ -94,7 +94,7 @@ describe("generated calls", function()
         table.insert(self.owners, self:caller())
         return #self.owners
       end
-      args.command(S, "use", { id = args.whole { from = "open" } })
+      args.command(S, "use", { id = args.integer { from = "open" } })
       function S.command:use(id)
         if self.owners[id] ~= self:caller() then self:refuse "denied" end
       end]], 300)
@@ -120,18 +120,18 @@ describe("generated calls", function()
   it("are not made from a wrong declaration, whose line sim shows", function()
     local folder = sim_command.open()
     finally(function() folder:close() end)
-    folder:write("s.lua", ARGS .. "args.text { most = 1 }")
+    folder:write("s.lua", ARGS .. "args.string { most = 1 }")
     local _, out, err = folder:shell "luaraft sim s.lua"
     assert.matches("s.lua:2: raft.arguments: expected", out .. err)
   end)
 
   it("fill in for a generator, and guess what is not declared", function()
     local done, refused = drive([[
-      args.command(S, "easy", { side = args.choice { "buy" } })
+      args.command(S, "easy", { side = args.enum { "buy" } })
       function S.command:easy() end
       function S.command:plain(count) return count + 1 end
-      args.question(S, "look", { n = args.whole() })
-      function S.question:look() end
+      args.query(S, "look", { n = args.integer() })
+      function S.query:look() end
       function S.commands(random)
         if random(4) == 1 then return { "line.leave", "own" } end
       end]], 80)
@@ -144,7 +144,7 @@ describe("generated calls", function()
     finally(function() folder:close() end)
     folder:write("part.lua", Rig.file_of "")
     folder:write("s.lua", ARGS .. [[local S = require "part"
-      args.command(S, "add", { n = args.optional(args.whole { max = 9 }) })
+      args.command(S, "add", { n = args.optional(args.integer { max = 9 }) })
       function S.command:add(n) return n + 1 end
       return S]])
     local code, out, err = folder:shell(

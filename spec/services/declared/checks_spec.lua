@@ -14,8 +14,8 @@ local function open(source)
 end
 
 local function echo(wanted, head)
-  return open(([[%s args.question(S, "echo", { x = %s })
-    function S.question:echo(x) return x end]]):format(head or "", wanted))
+  return open(([[%s args.query(S, "echo", { x = %s })
+    function S.query:echo(x) return x end]]):format(head or "", wanted))
 end
 
 -- Returns what the handler gets, as JSON, or the message of 'invalid'.
@@ -63,20 +63,20 @@ describe("the declared type", function()
 
   -- 'gives' has pairs of what is sent and what arrives.
   for _, row in ipairs {
-    { "args.text { min = 1, max = 3 }", takes = '"a" "007"',
+    { "args.string { min = 1, max = 3 }", takes = '"a" "007"',
       refuses = '"" "abcd" 7 null [] true' },
-    { 'args.text { pattern = "%l+", examples = { "a" } }', takes = '"ab"',
+    { 'args.string { pattern = "%l+", examples = { "a" } }', takes = '"ab"',
       refuses = '"1a" "a1" ""' },
-    { 'args.text { pattern = "^%d%$$", examples = { "1$" } }', takes = '"2$"',
+    { 'args.string { pattern = "^%d%$$", examples = { "1$" } }', takes = '"2$"',
       refuses = '"2" "2$$"' },
-    { "args.whole()", takes = "0 9007199254740991", gives = "5.0 5",
+    { "args.integer()", takes = "0 9007199254740991", gives = "5.0 5",
       refuses = '-1 1.5 "5" 1e300' },
     { "args.number { min = -0.5, max = 2 }", takes = "-0.5 0 2",
       refuses = '-0.75 2.5 "1"' },
     { 'args.duration { min = "1s", max = 6e7 }',
       gives = '"1min" 60000000', refuses = '"61s" 0 1000000 "soon" []' },
     { "args.boolean()", takes = "true false", refuses = '0 "true" null' },
-    { 'args.choice { "a", 2 }', takes = '"a" 2', refuses = '"2" false' },
+    { 'args.enum { "a", 2 }', takes = '"a" 2', refuses = '"2" false' },
     { "args.list(args.boolean(), { max = 2 })", takes = "[] [false,true]",
       gives = "{} []", refuses = '[true,true,true] [null,true] {"a":true} 1' },
     { "args.object { a = args.optional(args.boolean()) }",
@@ -122,7 +122,7 @@ describe("the refusal of a declared handler", function()
 
   it("covers more arguments than any handler can take", function()
     assert.equal("echo: expected at most 7 arguments",
-      ask(echo "args.whole()", 1, 2, 3, 4, 5, 6, 7, 8))
+      ask(echo "args.integer()", 1, 2, 3, 4, 5, 6, 7, 8))
   end)
 
   it("comes for any value with over 32 nested tables", function()
@@ -135,7 +135,7 @@ describe("the refusal of a declared handler", function()
   end)
 
   it("is short and printable for any value or key", function()
-    local rig = echo "args.object { n = args.whole() }"
+    local rig = echo "args.object { n = args.integer() }"
     for _, text in ipairs { ("x"):rep(500000), '\27[2J\n"\0\255%s' } do
       for _, value in ipairs { { n = text }, { [text] = 1 } } do
         assert.matches("^x[ -~]+$", ask(rig, value))
@@ -156,8 +156,8 @@ describe("a declaration", function()
     end
     service.retry_after(S.ready.pass, function(_, how) return how.ttl + 0 end)
     function S.command:pass(how) return how end
-    args.question(S, "pass", { n = args.whole() })
-    function S.question:pass(n) return n end]]
+    args.query(S, "pass", { n = args.integer() })
+    function S.query:pass(n) return n end]]
   local PASS = { "pass", { force = core.null, ttl = "2s" } }
 
   it("serves guards and waiters, also after a restart", function()
@@ -197,10 +197,10 @@ describe("a declaration", function()
   it("leaves other handlers and direct calls alone", function()
     local rig = open [[
       function S.command:inner(n) return n end
-      args.command(S, "inner", { n = args.whole() })
+      args.command(S, "inner", { n = args.integer() })
       S.command.alias = S.command.inner
       function S.command:outer(n) return S.command.inner(self, n) end
-      function S.command:own(n) return args.check(args.whole(), n, "n") end]]
+      function S.command:own(n) return args.check(args.integer(), n, "n") end]]
     assert.same({ nil, "invalid" }, { rig:run("inner", -1) })
     assert.same({ a = core.null }, rig:run("alias", { a = core.null }))
     assert.equal(-1, rig:run("outer", -1))
@@ -209,9 +209,9 @@ describe("a declaration", function()
 
   it("copies a default, and passes arguments after a missing one", function()
     local rig = open [[
-      local N = { n = args.optional(args.whole()) }
+      local N = { n = args.optional(args.integer()) }
       args.command(S, "add", N, N, N, N, N, N,
-        { list = args.optional(args.list(args.whole()), { 1 }) })
+        { list = args.optional(args.list(args.integer()), { 1 }) })
       function S.command:add(_, _, _, _, _, _, list)
         table.insert(list, 2)
         return list
@@ -222,7 +222,7 @@ describe("a declaration", function()
   it("goes with a part's handler, and gives way with it", function()
     local rig = open [[
       for _, name in ipairs { "kept", "replaced" } do
-        args.command(S, name, { n = args.whole() })
+        args.command(S, name, { n = args.integer() })
         S.command[name] = function() return name end
         service.default(S.command, name)
       end
@@ -250,10 +250,10 @@ describe("a declaration", function()
     { 'function S.command.x() end args.command(S, "x") args.command(S, "x")',
       "declared twice" },
     { 'function S.init() args.command(S, "x") end', ":4: .*top of a file" },
-    { 'args.command(S, "x", args.text())', ":4: .*one { name = type }" },
-    { 'args.command(S, "x", { a = args.text })', ":4: .*a type such as" },
+    { 'args.command(S, "x", args.string())', ":4: .*one { name = type }" },
+    { 'args.command(S, "x", { a = args.string })', ":4: .*a type such as" },
     { 'function S.command.x() end args.command(S, "x", { a = args.list('
-      .. 'args.object { id = args.whole { from = "y" } }) })',
+      .. 'args.object { id = args.integer { from = "y" } }) })',
       'command.x: expected a command as from, got "y"' },
     { 'local f = {} local T = args.object(f) f.kids = args.list(T)'
       .. ' function S.command.x() end args.command(S, "x", { a = T })',
@@ -261,11 +261,11 @@ describe("a declaration", function()
     { 'local f = {} f.next = args.optional(args.object(f))'
       .. ' require("raft.records").define(S, "x", { schema = f })',
       "schema.next: a type cannot contain itself" },
-    { "args.text { maximum = 1 }", ":4: .*one of the options" },
-    { 'args.text { pattern = "a" }', ":4: .*examples" },
-    { "args.whole { min = 2, max = 1 }", ":4: .*a max of at least min" },
-    { "args.whole { examples = { -1 } }", ":4: .*as an example" },
-    { 'args.optional(args.whole(), "a")', ":4: .*as the default" },
+    { "args.string { maximum = 1 }", ":4: .*one of the options" },
+    { 'args.string { pattern = "a" }', ":4: .*examples" },
+    { "args.integer { min = 2, max = 1 }", ":4: .*a max of at least min" },
+    { "args.integer { examples = { -1 } }", ":4: .*as an example" },
+    { 'args.optional(args.integer(), "a")', ":4: .*as the default" },
     { "args.list(args.optional(args.any()))", ":4: .*cannot be optional" },
   } do
     it("is refused: " .. row[1], function()

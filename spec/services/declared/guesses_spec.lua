@@ -153,7 +153,7 @@ describe("a guessed argument", function()
   it("changes in a query, and to a boolean", function()
     assert.equal("boolean", types_of([[
       function S.command:go() end
-      function S.question:list(all) assert(type(all) == "boolean") end
+      function S.query:list(all) assert(type(all) == "boolean") end
     ]], "list"))
   end)
 

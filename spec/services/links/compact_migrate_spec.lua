@@ -7,7 +7,7 @@ local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local ASK = 'require "raft.compact_migrate"\n'
-local TYPE = "function S.question:type(name) return type(self[name]) end\n"
+local TYPE = "function S.query:type(name) return type(self[name]) end\n"
 local OLD = [[require "raft.semantics_4"
   function S:init()
     self.kept, self.left = service.compact { 1 }, service.compact { { 2 } }
@@ -19,7 +19,7 @@ local NEW = TYPE .. [[
   function S:init()
     self.kept, self.plain = service.compact(), service.compact()
   end
-  function S.question:get(name) return self[name] end
+  function S.query:get(name) return self[name] end
 ]]
 local MIGRATE = [[
   function S:migrate(image)
@@ -98,7 +98,7 @@ describe("an upgrade with maps at 40 % of the memory #slow", function ()
           side = "buy", price = 100, units = 5, left = 5, fills = {} }
       end
     end
-    function S.question:read() return { self.fee, self.orders[33000].id } end
+    function S.query:read() return { self.fee, self.orders[33000].id } end
   ]]
   local FEE = "function S:migrate(image) self:restore(image) self.fee = 25 end"
 

@@ -10,7 +10,7 @@ local steps = require "spec.services.links.steps"
 local ROLES = [[
   local ADMIN = { level = 3 }
   function S.command:add() self.role = ADMIN end
-  function S.question:role() return { self.role == ADMIN, self.role.level } end
+  function S.query:role() return { self.role == ADMIN, self.role.level } end
 ]]
 
 describe("a constant in the state", function()
@@ -41,7 +41,7 @@ describe("a constant in the state", function()
     local rig = steps.open [[
       local config = setmetatable({}, { __index = { role = {} } })
       function S.command:add() self.role = config.role end
-      function S.question:is_same() return self.role == config.role end]]
+      function S.query:is_same() return self.role == config.role end]]
     rig:run "add"
     steps.restart(rig)
     assert.is_true(rig:ask "is_same")
@@ -74,7 +74,7 @@ describe("a constant in the state", function()
       function S.command:join(name) self.plans[name] = BASIC end
       function S.command:pay(name) self.plans[name] = GOLD end
       function S.command:leave(name) self.plans[name] = nil end
-      function S.question:plan(name, other)
+      function S.query:plan(name, other)
         local plan = self.plans[name]
         return { plan.limits, plan == self.plans[other], plan == BASIC,
           plan == GOLD, getmetatable(plan) == Plan }
@@ -120,7 +120,7 @@ describe("a constant in the state", function()
           setmetatable(INNER, { __index = { is_marked = true } })
           self:restore(image)
         end
-        function S.question:get()
+        function S.query:get()
           return { self.b, A, B, OTHER, INNER.is_marked }
         end]]))
       local unchanged = { { n = 1 } }
@@ -136,7 +136,7 @@ describe("a constant in the state", function()
         self.config.a, self.config.b, self.set.x = 5, nil, true
       end
       function S.command:clear() self.set.x = nil end
-      function S.question:get() return { DEFAULTS, getmetatable(NONE) } end]])
+      function S.query:get() return { DEFAULTS, getmetatable(NONE) } end]])
     rig:run "change"
     steps.restart(rig)
     rig:run "clear"

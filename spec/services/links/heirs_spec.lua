@@ -10,7 +10,7 @@ local steps = require "spec.services.links.steps"
 -- Returns a service that stores the value of 'kept', and uses 'others'.
 local function keeping(top, kept, others)
   return Rig.file_of(("%s function S.command:keep() self.kept = %s end"
-    .. " function S.question:is_same() return self.kept == %s, %s end"):format(
+    .. " function S.query:is_same() return self.kept == %s, %s end"):format(
     top, kept, kept, others or "nil"))
 end
 

@@ -54,7 +54,7 @@ local SERVICE = Rig.file_of [[
     self.tree, self.map, self.all = {}, service.compact(), known.all()
   end
   function S.command:change() values.change(self, known) end
-  function S.question:describe()
+  function S.query:describe()
     return values.describe(self, known)
       .. values.describe({ tree = self.all }, known)
   end
@@ -125,8 +125,8 @@ describe("a whole float", function()
   local SHARE = [[
     function S:init() self.shares = {} end
     function S.command:split() self.shares.a = -tonumber "0.0" end
-    function S.question:is_kept() return 1 / self.shares.a < 0 end
-    function S.question:kind() return type(self.shares) end
+    function S.query:is_kept() return 1 / self.shares.a < 0 end
+    function S.query:kind() return type(self.shares) end
   ]]
 
   it("is an integer after a restart under revision 4", function()
@@ -160,7 +160,7 @@ describe("a whole float", function()
     for _, float in ipairs { 'tonumber "0.0"', '-tonumber "0.0"' } do
       local source = [[local C = { 0 }
         function S:init() self.c = C end
-        function S.question:text() return C[1] .. "" end
+        function S.query:text() return C[1] .. "" end
         function S:migrate(image) self:restore(image) self.c[1] = ]] .. float
         .. " end"
       local rig = steps.open(source, { semantics = 4 })

@@ -19,7 +19,7 @@ local BOOK = [[require "raft.semantics_5"
   end
   function S.command:make() self.late = service.compact { "made" } end
   function S.command:share() self.a = {} self.b = self.a end
-  function S.question:count() return ordered.count(self.orders) end
+  function S.query:count() return ordered.count(self.orders) end
 ]]
 local RESTORE = "function S:migrate(image) self:restore(image) end"
 local REWRITE = [[function S:migrate(image)
@@ -72,7 +72,7 @@ describe("an upgrade", function ()
     local rig = filled(10000, 400, { memory = 8 * MIB })
     local greedy = code_of(Rig.file_of(BOOK .. [[local ballast = {}
       for i = 1, 40 do ballast[i] = ("x"):rep(1e5) .. i end
-      function S.question:ballast() return #ballast end]]))
+      function S.query:ballast() return #ballast end]]))
     assert.matches("limit of 8388608", (select(2, prepare(rig, greedy))))
     for _ = 1, 3 do
       rig:upgrade(BOOK)
@@ -154,7 +154,7 @@ describe("a lent map", function ()
       self.state, self.a = %s, {}
       self.b = self.a
     end
-    function S.question:get() return self.state end
+    function S.query:get() return self.state end
     function S.command:get()
       return { type(self.state.box), type(self.state.box.inner) }
     end]]

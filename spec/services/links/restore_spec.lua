@@ -18,7 +18,7 @@ local USERS = [[
   function S.command:topup(id, n)
     self.by_id[id].credit = self.by_id[id].credit + n
   end
-  function S.question:credit(mail) return self.by_mail[mail].credit end
+  function S.query:credit(mail) return self.by_mail[mail].credit end
 ]]
 
 local ORDERS = [[
@@ -29,7 +29,7 @@ local ORDERS = [[
   function S.command:add(price)
     table.insert(self.orders, setmetatable({ price = price }, Order))
   end
-  function S.question:total(id) return self.orders[id]:total() end
+  function S.query:total(id) return self.orders[id]:total() end
 ]]
 
 -- Each level holds the one below twice.

@@ -15,7 +15,7 @@ local INBOXES = [[
     local a, b = ("a"):rep(10000), ("a"):rep(9999) .. "b"
     for i = 1, 500 do self.boxes[i] = { [a] = b, own = ("x"):rep(50) .. i } end
   end
-  function S.question:box(i) return self.boxes[i] end]]
+  function S.query:box(i) return self.boxes[i] end]]
 
 local PLAIN = [[local M = {} M.__index = M
   function M.new() return setmetatable({ list = {} }, M) end

@@ -8,7 +8,7 @@ local first_library = require "spec.services.first_library"
 local QUEUE = [[
   local Queue = require "raft.services.queue"
   S = service.new(Queue)
-  function S.question:bytes() return self._service.bytes end
+  function S.query:bytes() return self._service.bytes end
   function S.command:recount() service.recount(self, "jobs") end
   function S.command:mend(name) return Queue.command.revive(self, name) end
   function S.command:drop(id)

@@ -11,7 +11,7 @@ local workshop = require "spec.support.workshop"
 
 local SOURCE = Model.SOURCE .. [[
   function S.command:recount() service.recount(self, "jobs") end
-  function S.question:numbers()
+  function S.query:numbers()
     local report = self["service.report"](self)
     return { report.usage.bytes.used, report.gauges.jobs,
       report.gauges.dead_jobs, report.usage.timers.used }

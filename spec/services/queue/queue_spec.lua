@@ -11,8 +11,8 @@ local S, MIB = 1000 * 1000, 1024 * 1024
 local QUEUE = [[
   local Queue = require "raft.services.queue"
   S = service.new(Queue)
-  function S.question:bytes() return self._service.bytes end
-  function S.question:stored()
+  function S.query:bytes() return self._service.bytes end
+  function S.query:stored()
     return require("raft.ordered").count(self.jobs)
   end
 ]]
@@ -273,7 +273,7 @@ describe("a user's service", function()
 
   it("has no way round its own checks", function()
     local rig = Rig.new([[local Base = require "raft.services.queue"
-      function Base.question.job() end ]] .. QUEUE .. [[
+      function Base.query.job() end ]] .. QUEUE .. [[
       function S.ready.put() return false, "never" end
       function S.ready.done() return false, "never" end]])
     for _, command in ipairs { { "put_many", "q", { 1 } }, { "revive", "q" },

@@ -153,7 +153,7 @@ describe("the time in the refusal of a permit", function()
     local permit = { "permit", "a", 1, "1s" }
     old:run("permit", "a", 1, "1h")
     local rig = Rig.new(RATE .. [[
-      function S.question:refills() return service.map(self, "rate.refills") end
+      function S.query:refills() return service.map(self, "rate.refills") end
     ]])
     assert(rig:restore(old))
     assert.same({}, rig:ask "refills")

@@ -6,7 +6,7 @@ local Rig = require "spec.services.rig"
 
 local SOURCE = [[
   S = service.new((require "raft.services.queue"))
-  function S.question:record(id) return self.jobs[id] end
+  function S.query:record(id) return self.jobs[id] end
   function S.command:rewrite(id) self.jobs[id] = self.jobs[id] end
   function S.command:regret()
     self.command.take(self, "q", "1h")

@@ -28,8 +28,8 @@ function S.command:shadow()
   self.free.add = 7
   return self.free.add
 end
-function S.question:add() return self.typed:add(1, "n", 1) end
-function S.question:find(n) return self.typed:by("n", n):first() end
+function S.query:add() return self.typed:add(1, "n", 1) end
+function S.query:find(n) return self.typed:by("n", n):first() end
 ]]
 
 for _, semantics in ipairs { 5, 7 } do

@@ -127,7 +127,7 @@ function S.command:call(seed, fails)
   assert(not fails, "fails")
   return answer
 end
-function S.question:stored()
+function S.query:stored()
   local all = { self._service.bytes, self._service.accounts, running.checked }
   for _, one in ipairs { self.numbered, self.keyed } do
     all[#all + 1] = { one.rows, one.entries, one.bytes, one.last_id }
@@ -241,7 +241,7 @@ describe("compiled types and methods #slow", function()
         assert(not try(fill, self, true))
         return self._service.bytes == bytes and self.all.last_id == last_id
       end
-      function S.question:stored() return { self.all, self._service } end]], 7)
+      function S.query:stored() return { self.all, self._service } end]], 7)
     rig:run "fill"
     local before = assert(rig:ask "stored")
     for limit = 1, 400 do
@@ -258,7 +258,7 @@ describe("compiled types and methods #slow", function()
         for n = 1, 2100 do self.all:put { n = n } end
         return self.all:count()
       end
-      function S.question:stored()
+      function S.query:stored()
         return { self.all, require("raft.service.running").checked }
       end]]
     local n = "n = args.integer(), "
@@ -275,7 +275,7 @@ describe("compiled types and methods #slow", function()
     require("raft.records").define(S, "all", { schema = {
       n = args.optional(args.nullable(args.integer()), 7), %s } })
     function S.command:put(record) return self.all:put(record) end
-    function S.question:checked()
+    function S.query:checked()
       return require("raft.service.running").checked.all
     end
     ]]

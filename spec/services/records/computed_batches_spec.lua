@@ -13,7 +13,7 @@ describe("a batch in a service with a computed index", function()
         for n = 1, 500 do self.items:put { tags = 1 + n % 2, n = n } end
         records.start(self, "work", nil, self.items)
       end
-      function S.question:done() return records.progress(self, "work").done end
+      function S.query:done() return records.progress(self, "work").done end
     ]])
     assert(not select(2, rig:run "start"))
     return rig
@@ -59,7 +59,7 @@ describe("a batch in a service with a computed index", function()
         local both = self.items:by("x", { 1, 2 })
         for key = 1, 20 do records.start(self, "work", key, both) end
       end
-      function S.question:done()
+      function S.query:done()
         local sum = 0
         for key = 1, 20 do
           sum = sum + records.progress(self, "work", key).done

@@ -25,7 +25,7 @@ local MORE = [[
       self.items:put { org = 1, id = id, n = id, tags = { "a" } }
     end
   end
-  function S.question:count_within(steps, name)
+  function S.query:count_within(steps, name)
     atomic.limit(steps)
     return self.items:by(name, "a"):count() .. " records"
   end

@@ -24,7 +24,7 @@ local MORE = [[
     self.items:delete(record.org, id)
     self:refuse "undone"
   end
-  function S.question:uncounted()
+  function S.query:uncounted()
     local index = self.items.indexes.x
     local bytes = self.items.bytes - self._service.bytes
     for key, block in pairs(index.postings) do
@@ -59,7 +59,7 @@ local MORE = [[
   require("raft.callers").restrict_events(S, function(self, _, event)
     return count(self, event.value) >= 0
   end)
-  function S.question:is_settled()
+  function S.query:is_settled()
     return not records.progress(self, "records.index", "items")
   end
 ]]

@@ -22,7 +22,7 @@ local SOURCE = [[require "raft.atomic"
   function S.command:start(kind, count)
     for key = 1, count do records.start(self, kind, key, self.items) end
   end
-  function S.question:done(kind) return self.done[kind] end
+  function S.query:done(kind) return self.done[kind] end
 ]]
 local MS, HOUR = 1000, 3600 * 1000 * 1000
 

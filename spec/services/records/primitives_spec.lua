@@ -31,7 +31,7 @@ function S.command:call(seed, fails)
   assert(not fails, "fails")
   return { steps = steps() - before, ok = ok, result = result }
 end
-function S.question:stored()
+function S.query:stored()
   local all = { self._service.bytes, self._service.accounts }
   for _, one in ipairs { self.numbered, self.keyed, self.plain } do
     all[#all + 1] = { one.rows, one.entries, one.bytes, one.last_id }
@@ -108,7 +108,7 @@ describe("the primitives of records #slow", function()
       end
       error("churned", 0)
     end
-    function S.question:stored()
+    function S.query:stored()
       return { self.all.rows, self.all.entries, self.all.bytes,
         self.all.last_id, self._service.bytes }
     end]]

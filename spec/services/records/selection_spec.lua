@@ -28,10 +28,10 @@ function S.command:write(list, fails)
   end
   assert(not fails, "fails")
 end
-function S.question:page(by, options)
+function S.query:page(by, options)
   return selected(self, by):page(options)
 end
-function S.question:stored() return { self.all.rows, self.all.entries } end
+function S.query:stored() return { self.all.rows, self.all.entries } end
 ]]
 
 local function open(source, semantics, memory)
@@ -190,13 +190,13 @@ describe("counts and pages in C #slow", function()
     local source = ATOMIC .. SOURCE .. [[
       local function page(self) return self.all:page() end
       local function kind(got) return type(got.records) end
-      function S.question:read() return kind(page(self)) end
-      function S.question:caught() return kind(select(2, pcall(page, self))) end
-      function S.question:wrapped() return kind(coroutine.wrap(page)(self)) end
-      function S.question:nested()
+      function S.query:read() return kind(page(self)) end
+      function S.query:caught() return kind(select(2, pcall(page, self))) end
+      function S.query:wrapped() return kind(coroutine.wrap(page)(self)) end
+      function S.query:nested()
         return kind(self:query({ "page", { "key" } }, {}))
       end
-      function S.question:direct()
+      function S.query:direct()
         local rows = self.all.rows
         return type((require("raft.ordered")._read_page(rows, rows, "", "z",
           false, 1, "")))
@@ -219,7 +219,7 @@ describe("counts and pages in C #slow", function()
 
   it("decode no record of a page that is the answer", function()
     local rig = open(ATOMIC .. SOURCE .. [[
-      function S.question:decoded() return (self.all:page()) end]], 7, 2 ^ 23)
+      function S.query:decoded() return (self.all:page()) end]], 7, 2 ^ 23)
     local empty = {}
     for at = 1, 5000 do
       empty[at] = {}

@@ -58,7 +58,7 @@ describe("the manual", function()
       end
     end
     more = more .. blocks[CONVERT]
-      .. "function Tracker.question:stored(id) return self.issues:get(id) end"
+      .. "function Tracker.query:stored(id) return self.issues:get(id) end"
     tracker:upgrade(tracker_with("two.lua", more))
     tracker:advance "30ms"
     tracker:restart()

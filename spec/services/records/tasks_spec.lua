@@ -21,10 +21,10 @@ local ITEMS = [[
       self.items:put { group = 1, n = n, text = ("x"):rep(bytes or 0) }
     end
   end
-  function S.question:all()
+  function S.query:all()
     return { self.items:page { limit = 1000 }.records, self.seen, self.ends }
   end
-  function S.question:ends() return self.ends end
+  function S.query:ends() return self.ends end
 ]]
 local TASK = [[
   records.task(S, "work", function(self, item, key) %s end,
@@ -35,7 +35,7 @@ local TASK = [[
     assert(not fails)
   end
   function S.command:stop(key) return self:cancel("work", key) end
-  function S.question:progress(key)
+  function S.query:progress(key)
     return records.progress(self, "work", key)
   end
 ]]
@@ -217,7 +217,7 @@ describe("a task", function()
         self.pairs:put { a = 1, b = "x" }
         records.start(self, "erase", nil, self.items, self.pairs)
       end
-      function S.question:bytes() return self._service.bytes end]], 9, 1000,
+      function S.query:bytes() return self._service.bytes end]], 9, 1000,
       { ["service.bytes"] = 11000, timers = 1 })
     assert.equal("too_many_timers", select(2, rig:run("start", "more")))
     assert.equal("full", select(2, rig:run("fill", 2, 1000)))
@@ -265,7 +265,7 @@ describe("a task", function()
 
   it("gives way to a user's query, and needs a row for its own", function()
     local rig = started(source_of()
-      .. 'S.question["timers.tasks"] = function() return "own" end', 1)
+      .. 'S.query["timers.tasks"] = function() return "own" end', 1)
     assert.equal("own", rig:ask "timers.tasks")
     local allow = 'require("raft.callers").allow(S, { [%q] = true })'
     rig = assert(Rig.new(source_of() .. allow:format "timers.failed"))

@@ -126,7 +126,7 @@ describe("the market of docs/records.md", function()
         offer.price = price
         if puts then self.offers:put(offer) end
       end
-      function Market.question:typo() self.offers:by "sellr" end]]),
+      function Market.query:typo() self.offers:by "sellr" end]]),
       { strict = true })
     assert(market:propose { "offer", "ann", "pear", 5 })
     assert(market:propose { "cut", 4, true })

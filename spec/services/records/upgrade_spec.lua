@@ -10,7 +10,7 @@ local BY_N = { indexes = { n = { "n" } } }
 local UNIQUE = { indexes = { n = { "n", unique = true } } }
 local ITEMS = { { n = 5 }, { n = 4 }, { n = 5 } }
 local OTHER = [[require("raft.records").define(S, "other")
-  function S.question:sizes()
+  function S.query:sizes()
     return { self.other:count(), self._service.bytes, type(self.items) }
   end ]]
 

@@ -127,7 +127,7 @@ describe("the store", function()
   end)
 
   it("keeps nothing of a key that has left its lease", function()
-    local rig = Rig.new(STORE .. [[function S.question:attached()
+    local rig = Rig.new(STORE .. [[function S.query:attached()
       return next(service.map(self, "store.attached")) ~= nil
     end]])
     local id = rig:run("lease.grant", "1h")
@@ -237,7 +237,7 @@ describe("the store", function()
   end)
 
   it("reports its keys and leases", function()
-    local rig = Rig.new(STORE .. [[function S.question:gauges()
+    local rig = Rig.new(STORE .. [[function S.query:gauges()
       return self["service.report"](self).gauges
     end]])
     fill(rig, rig:run("lease.grant", "1h"))

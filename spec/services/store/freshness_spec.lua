@@ -143,8 +143,8 @@ describe("a mirror that is behind", function()
   end)
 
   it("gives a scale only once to a wrapper that rejects it", function()
-    assert.equal(1, failures [[local ask = S.question.mirror
-      function S.question:mirror(prefix, cursor, more)
+    assert.equal(1, failures [[local ask = S.query.mirror
+      function S.query:mirror(prefix, cursor, more)
         assert(more == nil)
         return ask(self, prefix, cursor)
       end]])

@@ -20,7 +20,7 @@ describe("a user's store", function()
     local rig = assert(Rig.new [[
       S = service.new((require "raft.services.store"))
       function S.command.delete_prefix() return "own" end
-      function S.question.mirror() return "own" end]])
+      function S.query.mirror() return "own" end]])
     assert.same({ "own", "own" }, { rig:run "delete_prefix", rig:ask "mirror" })
   end)
 
@@ -58,7 +58,7 @@ describe("a user's store", function()
     local rig = assert(Rig.new(STORE .. [[function S.command:pin(key)
       self.items[key] = { value = 2, revision = self:token "revisions" }
     end
-    function S.question:attached()
+    function S.query:attached()
       return (next(service.map(self, "store.attached")))
     end]]))
     local id = rig:run("lease.grant", "1h")
@@ -74,7 +74,7 @@ describe("a user's store", function()
     it("finishes a removal whose failed timer is " .. fate, function()
       local rig = assert(Rig.new(STORE .. [[
         function S.command:write(key, item) self.items[key] = item end
-        function S.question:stored() return (next(self.items)) end]]))
+        function S.query:stored() return (next(self.items)) end]]))
       local id = rig:run("lease.grant", "1s")
       rig:run("transact", { set = { a = 1, b = 2, c = 3 }, lease = id })
       local item = rig:ask("get", "b")

@@ -54,7 +54,7 @@ end
 local REFUSES = [[
 local S = require("raft.service").new()
 function S.command:set() self:refuse("sold_out", "sold out") end
-function S.question:get() return 0 end
+function S.query:get() return 0 end
 return S
 ]]
 

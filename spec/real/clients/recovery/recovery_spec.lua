@@ -23,7 +23,7 @@ local DRIVERS = {
 local MACHINE = [[
 local Echo = require("raft.service").new()
 function Echo.command:echo(name) return name end
-function Echo.question:echo(name) return name end
+function Echo.query:echo(name) return name end
 return Echo
 ]]
 

@@ -18,21 +18,21 @@ local ALL = args.object { text = TEXT, int = INT, number = args.number(),
 args.command(S, "echo", { all = ALL }, args.answer(ALL))
 function S.command.echo(_, all) return all end
 
-args.question(S, "empty", args.answer(args.object { list = args.list(INT),
+args.query(S, "empty", args.answer(args.object { list = args.list(INT),
   __proto__ = COUNTS, deep = args.list(args.map(TEXT, args.object {})),
   absent = args.optional(COUNTS) }))
-function S.question.empty()
+function S.query.empty()
   return { list = raft.map {}, __proto__ = {}, deep = { {}, { a = {} } } }
 end
 
 args.command(S, "keep", { counts = COUNTS })
 function S.command:keep(counts) self.kept = next(counts) and counts or {} end
 
-args.question(S, "kept", args.answer(COUNTS))
-function S.question:kept() return self.kept or {} end
+args.query(S, "kept", args.answer(COUNTS))
+function S.query:kept() return self.kept or {} end
 
-args.question(S, "half", { int = INT }, args.answer(INT))
-function S.question.half(_, int) return int / 2 end
+args.query(S, "half", { int = INT }, args.answer(INT))
+function S.query.half(_, int) return int / 2 end
 
 args.command(S, "note", { first = args.optional(INT, 7) },
   { text = args.optional(args.nullable(TEXT)) }, args.answer(TEXT))
@@ -56,8 +56,8 @@ function S.command.words(_, ...) return table.concat { ... } end
 for _, name in ipairs { "a.b", "a_b", "list", "str", "import", "then", "2fa",
     "constructor", "__init__", "note", "query_note", "EchoAll", "follow_half",
     "Follow", "", ODD } do
-  args.question(S, name, args.answer(TEXT))
-  S.question[name] = function() return name end
+  args.query(S, name, args.answer(TEXT))
+  S.query[name] = function() return name end
 end
 
 return S
