@@ -10,6 +10,7 @@ require "raft.semantics_5"
 
 local check = require "raft.arguments.check"
 local declared = require "raft.arguments.declared"
+local old_names = require "raft.service.old_names"
 local ordered = require "raft.ordered"
 local values = require "raft.service.values"
 
@@ -27,7 +28,8 @@ local arguments = {}
 
 --- Later builds read the types of stored versions: a field keeps its meaning.
 ---@class raft.arguments.Type: raft.arguments.Options
----@field kind string the function that has made it
+---@field kind string the function that has made it, but "text" for string,
+--- "whole" for integer, and "choice" for enum
 ---@field expected string for messages and help
 ---@field min number?
 ---@field max number?
@@ -69,7 +71,7 @@ end
 
 local function expect_type(value, depth, noun)
   expect(type(value) == "table" and type(value.expected) == "string", depth + 1,
-    "a type such as args.text() for " .. noun, value)
+    "a type such as args.string() for " .. noun, value)
 end
 
 -- Callers put the call in parentheses: a tail call would lose the user's line.
@@ -117,14 +119,14 @@ end
 --- Accepts a string, by default of up to 1000 bytes.
 ---@param options raft.arguments.Options? 'min' and 'max' count bytes
 ---@return raft.arguments.Type
-function arguments.text(options)
+function arguments.string(options)
   return (bounded("text", options))
 end
 
---- Accepts a whole number, by default from 0 to 2^53 - 1.
+--- Accepts an integer, by default from 0 to 2^53 - 1.
 ---@param options raft.arguments.Options?
 ---@return raft.arguments.Type
-function arguments.whole(options)
+function arguments.integer(options)
   return (bounded("whole", options))
 end
 
@@ -143,46 +145,21 @@ function arguments.duration(options)
   return (bounded("duration", options))
 end
 
-local function one_of(choices)
-  expect(type(choices) == "table" and #choices > 0, 2, "a list of choices",
+--- Accepts one of the given strings or numbers.
+---@param choices (string|number)[] the allowed values
+---@return raft.arguments.Type
+function arguments.enum(choices)
+  expect(type(choices) == "table" and #choices > 0, 1, "a list of choices",
     choices)
   local shown = {}
   for i, choice in ipairs(choices) do
-    expect(type(choice) == "string" or type(choice) == "number", 2,
+    expect(type(choice) == "string" or type(choice) == "number", 1,
       "a string or a number", choice)
     shown[i] = type(choice) == "string" and '"' .. choice .. '"'
       or tostring(choice)
   end
   return { kind = "choice", choices = choices,
     expected = table.concat(shown, " or ") }
-end
-
---- Accepts one of some strings or numbers.
----@param choices (string|number)[] the allowed values
----@return raft.arguments.Type
-function arguments.choice(choices)
-  return (one_of(choices))
-end
-
---- Accepts a string. It is the same as args.text.
----@param options raft.arguments.Options? 'min' and 'max' count bytes
----@return raft.arguments.Type
-function arguments.string(options)
-  return (bounded("text", options))
-end
-
---- Accepts an integer. It is the same as args.whole.
----@param options raft.arguments.Options?
----@return raft.arguments.Type
-function arguments.integer(options)
-  return (bounded("whole", options))
-end
-
---- Accepts one of some values. It is the same as args.choice.
----@param choices (string|number)[] the allowed values
----@return raft.arguments.Type
-function arguments.enum(choices)
-  return (one_of(choices))
 end
 
 --- Accepts true or false.
@@ -327,16 +304,13 @@ end
 ---@param ... table<string, raft.arguments.Type> one { name = type } for each
 --- argument. args.answer may follow them.
 function arguments.query(part, name, ...)
-  declare("question", part, name, ...)
+  declare("query", part, name, ...)
 end
 
---- Is the same as args.query.
----@param part raft.Service
----@param name string
----@param ... table<string, raft.arguments.Type> one { name = type } for each
---- argument. args.answer may follow them.
-function arguments.question(part, name, ...)
-  declare("question", part, name, ...)
+for old, new in pairs { question = "query", text = "string", whole = "integer",
+                        choice = "enum" } do
+  arguments[old] = old_names.stand_in("args." .. old, "args." .. new,
+    arguments[new])
 end
 
 return arguments

@@ -69,7 +69,7 @@ describe("callers.allow", function()
 
 function S.query:all()
   local all = {}
-  for verb, noun in pairs { propose = "command", query = "question" } do
+  for verb, noun in pairs { propose = "command", query = "query" } do
     for _, from in ipairs { S, (require "raft.service.firing") } do
       for name in pairs(from[noun]) do all[#all + 1] = { verb, name } end
     end
@@ -301,7 +301,7 @@ callers.allow(S, { post = meddle, peek = meddle })]], head))
     end)
   end
 
-  for noun, send in pairs { command = propose, question = query } do
+  for noun, send in pairs { command = propose, query = query } do
     it("checks a " .. noun .. " once for its rule and its handler", function()
       open(([[local atomic = require "raft.atomic"
         for _, name in ipairs { "ruled", "open" } do

@@ -37,7 +37,6 @@ local bank = {
 --- code at its end.
 function bank.with(code)
   local source = bank.SOURCE:gsub(' { defaults = "1%.9" }', "()")
-    :gsub("Bank%.query:", "Bank.query:")
   return source:match "^(.*)return Bank" .. code .. "\nreturn Bank\n"
 end
 

@@ -30,7 +30,8 @@ function first_library.read_code(commit, name)
 end
 
 --- As Rig.new, for a service S whose handlers are in 'source'. These
---- libraries have no rollback, and do not know the line that opts out.
+--- libraries have no rollback, and know neither the line that opts out nor
+--- S.query.
 function first_library.rig(source, options, commit)
   commit = commit or "c24d013f"
   codes[commit] = codes[commit] or first_library.read_code(commit, "services")
@@ -38,6 +39,7 @@ function first_library.rig(source, options, commit)
   code.sources["raft.services"] = code.sources["raft.services"]
     or code.sources[""]
   code.sources[""] = Rig.file_of(source):gsub('require "raft.no_rollback"', "")
+  code.sources[""] = code.sources[""]:gsub("S%.query%f[.:]", "S.question")
   code.module, code.options = nil, options
   return Rig.of(assert(core.machine_open({ machine = "raft.services" },
     version.encode(code), 1)))

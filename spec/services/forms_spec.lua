@@ -48,7 +48,7 @@ describe("a built-in handler", function()
       function S.query:formless()
         local names = {}
         for _, handlers in ipairs { S.command, S.query, firing.command,
-                                    firing.question } do
+                                    firing.query } do
           for name, handler in pairs(handlers) do
             if not forms.of[handler] then names[#names + 1] = name end
           end

@@ -19,7 +19,7 @@ local LISTING = [[
   local S = service.new(All)
   function S.query.handlers()
     local own, common = {}, {}
-    for noun, kind in pairs { command = "Command", question = "Query" } do
+    for noun, kind in pairs { command = "Command", query = "Query" } do
       for name in pairs(All[noun]) do
         if Empty[noun][name] then
           common[name] = noun
@@ -133,7 +133,7 @@ describe("the manual of services #once #slow", function()
       end
     end
     for noun, name in REFERENCE:gmatch '(%l+)%s`%["([%l.]+)"' do
-      common[name] = noun == "query" and "question" or noun
+      common[name] = noun
     end
     assert.same({ true, { own = own, common = common } },
       { unit:query { "handlers" } })

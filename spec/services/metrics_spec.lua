@@ -82,7 +82,7 @@ describe("the gauges of a service", function()
         local S = service.new((require "raft.services.lock"))
         ]] .. lines .. "\nreturn S"), { seed = 1, sandbox = true })
       assert.equal(wanted,
-        commands.handlers:find({ "service.metrics" }, "question") ~= nil)
+        commands.handlers:find({ "service.metrics" }, "query") ~= nil)
       commands:close()
     end
   end)

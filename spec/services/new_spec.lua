@@ -44,7 +44,7 @@ describe("a service", function()
     end
   end)
 
-  it("defines and declares a query under both names", function()
+  it("defines and declares a query, and calls it from another", function()
     local rig = rig_of(BODY .. [[
       local args = require "raft.arguments"
       args.query(S, "plus", { by = args.integer() })
@@ -146,7 +146,7 @@ describe("a service", function()
           function S.%s:other() return FREE end
         end]]):format(noun, noun)))
     end
-    local old, new = file("", "question"), file(NEW, "query")
+    local old, new = file("", "query"), file(NEW, "query")
     local unit = raft.unit(old)
     finally(function() unit:close() os.remove(old) os.remove(new) end)
     assert(unit:propose { "free" })

@@ -20,7 +20,7 @@ enum handler_kind { KIND_COMMAND, KIND_QUERY, KIND_TIMER, KINDS };
 static const struct {
   const char *field; /* of the class */
   const char *label;
-} kinds[KINDS] = { { "command", "command" }, { "question", "query" },
+} kinds[KINDS] = { { "command", "command" }, { "_queries", "query" },
                    { "timer", "timer" } };
 
 /* The key of a command or a query is the hash of its name. The library calls a
@@ -61,11 +61,16 @@ static void add_row (struct machine_counts *counts, enum handler_kind kind,
   }
 }
 
-/* Pushes a field of the table on top of the stack. No metamethod runs. */
+/* Pushes a field of the table on top of the stack, if that field is a table. No
+** metamethod runs. */
 static bool push_table (lua_State *L, const char *field) {
   lua_pushstring (L, field);
   lua_rawget (L, -2);
-  return lua_istable (L, -1);
+  if (!lua_istable (L, -1)) {
+    lua_pop (L, 1);
+    return false;
+  }
+  return true;
 }
 
 /* Takes the handlers from the table on top of the stack. */
@@ -91,7 +96,8 @@ void machine_counts_open (lua_State *L, struct lua_machine *self) {
     add_row (self->counts, KIND_QUERY, OTHER, KIND_QUERY);
     for (enum handler_kind kind = 0; kind < KINDS; kind++) {
       lua_settop (L, top + 1);
-      if (push_table (L, kinds[kind].field)) {
+      if (push_table (L, kinds[kind].field)
+          || (kind == KIND_QUERY && push_table (L, "question"))) { /* 1.x */
         add_rows (L, self->counts, kind);
       }
     }

@@ -2,7 +2,7 @@
 **
 ** selection.c - see selection.h.
 **
-** If a question returns a page at once, no Lua code can see its records. They
+** If a query returns a page at once, no Lua code can see its records. They
 ** then go into the answer as they are stored. The steps are the same. */
 
 #include "bindings/machine/records/selection.h"
@@ -152,7 +152,7 @@ static bool fill (struct page *page, const struct compact_map *rows,
 /* ---- returning a page -------------------------------------------------- */
 
 /* Returns whether the caller is Selection:page, and only tail calls have led
-** there from the handler of a question. */
+** there from the handler of a query. */
 static bool is_answer (lua_State *L) {
   const struct lua_machine *self = self_of (L);
   lua_Debug call;

@@ -5,10 +5,14 @@
 
 local dispatch = require "raft.service.dispatch"
 local firing = require "raft.service.firing"
+local old_names = require "raft.service.old_names"
 local ordered = require "raft.ordered"
+local running = require "raft.service.running"
 local standard = require "raft.services.standard"
 
 local rows = {}
+
+local handlers_of = running.handlers_of
 
 --- One way to be allowed a call.
 ---@class raft.callers.Grant
@@ -30,7 +34,7 @@ local rows = {}
 --- The handlers that follow the rule of the command that waits.
 rows.OF_LINES = {
   command = { ["line.try"] = true, ["line.leave"] = true },
-  question = { ["line.turn"] = true, ready = true },
+  query = { ["line.turn"] = true, ready = true },
 }
 
 local function fail(key, text)
@@ -78,10 +82,10 @@ end
 -- A user's handler ranks above a built-in one, so that a row never opens what a
 -- later library adds under the same name.
 local function rank_of(class, noun, name)
-  local handler = class[noun][name]
+  local handler = handlers_of(class, noun)[name]
   if not handler then
     return firing[noun][name] and 1 or 0
-  elseif handler == dispatch[noun][name]
+  elseif handler == handlers_of(dispatch, noun)[name]
      or handler == standard.kept[noun][name] then
     return 1
   end
@@ -92,18 +96,21 @@ end
 ---@return string name
 local function handler_named(class, key)
   local command = rank_of(class, "command", key)
-  local question = rank_of(class, "question", key)
-  if command > question then
+  local query = rank_of(class, "query", key)
+  if command > query then
     return "command", key
-  elseif question > command then
-    return "question", key
+  elseif query > command then
+    return "query", key
   elseif command > 0 then
     fail(key, "a command and a query have this name; write command." .. key
       .. " or query." .. key)
   end
   local noun, name = tostring(key):match "^(%l+)%.(.+)$"
-  if noun == "query" then
-    noun = "question"
+  if noun == "question" then
+    if old_names.ARE_GONE then
+      fail(key, old_names.message("this name", "query." .. name))
+    end
+    noun = "query"
   end
   if not rows.OF_LINES[noun] or rank_of(class, noun, name) == 0 then
     fail(key, "expected the name of a command or a query")
@@ -118,7 +125,7 @@ local function add_finishers(class, all)
     local noun, name, start = finisher.noun, finisher.name, finisher.start
     local row = all[noun][name]
     if all.command[start] and (not row or is_implied[row])
-       and class[noun][name] == finisher.handler
+       and handlers_of(class, noun)[name] == finisher.handler
        and class.command[start] == finisher.part.command[start] then
       row = row or new_row()
       all[noun][name], is_implied[row] = row, true
@@ -135,7 +142,7 @@ end
 ---@param tables table[] those of its parts
 ---@return raft.callers.Rows
 function rows.read(class, tables)
-  local all = { command = {}, question = {} }
+  local all = { command = {}, query = {} }
   for _, given in ipairs(tables) do
     for _, key in ipairs(ordered.keys(given)) do
       local noun, name = handler_named(class, key)

@@ -13,7 +13,6 @@
 ---@class raft.Service: raft.service.Methods, raft.service.Fields
 ---@field command raft.Service
 ---@field query raft.Service
----@field question raft.Service
 ---@field ready raft.Service
 ---@field timer raft.Service
 
@@ -31,14 +30,12 @@
 ---@class raft.Handlers<T>
 ---@field command T
 ---@field query T
----@field question T
 ---@field ready T
 ---@field timer T
 
 ---@class raft.Checked: raft.Service
 ---@field command raft.service.Self
 ---@field query raft.service.Self
----@field question raft.service.Self
 ---@field ready raft.service.Self
 ---@field timer raft.service.Self
 

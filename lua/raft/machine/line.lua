@@ -10,12 +10,12 @@ local line = {}
 
 --- raft.kv is a plain machine, but its names are known.
 ---@type raft.machine.Description
-line.KV = { command = {}, question = {}, has_commands = true, invariants = 0,
+line.KV = { command = {}, query = {}, has_commands = true, invariants = 0,
   own_invariants = 0 }
 for noun, calls in pairs {
   command = { "set key value", "delete key", "cas key old new",
     "append key text", "add key number" },
-  question = { "get key", "size", "keys after count" },
+  query = { "get key", "size", "keys after count" },
 } do
   for i, call in ipairs(calls) do
     line.KV[noun][i] = { name = call:match "%S+", parameters = {} }
@@ -26,15 +26,15 @@ for noun, calls in pairs {
 end
 
 --- What a sign before a line makes of it.
-line.NOUNS = { ["!"] = "command", ["?"] = "question" }
+line.NOUNS = { ["!"] = "command", ["?"] = "query" }
 
 ---@param handlers raft.machine.Description
 ---@param name any
----@param only string? "command" or "question"
----@return string? noun "command" or "question"
+---@param only string? "command" or "query"
+---@return string? noun "command" or "query"
 ---@return raft.machine.Handler?
 function line.find_handler(handlers, name, only)
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for _, handler in ipairs(handlers[noun]) do
       if handler.name == name and noun == (only or noun) then
         return noun, handler

@@ -172,12 +172,12 @@ local function call_of(handlers, typed, kind)
     refuse("Expected a command of 1 to %d bytes.", COMMAND_MAX)
   end
   local sign, text = typed:match "^%s*([!?]?)%s*(.-)%s*$"
-  local forced = line.NOUNS[sign] or kind ~= "write" and "question" or nil
+  local forced = line.NOUNS[sign] or kind ~= "write" and "query" or nil
   local noun, handler = line.find_handler(handlers, line.name(text), forced)
   local ok, value = line.parse(text, handler and handler.types)
   if not ok then
     refuse("%s", value)
-  elseif (forced or noun) ~= "question" then
+  elseif (forced or noun) ~= "query" then
     return value, "write"
   end
   return value, kind == "write" and "read" or kind

@@ -85,13 +85,13 @@ local function handlers_of(made)
     return line.KV
   end
   return machine and test_subject.describe(machine)
-    or { command = {}, question = {} }
+    or { command = {}, query = {} }
 end
 
 -- Lists how the handlers are called, the machine's own before built-in ones.
 local function usages_of(handlers)
   local own, built_in = {}, {}
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for _, handler in ipairs(handlers[noun]) do
       table.insert(handler.is_built_in and built_in or own, line.usage(handler))
     end

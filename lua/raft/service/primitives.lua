@@ -13,6 +13,9 @@ if type(in_c) ~= "table" then
 end
 
 return {
+  --- From semantics 9 on; see old_names.lua.
+  has_only_new_names = select(3, ...) == true,
+
   --- Does `map[key] = { ... }` for a compact map, without making the table. A
   -- nil before the last value becomes null. Returns the bytes of the encoding.
   ---@type fun(map: table, key: string|integer, ...: any): integer

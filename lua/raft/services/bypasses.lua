@@ -12,7 +12,7 @@ local standard = require "raft.services.standard"
 local bypasses = {}
 
 ---@class raft.services.BuiltIn
----@field noun "command"|"question"|"timer"
+---@field noun "command"|"query"|"timer"
 ---@field name string
 ---@field handler function
 ---@field guard function?
@@ -32,12 +32,12 @@ local function built_in(part, name)
   local noun = "timer"
   if part.command[name] then
     noun = "command"
-  elseif part.question[name] then
-    noun = "question"
+  elseif part._queries[name] then
+    noun = "query"
   end
   local owner = standard.kept[noun][name] and standard.kept or part
-  return { noun = noun, name = name, handler = owner[noun][name],
-    guard = owner.ready[name] }
+  return { noun = noun, name = name, guard = owner.ready[name],
+    handler = running.handlers_of(owner, noun)[name] }
 end
 
 --- Names the handlers that could do the job of another one.
@@ -53,7 +53,7 @@ function bypasses.add(part, basic, others, applies)
 end
 
 local function is_replaced(class, one)
-  return class[one.noun][one.name] ~= one.handler
+  return running.handlers_of(class, one.noun)[one.name] ~= one.handler
     or one.noun == "command" and class.ready[one.name] ~= one.guard
 end
 

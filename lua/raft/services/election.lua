@@ -35,8 +35,8 @@ function Election.command:resign(name, token)
   return Lock.command.release(self, lock_of(name), token)
 end
 
-function Election.question:leader(name, known)
-  return Lock.question.holder(self, lock_of(name), known)
+function Election.query:leader(name, known)
+  return Lock.query.holder(self, lock_of(name), known)
 end
 
 forms.declare(Election.command, {
@@ -44,7 +44,7 @@ forms.declare(Election.command, {
   reaffirm = { "name", "token|null", "ttl" },
   resign = { "name", "token|null" },
 })
-forms.declare(Election.question, { leader = { "name", "known?" } })
+forms.declare(Election.query, { leader = { "name", "known?" } })
 
 local function is_of_election(call)
   return type(call[2]) == "string" and call[2]:find "^election/" ~= nil

@@ -126,7 +126,7 @@ end
 local HANDLERS = {
   command = { ["lease.grant"] = leases.grant, ["lease.renew"] = renew,
     ["lease.revoke"] = leases.revoke },
-  question = { ["lease.lives"] = lives },
+  query = { ["lease.lives"] = lives },
   ready = {},
   timer = { [leases.TIMER] = expire },
 }
@@ -134,7 +134,7 @@ local HANDLERS = {
 standard.keep(HANDLERS)
 forms.declare(HANDLERS.command, { ["lease.grant"] = { "ttl" },
   ["lease.renew"] = { "lease", "ttl?" }, ["lease.revoke"] = { "lease" } })
-forms.declare(HANDLERS.question, { ["lease.lives"] = { "lease" } })
+forms.declare(HANDLERS.query, { ["lease.lives"] = { "lease" } })
 
 -- ---- for callers.allow ------------------------------------------------------
 

@@ -150,7 +150,7 @@ function methods.of(description, scope, keywords)
     end
   end
   add(description.command, "propose")
-  add(description.question, "query")
+  add(description.query, "query")
   if not list[1] and description.closed then
     error { message = "expected a handler with a declaration and a row in"
       .. " callers.allow, got none" }

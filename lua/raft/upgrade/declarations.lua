@@ -17,8 +17,6 @@ local widening = require "raft.records.widening"
 
 local declarations = {}
 
-local NOUNS = { command = "command", question = "query" }
-
 ---@class raft.upgrade.Incompatible
 ---@field kind string "removed", "reordered", "required", "narrower", "answer",
 --- "default" or "indexing"
@@ -225,7 +223,7 @@ function declarations.compare(codes)
   if not old or not new then
     return nil
   end
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     local by_name = {}
     for _, handler in ipairs(new[noun]) do
       by_name[handler.name] = handler
@@ -233,7 +231,7 @@ function declarations.compare(codes)
     for _, handler in ipairs(old[noun]) do
       local name = handler.name
       local function add(kind, format, ...)
-        findings[#findings + 1] = { kind = kind, noun = NOUNS[noun],
+        findings[#findings + 1] = { kind = kind, noun = noun,
           handler = name, text = format:format(...) }
       end
       if by_name[name] then

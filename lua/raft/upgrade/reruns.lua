@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- reruns.lua - finds the failed timers that an upgrade runs again. It reads the
--- state, since a service may have its own question "timers.failed".
+-- state, since a service may have its own query "timers.failed".
 
 local encoded = require "raft.upgrade.encoded"
 local private = require "raft.machine.private"

@@ -9,7 +9,7 @@
 -- returns a table with any of these functions:
 --
 --   prepare(instance, call)   before any check has begun to watch the call
---   before(instance, call)    before a command, a tick or a question
+--   before(instance, call)    before a command, a tick or a query
 --   after(instance, call)     after it, even if it has failed
 --   replaced(instance, call)  after a restore or an upgrade
 --
@@ -29,6 +29,7 @@ local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
 local BRIEF_CHECKS = { "undos", "errors", "answers", "schemas", "handlers",
   "invariants" }
 
+local by_noun = require("raft.machine.legacy.queries").by_noun
 local error_text = require "raft.machine.error_text"
 local loading = require "raft.machine.loading"
 local private = require "raft.machine.private"
@@ -43,10 +44,9 @@ local NO_CALL = {}
 local LIBRARY = "raft/service/"
 
 ---@class raft.watch.Call
----@field kind "command"|"question"|"tick"|"restore"|"upgrade"
----@field noun string? what a message calls its kind
----@field index number? of the entry; for a question, of the last entry
----@field value any the command or the question
+---@field kind "command"|"query"|"tick"|"restore"|"upgrade"
+---@field index number? of the entry; for a query, of the last entry
+---@field value any the command or the query
 ---@field name string? of the service's handler, if it has that one
 ---@field handler function? that handler, or else the machine's method
 ---@field ok boolean? afterwards: it has raised no error
@@ -136,7 +136,7 @@ function Watcher:warn(warning)
   if call.kind == "command" or call.kind == "tick" then
     record.index = call.index
   end
-  if call.kind == "command" or call.kind == "question" then
+  if call.kind == "command" or call.kind == "query" then
     record.call = self.show(private.command_of(call.value))
   end
   self.host.note(record.key, record, warning.is_once and 0 or 1)
@@ -144,7 +144,7 @@ end
 
 -- ---- calls from C -----------------------------------------------------------
 
-local METHODS = { command = "apply", question = "query", tick = "on_tick" }
+local METHODS = { command = "apply", query = "query", tick = "on_tick" }
 
 -- A client that is willing to wait sends its command inside "line.try".
 local function find_handler(self, instance, call)
@@ -157,7 +157,7 @@ local function find_handler(self, instance, call)
     list = list[2]
   end
   if type(list) == "table" and type(list[1]) == "string" then
-    call.handler = self.class[call.kind][list[1]]
+    call.handler = by_noun(self.class, call.kind)[list[1]]
     call.name = call.handler and list[1]
   end
 end
@@ -172,8 +172,7 @@ local function run_checks(self, moment, instance)
 end
 
 function Watcher:before(instance, kind, index, value)
-  self.call = { kind = kind, noun = kind == "question" and "query" or kind,
-    index = index, value = value }
+  self.call = { kind = kind, index = index, value = value }
   find_handler(self, instance, self.call)
   run_checks(self, "prepare", instance)
   run_checks(self, "before", instance)

@@ -200,10 +200,6 @@ function warnings.timers_of(notes)
   return counts
 end
 
-local function word_for(noun)
-  return noun == "question" and "query" or noun
-end
-
 local function why_not(handler)
   if handler.closed_by then
     return "callers.allow has no row for it; add one, with the rule false if"
@@ -225,8 +221,8 @@ local function why_not(handler)
   return "it was never called; add it to the generator, function S.commands"
 end
 
--- Adds the first command, and the first question, that no handler has taken.
--- Questions are guessed at random for a service that has none of its own.
+-- Adds the first command, and the first query, that no handler has taken.
+-- Queries are guessed at random for a service that has none of its own.
 local function add_unknown(list, notes, handlers)
   local is_known = {}
   for _, handler in ipairs(handlers) do
@@ -237,7 +233,7 @@ local function add_unknown(list, notes, handlers)
       list[#list + 1] = { kind = "never_succeeded", count = note.count,
         key = "no handler " .. note.noun, call = note.call,
         text = ("the generator has made a %s that has no handler; define it as"
-          .. " function S.%s:NAME"):format(word_for(note.noun), note.noun) }
+          .. " function S.%s:NAME"):format(note.noun, note.noun) }
     end
   end
 end
@@ -292,7 +288,7 @@ function warnings.of_all(notes, with_uncalled)
       list[#list + 1] = { kind = "never_succeeded", count = handler.count,
         key = "never_succeeded " .. handler.name, file = handler.file,
         line = handler.line, call = handler.failure and handler.failure.call,
-        text = ("the %s %s never succeeded: %s"):format(word_for(handler.noun),
+        text = ("the %s %s never succeeded: %s"):format(handler.noun,
           handler.kind, why_not(handler)) }
     end
   end

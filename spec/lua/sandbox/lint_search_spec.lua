@@ -272,7 +272,7 @@ describe("the search of lint #slow", function()
       end]], 4000))
   end)
 
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     it("counts a " .. noun .. " that succeeds only in the search", function()
       assert.same({}, kinds_of_warnings([[
         function S.command:go() self.x = math.random(300) == 1 end

@@ -15,7 +15,7 @@ local HINT = 'without end%? With rollback, only the call fails'
 -- The body is on line 2.
 local HANDLERS = {
   command = "function S.command:run()\n%s end",
-  question = "function S.query:run()\n%s end",
+  query = "function S.query:run()\n%s end",
   timer = "function S.timer:run()\n%s end"
     .. " function S.command:run() if self.is_set then return end"
     .. " self.is_set = true self:after('1s', 'run') end",
@@ -49,7 +49,7 @@ describe("the watcher of an atomic machine #slow", function()
       } do
         local kinds, text = warned(ATOMIC, noun, body)
         assert.equal("error 2", kinds)
-        assert.matches(noun:gsub("question", "query") .. ".*without end", text)
+        assert.matches(noun .. ".*without end", text)
       end
     end)
 

@@ -17,10 +17,10 @@ local function drive(source, count)
   local rig, done, refused = assert(Rig.new(ARGS .. source)), {}, {}
   os.remove(path)
   for _ = 1, count do
-    local call, _, is_question = commands:draw()
+    local call, _, is_query = commands:draw()
     local caller = commands:caller()
     local answer, code
-    if is_question then
+    if is_query then
       answer, code = rig:ask(call[1], call[2])
     else
       answer, code = rig:apply { command = call, client = caller }

@@ -19,7 +19,7 @@ local function types_of(text, name)
     { seed = 1, sandbox = true })
   local seen = {}
   for _ = 1, 100 do
-    for _, call in ipairs { (commands:next()), (commands:question()) } do
+    for _, call in ipairs { (commands:next()), (commands:query()) } do
       if type(call) == "table" and call[1] == name then
         local types = {}
         for at = 2, #call do

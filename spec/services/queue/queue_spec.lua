@@ -255,7 +255,7 @@ describe("a user's service", function()
   it("keeps its own handlers of all new names", function()
     local source, names = QUEUE, { command = { "put_many", "take_many",
       "done_many", "purge", "revive", "set_max_length" },
-      question = { "counts", "queues", "jobs" } }
+      query = { "counts", "queues", "jobs" } }
     for noun, list in pairs(names) do
       for _, name in ipairs(list) do
         source = source .. ("function S.%s.%s() return 'own' end\n")
@@ -266,7 +266,7 @@ describe("a user's service", function()
     for _, name in ipairs(names.command) do
       assert.equal("own", rig:run(name))
     end
-    for _, name in ipairs(names.question) do
+    for _, name in ipairs(names.query) do
       assert.equal("own", rig:ask(name))
     end
   end)

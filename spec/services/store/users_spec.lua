@@ -35,7 +35,7 @@ describe("a user's store", function()
     end)
   end
 
-  for _, handler in ipairs { "question.get", "question.list" } do
+  for _, handler in ipairs { "query.get", "query.list" } do
     it("shows no keys behind the back of its " .. handler, function()
       local rig = assert(Rig.new(STORE .. wrap(handler)))
       assert.same(UNSUPPORTED, { rig:ask("mirror", "") })

@@ -104,7 +104,7 @@ end
 function Questions:corrected(notes)
   local list = {}
   for _, note in ipairs(warnings.merge(notes, self.corrections)) do
-    if note.noun == "question" and self.has_succeeded[note.name] then
+    if note.noun == "query" and self.has_succeeded[note.name] then
       note.outcome = "ok"
     end
     if note.kind ~= "error" or note.count > 0 then

@@ -207,7 +207,7 @@ function STEPS.propose(self, generator)
     table.remove(self.played)
   else
     call.value = self.subject.commands.handlers:with_units(value,
-      call.verb == "query" and "question" or "command")
+      call.verb == "query" and "query" or "command")
     send(self, call)
   end
 end
@@ -216,8 +216,8 @@ STEPS.query = STEPS.propose
 
 function STEPS.call(self, generator)
   await_client(self, generator)
-  local value, is_question = self.subject:draw()
-  send_drawn(self, generator, is_question and "query" or "propose", value)
+  local value, is_query = self.subject:draw()
+  send_drawn(self, generator, is_query and "query" or "propose", value)
 end
 
 function STEPS.ask(self, generator)
@@ -225,12 +225,12 @@ function STEPS.ask(self, generator)
   local handlers, handle = commands.handlers, self.cluster.handle
   commands.generator = generator
   local reading = commands:reading(handle:notes())
-  local has_none = handlers.command[1] and not handlers.question[1]
+  local has_none = handlers.command[1] and not handlers.query[1]
   if not reading and (commands.asked or has_none) then
     return STEPS.call(self, generator)
   end
   await_client(self, generator)
-  send_drawn(self, generator, "query", reading or commands:question())
+  send_drawn(self, generator, "query", reading or commands:query())
 end
 
 -- ---- faults ----------------------------------------------------------------

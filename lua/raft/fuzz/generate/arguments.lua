@@ -70,7 +70,7 @@ end
 function arguments.of_step(step, handlers)
   local copy, list = tables.copy(step), {}
   local handler = handlers:find(step.value,
-    step.verb == "query" and "question" or "command")
+    step.verb == "query" and "query" or "command")
   if handler then
     copy.value, list = arguments.of_call(step.value, handler)
   elseif step.verb ~= "advance" then

@@ -29,7 +29,7 @@ local subject = require "raft.machine.subject"
 ---@field given integer how many requests the generator has got
 ---@field source raft.core.Machine? an instance that runs the machine's
 --- commands(random), if there is such a function
----@field asked any[]? the latest questions of that function, if it asks any
+---@field asked any[]? the latest queries of that function, if it asks any
 ---@field callers string[]? the names of callers.test_as
 ---@field names raft.fuzz.Names? if the service uses callers.allow
 ---@field open string[]? built-in handlers that any client may call
@@ -45,8 +45,8 @@ Commands.__index = Commands
 
 local KEYS = { "a", "b", "c", "d" }
 local ASKED_MAX = 20
-local DRAWS_MAX = 1000 -- questions of a generator in a row
-local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
+local DRAWS_MAX = 1000 -- queries of a generator in a row
+local QUERY_ODDS = 8 -- where a generator leaves a call to the declarations
 
 -- Parsing a large source takes long, so the seeds of a run share the results.
 local main, latest = {}, {} -- for the main file, and for all files
@@ -225,7 +225,7 @@ local function choose_caller(self, call, noun, owner)
 end
 
 --- Makes a call without the machine's generator.
----@param noun "command"|"question"
+---@param noun "command"|"query"
 ---@param mix raft.machine.Handler[]? those to choose from
 ---@return any
 function Commands:invent(noun, mix)
@@ -248,10 +248,10 @@ local function request(self, random_bits, value)
   return result.value
 end
 
---- Generates a command, or a question if the machine's generator chooses one.
+--- Generates a command, or a query if the machine's generator chooses one.
 ---@return any value
 ---@return string? message the machine's generator raised this error
----@return boolean? is_question
+---@return boolean? is_query
 function Commands:draw()
   if self.problem then
     return nil, self.problem -- a guess might bypass the machine's generator
@@ -264,25 +264,25 @@ function Commands:draw()
   if not drawn then
     return nil, message
   elseif drawn.value == nil and self.handlers.samples then
-    drawn.is_question = self.handlers.question[1] ~= nil
-      and self.generator:number(QUESTION_ODDS) == 1
-    drawn.value = self:invent(drawn.is_question and "question" or "command")
+    drawn.is_query = self.handlers.query[1] ~= nil
+      and self.generator:number(QUERY_ODDS) == 1
+    drawn.value = self:invent(drawn.is_query and "query" or "command")
     drawn.caller = drawn.caller or self.named
   elseif drawn.caller then
     self.has_checks = true
   else
     drawn.caller = choose_caller(self, drawn.value,
-      drawn.is_question and "question" or "command")
+      drawn.is_query and "query" or "command")
   end
   drawn.value = self.handlers:with_units(drawn.value,
-    drawn.is_question and "question" or "command")
-  if drawn.is_question then
+    drawn.is_query and "query" or "command")
+  if drawn.is_query then
     self.asked = self.asked or {}
     table.insert(self.asked, 1, { drawn.value, drawn.caller })
     self.asked[ASKED_MAX + 1] = nil
   end
   self.named = drawn.caller
-  return drawn.value, nil, drawn.is_question
+  return drawn.value, nil, drawn.is_query
 end
 
 --- Generates the next command.
@@ -290,28 +290,28 @@ end
 ---@return string? message the machine's generator raised this error
 function Commands:next()
   for _ = 1, DRAWS_MAX do
-    local value, message, is_question = self:draw()
-    if not is_question then
+    local value, message, is_query = self:draw()
+    if not is_query then
       return value, message
     end
   end
   return nil, ("expected a command, got %d queries"):format(DRAWS_MAX)
 end
 
---- Returns a recent question of the machine's generator, or else a guess.
+--- Returns a recent query of the machine's generator, or else a guess.
 ---@return any
-function Commands:question()
+function Commands:query()
   if self.asked then
     local asked = self:pick(self.asked)
     self.named = asked[2]
     return asked[1]
   end
-  return self:invent("question")
+  return self:invent("query")
 end
 
---- Half of the time, returns a question that runs the rules of raft.callers.
+--- Half of the time, returns a query that runs the rules of raft.callers.
 ---@param notes table[] of a watched machine; without rules they have no topics
----@return table? question
+---@return table? query
 function Commands:reading(notes)
   local found = {}
   for _, note in ipairs(notes) do
@@ -326,7 +326,7 @@ function Commands:reading(notes)
   end
 end
 
---- Chooses the caller of the latest command or question.
+--- Chooses the caller of the latest command or query.
 ---@return string? name nil: a client without a name
 function Commands:caller()
   local name = self.named or choose_caller(self)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- handlers.lua - guesses the commands and questions of a service from the names
+-- handlers.lua - guesses the commands and queries of a service from the names
 -- of its handlers' parameters, and from the commands that have succeeded.
 -- retype.lua corrects those guesses. Declared arguments need none: samples.lua.
 
@@ -11,7 +11,7 @@ local tables = require "raft.support.tables"
 
 ---@class raft.fuzz.Handlers
 ---@field command raft.machine.Handler[]
----@field question raft.machine.Handler[]
+---@field query raft.machine.Handler[]
 ---@field by_name table<string, table<string, raft.machine.Handler>> by noun
 ---@field numbers number[] from the latest results: tokens and ids
 ---@field leases string[]? the ids of the latest leases
@@ -47,15 +47,15 @@ local FIRST_GUESS_ODDS = 4 -- where it may succeed in a rare state
 --- machine does not load
 ---@return raft.fuzz.Handlers
 function Handlers.new(description)
-  local known = description or { command = {}, question = {} }
+  local known = description or { command = {}, query = {} }
   local self = setmetatable({ command = known.command,
-    question = known.question, numbers = { 0 }, used = {},
-    by_name = { command = {}, question = {} } }, Handlers)
+    query = known.query, numbers = { 0 }, used = {},
+    by_name = { command = {}, query = {} } }, Handlers)
   if getmetatable(known) ~= Handlers then
     leases.add_types(known --[[@as raft.machine.Description]])
   end
   local has_guesses = false
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for _, handler in ipairs(known[noun]) do
       self.by_name[noun][handler.name] = handler
       if handler.types then
@@ -71,7 +71,7 @@ end
 
 --- Returns the handler of a command, if the machine is a service that has it.
 ---@param command any
----@param noun "command"|"question"|nil
+---@param noun "command"|"query"|nil
 ---@return raft.machine.Handler?
 function Handlers:find(command, noun)
   if type(command) == "table" then
@@ -104,7 +104,7 @@ end
 --- Returns a call whose durations have a unit, as the machine demands of its
 --- clients. Generators, answers and saved steps may have microseconds instead.
 ---@param call any
----@param noun "command"|"question"
+---@param noun "command"|"query"
 ---@return any call
 function Handlers:with_units(call, noun)
   local handler = self:find(call, noun)
@@ -138,7 +138,7 @@ end
 ---@return string[] remarks
 function Handlers:misordered()
   local texts = {}
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for _, handler in ipairs(self[noun]) do
       if is_misordered(handler) then
         texts[#texts + 1] = ("%s declares (%s), but its handler takes (%s);"
@@ -196,9 +196,9 @@ local function guess_for(parameter)
   end
 end
 
--- A question asks about what commands have used.
+-- A query asks about what commands have used.
 local function candidates_of(self, noun, parameter)
-  if noun == "question" and self.used[parameter] then
+  if noun == "query" and self.used[parameter] then
     return self.used[parameter]
   elseif self.leases and leases.is_name(parameter) then
     return self.leases
@@ -208,7 +208,7 @@ local function candidates_of(self, noun, parameter)
 end
 
 --- Returns a call of a random handler.
----@param noun "command"|"question"
+---@param noun "command"|"query"
 ---@param generator raft.support.Random
 ---@param mix raft.machine.Handler[]? those to choose from; default: all
 ---@return table? list nil: the machine has no such handlers

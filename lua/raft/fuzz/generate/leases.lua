@@ -54,7 +54,7 @@ end
 ---@param description raft.machine.Description
 function leases.add_types(description)
   local all = tables.append(tables.copy(description.command),
-    description.question)
+    description.query)
   local can_grant, is_used = false, false
   for _, handler in ipairs(description.command) do
     can_grant = can_grant or handler.name == leases.GRANT

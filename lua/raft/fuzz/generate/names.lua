@@ -33,7 +33,7 @@ function Names.new(description)
     add(self, name)
   end
   for place = 1, NAMES_MAX do -- the first name of each row comes first
-    for _, noun in ipairs { "command", "question" } do
+    for _, noun in ipairs { "command", "query" } do
       for _, handler in ipairs(description[noun]) do
         if handler.callers[place] and #self.all < NAMES_MAX then
           add(self, handler.callers[place])

@@ -27,7 +27,7 @@ local known = {} -- the latest result for each machine, which all seeds share
 ---@field may_fit boolean? the state may be why the first guesses were refused
 
 ---@class raft.fuzz.Suspect: raft.fuzz.Retyped
----@field noun "command"|"question"
+---@field noun "command"|"query"
 ---@field handler raft.machine.Handler has accepted no first guess so far
 ---@field tries integer
 
@@ -35,7 +35,7 @@ local known = {} -- the latest result for each machine, which all seeds share
 ---@return raft.fuzz.Suspect[]
 local function suspects_of(commands)
   local suspects = {}
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for _, handler in ipairs(commands.handlers[noun]) do
       if handler.parameters[1] and not handler.types
          and not tables.contains(commands.open or {}, handler.name) then

@@ -74,7 +74,7 @@ function remarks.of(path, runner, commands, seen)
       .. " --limit-time, or lower --commands")
   end
   if even.first_answer and not even.is_answered -- a service may have no queries
-     and (handlers.question[1] or not handlers.command[1]) then
+     and (handlers.query[1] or not handlers.command[1]) then
     remark("no query was answered; the first: "
       .. tostring(even.first_answer))
   end

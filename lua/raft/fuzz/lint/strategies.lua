@@ -76,10 +76,10 @@ end
 -- Plays a query, and then variants that may wait. A query usually waits while
 -- its last argument is the current answer, or a field of it.
 local function watch(runner, commands)
-  local question = commands:question()
+  local query = commands:query()
   local caller = commands:caller()
-  local ok, answer = play(runner, "query", question, caller)
-  if not ok or type(question) ~= "table" or #question == 0
+  local ok, answer = play(runner, "query", query, caller)
+  if not ok or type(query) ~= "table" or #query == 0
      or not can_wait(runner) then
     return
   end
@@ -92,8 +92,8 @@ local function watch(runner, commands)
   table.sort(known, function(a, b) return tostring(a) < tostring(b) end)
   for i = 1, math.min(#known, 4) do
     local copy = {}
-    for at = 1, math.max(1, #question - 1) do
-      copy[at] = question[at]
+    for at = 1, math.max(1, #query - 1) do
+      copy[at] = query[at]
     end
     copy[#copy + 1] = known[i]
     play(runner, "query", copy, caller)
@@ -128,7 +128,7 @@ function strategies.even(runner, commands, has_time)
   local tally = mix(runner, commands, has_time, function(tally)
     if #tally.commands % QUERY_EVERY == 0 then
       local value = commands:reading(runner.handle:notes())
-        or commands:question()
+        or commands:query()
       local ok, answer = play(runner, "query", value, commands:caller())
       tally.is_answered = tally.is_answered or ok
       tally.first_answer = tally.first_answer or answer
@@ -139,7 +139,7 @@ function strategies.even(runner, commands, has_time)
     play(runner, "probe", word, commands:caller())
   end
   for _ = 1, PROBES do
-    local value = commands:question()
+    local value = commands:query()
     play(runner, "probe", value, commands:caller())
   end
   return tally

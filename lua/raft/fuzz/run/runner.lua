@@ -25,7 +25,7 @@ local work = require "raft.fuzz.run.work"
 ---@class raft.fuzz.Step
 ---@field verb "propose"|"query"|"advance"|"probe" a method of raft.unit. A
 --- probe is a query that only compares a restored machine with its original.
----@field value any the command, the question, or microseconds
+---@field value any the command, the query, or microseconds
 ---@field caller string?
 ---@field seed integer as for unit:seed
 ---@field from_entry boolean? an advance counts from the last entry's time.

@@ -31,7 +31,7 @@ function checked.wrap(unit)
       script:skip(step, answer)
     else
       value = handlers:with_units(value,
-        verb == "query" and "question" or "command")
+        verb == "query" and "query" or "command")
       ok, answer, code, detail = unit[verb](unit, value, given)
       script:note(handlers, step, value, ok, answer)
     end

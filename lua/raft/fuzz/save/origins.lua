@@ -52,12 +52,12 @@ function origins.learn(handlers, runner, played)
     end
   end
   for _ = 1, commands.source and DRAWS or 0 do
-    local call, message, is_question = commands:draw()
+    local call, message, is_query = commands:draw()
     if message then
       break
     end
     local _, arguments = call_arguments.of_step({ value = call, seed = 0,
-      verb = is_question and "query" or "propose" }, handlers)
+      verb = is_query and "query" or "propose" }, handlers)
     for _, argument in ipairs(commands.bits and arguments or {}) do
       local value = argument.holder[argument.key]
       local mark = type(value) == "number" and marks[value - FIRST_MARK]
@@ -65,7 +65,7 @@ function origins.learn(handlers, runner, played)
         found[origins.name(call, argument.name or argument.key) .. mark] = true
       end
     end
-    if not is_question then
+    if not is_query then
       commands:note(call, answers[origins.name(call)], commands:caller())
     end
   end

@@ -146,7 +146,7 @@ local function has_shape(wanted, value)
 end
 
 local function is_understood(handlers, step, call)
-  local noun = step.verb == "query" and "question" or "command"
+  local noun = step.verb == "query" and "query" or "command"
   local handler = handlers:find(call, noun)
   if not handler then
     return not handlers[noun][1] or type(call) ~= "table" or BUILT_IN[call[1]]

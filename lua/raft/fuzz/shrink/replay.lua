@@ -71,7 +71,7 @@ function replay.run(runner, steps, handlers, reads_state, commands)
     end
     if not is_skipped then
       copy.value = handlers:with_units(value,
-        step.verb == "query" and "question" or "command")
+        step.verb == "query" and "query" or "command")
       play(runner, copy, script, handlers)
       if commands then
         memory.note(commands, copy)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- listing.lua - the question "locks": holders, waiters and claims, in pages.
+-- listing.lua - the query "locks": holders, waiters and claims, in pages.
 --
 -- The list has a row for each of them, since one lock can have more waiters
 -- than fit into a page. A place in the list is a letter for its section, a
@@ -95,7 +95,7 @@ local function read_place(self, after)
   return letter, number, name
 end
 
---- The question "locks".
+--- The query "locks".
 ---@param self raft.Service
 ---@param prefix string?
 ---@param after string? that of the page before

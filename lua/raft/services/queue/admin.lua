@@ -47,11 +47,11 @@ local function counts_of(self, name)
     max_length = queue.max_length or nil }
 end
 
-function Admin.question:counts(name)
+function Admin.query:counts(name)
   return counts_of(self, service.text(name, "name"))
 end
 
-function Admin.question:queues(prefix, after)
+function Admin.query:queues(prefix, after)
   prefix = service.text(prefix or "", "prefix")
   after = service.text(after or "", "name in after")
   local list, bytes, name = {}, 0, queues.next(self, prefix, false)
@@ -112,7 +112,7 @@ local function row_of(id, job, state)
   return row, row.bytes + #job.queue
 end
 
-function Admin.question:jobs(name, options)
+function Admin.query:jobs(name, options)
   local page = read_page(self, options, LIST_OPTIONS)
   local states, list, bytes = read_states(self, page.state), {}, 0
   local queue = queues.get(self, service.text(name, "name"))
@@ -247,7 +247,7 @@ function Admin.command:revive(name, options)
   return { count = count, after = id and page.after }
 end
 
-service.default(Admin.question, "counts", "queues", "jobs")
+service.default(Admin.query, "counts", "queues", "jobs")
 service.default(Admin.command, "set_max_length", "purge", "revive")
 service.default(Admin.ready, "revive")
 service.default(Admin.timer, SWEEP)
@@ -257,7 +257,7 @@ forms.declare(Admin.command, {
   purge = { "queue", "options?", options = LIST_OPTIONS },
   revive = { "queue", "options?", options = REVIVE_OPTIONS },
 })
-forms.declare(Admin.question, {
+forms.declare(Admin.query, {
   counts = { "queue" },
   queues = { "prefix?", "after?" },
   jobs = { "queue", "options?", options = LIST_OPTIONS },

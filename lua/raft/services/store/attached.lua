@@ -21,7 +21,7 @@ function attached.remove(self, id, cause)
   removals.begin(self, { lease = id }, cause, KEYS_AT_END[cause])
 end
 
---- The question "lease.get".
+--- The query "lease.get".
 ---@param self raft.Service
 ---@param id string
 ---@param after string? a key
@@ -46,7 +46,7 @@ function attached.get(self, id, after)
   return lease
 end
 
---- The question "lease.list".
+--- The query "lease.list".
 ---@param self raft.Service
 ---@param after string? an id
 ---@return { leases: table[], after: string? }

@@ -129,7 +129,7 @@ local function check(watcher, call, wanted)
   local problem = problem_of(watcher, wanted, answer)
   if problem then
     watcher:warn { kind = "answer", subject = call.name, text = format(
-      "the %s %s breaks its declaration: answer%s", call.noun, call.name,
+      "the %s %s breaks its declaration: answer%s", call.kind, call.name,
       problem) }
   end
 end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- changes.lua - warns of a command that changes the state and then fails, and
--- of a question that changes the state. Without rollback the change stays,
+-- of a query that changes the state. Without rollback the change stays,
 -- although the client of such a command believes that nothing has happened.
 
 local Survey = require "raft.watcher.checks.survey"
@@ -17,7 +17,7 @@ local function is_checked(watcher, call)
   if watcher.host.has_files or not call.handler then
     return false
   end
-  return call.kind == "command" or call.kind == "question" and call.name ~= nil
+  return call.kind == "command" or call.kind == "query" and call.name ~= nil
 end
 
 local function has_waiters(instance, call)
@@ -35,7 +35,7 @@ local function warn_of_command(watcher, call, names)
       watcher.host.is_sandboxed and " without rollback" or "") }
 end
 
-local function warn_of_question(watcher, call, names)
+local function warn_of_query(watcher, call, names)
   local culprit, handler = "the query " .. call.name, call.handler
   local guarded = call.name == "ready" and call.value[2]
   if type(guarded) == "table" and watcher.class.ready[guarded[1] or false] then
@@ -58,10 +58,10 @@ function changes.new(watcher)
   end
   function check.after(instance, call)
     local is_meant = watcher.library and watcher.library.running.has_kept
-    if before and (call.kind == "question" or not (call.ok or is_meant)) then
+    if before and (call.kind == "query" or not (call.ok or is_meant)) then
       local names = survey:changed(before, instance)
-      if names and call.kind == "question" then
-        warn_of_question(watcher, call, names)
+      if names and call.kind == "query" then
+        warn_of_query(watcher, call, names)
       elseif names then
         warn_of_command(watcher, call, names)
       end

@@ -76,9 +76,9 @@ end
 
 local function name_of(call)
   if call.name then
-    return format("the %s %s", call.noun, call.name)
+    return format("the %s %s", call.kind, call.name)
   end
-  return "a " .. call.noun
+  return "a " .. call.kind
 end
 
 local function origin_of(watcher, raised)

@@ -6,11 +6,12 @@
 -- Whether a handler never succeeds is known only after the last seed, so
 -- watcher/warnings.lua concludes that from the counts.
 
+local by_noun = require("raft.machine.legacy.queries").by_noun
 local private = require "raft.machine.private"
 
 local handlers = {}
 
-local NOUNS = { "command", "question", "timer" }
+local NOUNS = { "command", "query", "timer" }
 local IS_NO_CALL = { defined = true, set = true, gone = true } -- outcomes
 local SHOWN_BYTES = 200
 local TOPICS_MAX, REASONS_MAX = 4, 8 -- of one handler
@@ -22,9 +23,9 @@ local function closed_by(watcher, noun, name)
   local rows = read_rows and read_rows(watcher.class)
   if not rows or noun == "timer" then
     return nil
-  elseif not rows[noun][name] then
+  elseif not by_noun(rows, noun)[name] then
     return "no row"
-  elseif not rows[noun][name][1] then
+  elseif not by_noun(rows, noun)[name][1] then
     return "false"
   end
 end
@@ -74,7 +75,7 @@ end
 
 local function names_of(watcher, noun)
   local names = {}
-  for name in watcher.host.next, watcher.class[noun] do
+  for name in watcher.host.next, by_noun(watcher.class, noun) do
     if type(name) == "string" then
       names[#names + 1] = name
     end
@@ -86,7 +87,8 @@ end
 local function declare(watcher)
   for _, noun in ipairs(NOUNS) do
     for _, name in ipairs(names_of(watcher, noun)) do
-      count(watcher, noun, name, rawget(watcher.class[noun], name), "defined")
+      local handler = rawget(by_noun(watcher.class, noun), name)
+      count(watcher, noun, name, handler, "defined")
     end
   end
 end

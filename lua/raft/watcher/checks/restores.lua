@@ -114,7 +114,7 @@ function restores.new(watcher, first)
   end
 
   function check.after(instance, call)
-    if call.kind ~= "question" then
+    if call.kind ~= "query" then
       examine(instance)
     end
   end

@@ -107,7 +107,7 @@ function schemas.new(watcher)
   end
   local check = {}
   function check.before(_, call)
-    if call.kind ~= "question" then
+    if call.kind ~= "query" then
       running.misfit, registry["raft.writers"] = {}, {}
     end
   end

@@ -67,7 +67,7 @@ function undos.new(watcher)
     elseif not rawequal(raised, text) then
       watcher.raised_as[text] = { raised }
     end
-    if has_writes and watcher.call.kind ~= "question"
+    if has_writes and watcher.call.kind ~= "query"
        and not watcher.host.is_brief then
       return survey_undo(watcher, survey, instance, raised)
     end

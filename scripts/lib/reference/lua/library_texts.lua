@@ -49,10 +49,4 @@ keys.]],
   ["selection:count"] = [[
 Counts the records. That takes logarithmic time, unless the index is
 computed.]],
-  ["args.string"] = "Accepts a string, by default of up to 1000 bytes.",
-  ["args.integer"] = "Accepts an integer, by default from 0 to 2^53 - 1.",
-  ["args.enum"] = "Accepts one of the given strings or numbers.",
-  ["args.text"] = "The same as args.string.",
-  ["args.whole"] = "The same as args.integer.",
-  ["args.choice"] = "The same as args.enum.",
 }

@@ -231,7 +231,6 @@ A service defines some of these functions:
   or nil. service.option returns the active options.
 - S.command:NAME(…) changes the state, and returns the answer.
 - S.query:NAME(…) defines a query. It only reads, and returns the answer.
-  S.question:NAME(…) is the same, and works without the option defaults too.
 - S.ready:NAME(…) is the [guard](docs/services.md#commands-that-wait) of a
   command. It returns whether the command can run, and a topic to wait for.
 - S.timer:KIND(key) runs when a timer is due.
@@ -285,14 +284,14 @@ local arguments = {
 Below, 'args' is `require "raft.arguments"`. For an introduction, see
 docs/records.md#declare-the-arguments.]],
   { "arguments", "arguments.", as = "args.",
-    only = "command query question answer check" },
+    only = "command query answer check" },
   object("Types of arguments", "raft.arguments.Type", [[
 Each of the following functions returns a type. A call whose argument does not
 have its declared type is refused as 'invalid'.]]),
   { heading = "Options of a type", class = "raft.arguments.Options", level = 3,
     is_options = true },
   { "arguments", "arguments.", as = "args.",
-    without = "command query question answer check" },
+    without = "command query answer check" },
 }
 
 local callers = {

@@ -18,7 +18,7 @@ local MEANT = { exit = "quit", reset = ":reset", restart = "start" }
 
 ---@param session raft.dev.Session
 local function is_plain(session)
-  return not (session.handlers.command[1] or session.handlers.question[1])
+  return not (session.handlers.command[1] or session.handlers.query[1])
 end
 
 ---@param session raft.dev.Session
@@ -70,7 +70,7 @@ end
 ---@param name string
 local function unknown(session, name)
   local names = {}
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for _, handler in ipairs(session.handlers[noun]) do
       names[#names + 1] = handler.name
     end
@@ -81,7 +81,7 @@ local function unknown(session, name)
 end
 
 ---@param session raft.dev.Session
----@param forced string? "command" or "question"
+---@param forced string? "command" or "query"
 ---@param text string
 local function send(session, forced, text)
   session:ask_version() -- luaraft upgrade may have changed the handlers
@@ -106,7 +106,7 @@ local function send(session, forced, text)
     return session.terminal:fail "failed: no majority runs; type start"
   end
   session.members:leader() -- after a kill, a call could reach a dead connection
-  if (forced or noun) == "question" then
+  if (forced or noun) == "query" then
     return show(session, "", session.client:query(value))
   end
   local is_done, result, code, detail = session.client:propose(value)

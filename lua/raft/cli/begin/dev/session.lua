@@ -57,7 +57,7 @@ local function handlers_of(code)
     return line.KV
   end
   return bare.read({ commands = true }, { code = code }, bare.describe)
-    or { command = {}, question = {} }
+    or { command = {}, query = {} }
 end
 
 ---@param in_force raft.upgrade.InForce

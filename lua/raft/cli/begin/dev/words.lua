@@ -47,7 +47,7 @@ end
 
 function words.help(session)
   session:ask_version()
-  for _, noun in ipairs { "command", "question" } do
+  for _, noun in ipairs { "command", "query" } do
     for i, handler in ipairs(session.handlers[noun]) do
       if i == 1 then
         session.terminal:say(noun == "command" and "The commands:"
