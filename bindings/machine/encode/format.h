@@ -11,7 +11,7 @@
 **
 ** 'kind' is an enum links_kind. 'class' is the name that service.class gave the
 ** table's metatable, and 'constant' is the name of the table itself
-** (lua/raft/machine/links/constants.lua). Either may be nil. Shared tables are
+** (lua/raft/machine/links/graph.lua). Either may be nil. Shared tables are
 ** numbered from 1 in the order of their marks. The second form, a "repeat",
 ** stands for the shared table with that number, which has ended before. Even
 ** with each repeat replaced by its table, at most WIRE_VALUE_DEPTH tables are

@@ -63,6 +63,9 @@ end
 ---@return string? tried on failure: the first two paths that were tried
 function files.search(name, templates)
   local tried = {}
+  -- The earlier texts of raft.kv keep the module names that logs have stored.
+  name = string_gsub(name, "^raft%.machine%.(kv_%d+)$",
+    "raft.machine.legacy.%1")
   for template in string_gmatch(templates, "[^;]+") do
     local path = files.expand(template, name)
     if files.exists(path) then

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- constants.lua - names the tables that a machine has before its first instance
--- is made: those of its files, and its options.
+-- constants_4.lua - names the tables that a machine has before its first
+-- instance is made: those of its files, and its options.
 --
 -- A table is named after the local variable through which a function reaches
 -- it, and the keys from there: ADMIN, ROLES.admin, options.limits. What hangs
