@@ -7,6 +7,7 @@ local Rig = require "spec.services.rig"
 local inspect = require "raft.inspect"
 local player = require "raft.upgrade.player"
 local raft = require "raft"
+local shell = require "raft.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 local kept = { LIMITS = { segment_bytes = 32768 } }
@@ -19,6 +20,18 @@ function kept.data(folder, source)
   assert(raft.backup.restore { file = folder .. "/backup", limits = kept.LIMITS,
     dir = folder .. "/new", id = 1, members = { "127.27.0.1:7101" } })
   return folder .. "/new"
+end
+
+--- Copies a fixture's file and its modules to a new directory in 'dir', with
+--- the edits that luaraft 2.0 demands. Returns the path of the copy.
+function kept.renamed(path, dir)
+  local folder, name = path:match "^(.*)/(.*)$"
+  local copy = dir .. "/renamed/" .. name
+  assert(shell.run("mkdir -p %s/renamed && tar cC %s --exclude '*.gz' ."
+    .. " | tar xC %s/renamed", dir, folder, dir))
+  whole_file.write(copy, (whole_file.read(path):gsub("%.question:", ".query:")
+    :gsub("args%.text", "args.string"):gsub("args%.whole", "args.integer")))
+  return copy
 end
 
 --- Returns what the clients were told.

@@ -134,19 +134,19 @@ describe("a service", function()
   end
 
   it("keeps its state and its constants in an upgrade, and back", function()
-    local function file(head, noun)
-      return workshop.write(Rig.file_of(head .. ([[
+    local function file(head)
+      return workshop.write(Rig.file_of(head .. [[
         do
           local FREE = { "free" }
-          function S.%s:is_free() return self.kind == FREE end
+          function S.query:is_free() return self.kind == FREE end
           function S.command:free() self.kind = FREE end
         end
         do -- with two variables of one name, a path names the constant
           local FREE = {}
-          function S.%s:other() return FREE end
-        end]]):format(noun, noun)))
+          function S.query:other() return FREE end
+        end]]))
     end
-    local old, new = file("", "query"), file(NEW, "query")
+    local old, new = file "", file(NEW)
     local unit = raft.unit(old)
     finally(function() unit:close() os.remove(old) os.remove(new) end)
     assert(unit:propose { "free" })

@@ -20,7 +20,7 @@ enum handler_kind { KIND_COMMAND, KIND_QUERY, KIND_TIMER, KINDS };
 static const struct {
   const char *field; /* of the class */
   const char *label;
-} kinds[KINDS] = { { "command", "command" }, { "_queries", "query" },
+} kinds[KINDS] = { { "command", "command" }, { "query_handlers", "query" },
                    { "timer", "timer" } };
 
 /* The key of a command or a query is the hash of its name. The library calls a

@@ -32,7 +32,7 @@ local function built_in(part, name)
   local noun = "timer"
   if part.command[name] then
     noun = "command"
-  elseif part._queries[name] then
+  elseif part.query_handlers[name] then
     noun = "query"
   end
   local owner = standard.kept[noun][name] and standard.kept or part

@@ -25,7 +25,8 @@ for _, library in ipairs { "the stored library", "today's library" } do
       rig, known = kept.rig(dir .. "/alarms/data"), kept.known(dir .. "/alarms")
       if library == "today's library" then
         local stored = rig
-        rig = Rig.of(assert(raft.core.machine_open { machine = ALARMS }))
+        rig = Rig.of(assert(raft.core.machine_open {
+          machine = kept.renamed(ALARMS, dir) }))
         assert(rig:restore(stored))
         stored.machine:close()
       end

@@ -7,6 +7,7 @@ local Cluster = require "spec.real.cluster"
 local Member = require "spec.real.crossings.kept_member"
 local Site = require "spec.real.membership.site"
 local kept = require "spec.services.kept"
+local old_version = require "spec.support.old_version"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local version = require "raft.upgrade.version"
@@ -36,7 +37,8 @@ describe("a service of version 1.6.0", function()
         rig.index = rig.index + 1
         assert(rig.machine:prepare { number = 4, index = rig.index,
           time = rig.time, code = assert(version.collect(
-            { machine = OLD_FILE }, { code = rig.machine:code() })) })
+            { machine = kept.renamed(OLD_FILE, member.dir) },
+            { code = rig.machine:code() })) })
         assert(rig.machine:switch())
       end
       assert.is_true(rig:ask("get", "visits").again < BOOKS)
@@ -84,7 +86,17 @@ describe("a service of version 1.6.0", function()
     return text
   end
 
+  it("starts with its old file, and says which name is gone", function()
+    assert.matches("shelves.lua:52: S.question was removed",
+      warning_about_old_file(), 1, true)
+  end)
+
   it("recognises an outdated file by the library that it has saved", function()
+    local collect = version.collect
+    finally(function() version.collect = collect end)
+    function version.collect(given) -- the only such file has S.question
+      return old_version(given, 8)
+    end
     assert.matches("it was version 2", warning_about_old_file())
     shell.run("rm %s/data/library-*", member.folder)
     assert.not_matches("it was version", warning_about_old_file())

@@ -71,18 +71,20 @@ function S.command:delete(id)
   return self.ads:delete(id)
 end
 
-function S.query:search(index, text, options)
+local queries = rawget(S, "question") or S.query -- in any release
+
+function queries:search(index, text, options)
   local selection = self.ads:by(index, records.words(text))
   return { selection:count(), selection:page(options) }
 end
 
-function S.query:outcome(key)
+function queries:outcome(key)
   local progress = records.progress(self, "visit", key)
   return { met = self.met[key], ends = self.ends[key],
     has_failed = progress and progress.error ~= nil }
 end
 
-function S.query:is_running(kind, key)
+function queries:is_running(kind, key)
   return records.progress(self, kind, key) ~= nil
 end
 

@@ -13,7 +13,8 @@ local LOCKOUT = [[local service = require "raft.service"
 local S = service.new()
 function S:init() self.wrong = 0 end
 function S.command:login() self.wrong = self.wrong + 1 %s "denied" end
-function S.query:wrong() return self.wrong end
+local queries = rawget(S, "question") or S.query -- in any release
+function queries:wrong() return self.wrong end
 return S]]
 local REFUSED = "would get rollback, which version 1 lacks: .*%-%-add%-rollback"
 

@@ -24,7 +24,8 @@ function S.command:note(sent)
   self.answers:put { sent = sent, answer = answer }
   return answer
 end
-function S.query:from(first)
+local queries = rawget(S, "question") or S.query -- in any release
+function queries:from(first)
   local list = {}
   for id = first, math.min(first + 999, self.answers:count()) do
     list[#list + 1] = self.answers:get(id).answer

@@ -15,7 +15,8 @@ function queries.by_noun(owner, noun)
   if noun ~= "query" then
     return owner[noun]
   end
-  return rawget(owner, "_queries") or rawget(owner, "question") or owner.query
+  return rawget(owner, "query_handlers") or rawget(owner, "question")
+    or owner.query
 end
 
 --- Gives a service the edge by which the graph of an earlier version reaches
@@ -23,8 +24,8 @@ end
 ---@param t table any table of a graph (links/graph.lua)
 ---@param edges table<string, any> its values, by step
 function queries.add_old_edge(t, edges)
-  if edges["._queries"] and rawget(t, "service.library") then
-    edges[".question"] = edges["._queries"]
+  if edges[".query_handlers"] and rawget(t, "service.library") then
+    edges[".question"] = edges[".query_handlers"]
   end
 end
 
