@@ -24,7 +24,7 @@ function S.command:fill(first, count)
   end
 end
 function S.command:alias() self.again = self.m end
-function S.query:types()
+function S.question:types()
   return type(self.m) .. " " .. type(self.deep.inner) .. " " .. type(self.again)
 end]]
 local FIELDS = { "service.compact()", "service.compact()", "{}",

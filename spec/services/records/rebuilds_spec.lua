@@ -26,8 +26,8 @@ local TASK = [[
       options or {})
   end
   function S.command:trap(id) self.trap = id end
-  function S.query:seen(key) return self.seen[key] end
-  function S.query:task(key) return records.progress(self, "t", key) end
+  function queries:seen(key) return self.seen[key] end
+  function queries:task(key) return records.progress(self, "t", key) end
 ]]
 local CHANGED = "an upgrade has changed the index x of items"
 local NEEDED = "the task t still needs the index x of items"

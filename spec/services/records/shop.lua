@@ -14,16 +14,17 @@ function S.command:update(key, changes)
   key[#key + 1] = changes
   return self.items:update(unpack(key))
 end
-function S.query:get(key) return self.items:get(unpack(key)) end
-function S.query:size() return self.items:count() end
-function S.query:bytes() return self._service.bytes end
+local queries = rawget(S, "question") or S.query -- in any release
+function queries:get(key) return self.items:get(unpack(key)) end
+function queries:size() return self.items:count() end
+function queries:bytes() return self._service.bytes end
 for _, name in ipairs { "page", "first", "count" } do
-  S.query[name] = function(self, by, options)
+  queries[name] = function(self, by, options)
     local selection = self.items:by(unpack(by))
     return selection[name](selection, options)
   end
 end
-function S.query:range(by, options)
+function queries:range(by, options)
   local list = {}
   for item in self.items:by(unpack(by)):range(options) do
     list[#list + 1] = item

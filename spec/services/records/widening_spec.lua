@@ -76,7 +76,8 @@ describe("a schema that is taken for a wider one", function()
       elseif plan.kind == "list" then
         made = args.list(build(plan.item), plan.options)
       else
-        made = args[plan.kind](plan.options)
+        local names = { text = "string", whole = "integer", choice = "enum" }
+        made = args[names[plan.kind] or plan.kind](plan.options)
       end
       made = plan.is_nullable and args.nullable(made) or made
       return plan.is_optional and args.optional(made, plan.default) or made

@@ -11,7 +11,7 @@ local workshop = require "spec.support.workshop"
 
 local TEXT = "أحمد Ɑ և եվ カ\227\130\153 a\205\180b\206\133c"
 local INDEX = 'indexes = { x = { records.from("a", records.words) } }'
-local WORDS = ([[function S.query:words() return records.words "%s" end
+local WORDS = ([[function queries:words() return records.words "%s" end
   ]]):format(TEXT)
 
 local function stored_by(release, name, source)
