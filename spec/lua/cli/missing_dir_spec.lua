@@ -48,7 +48,8 @@ describe("a data directory that does not exist", function ()
 
   it("has the same message in all commands", function ()
     for _, words in ipairs { { "recover", "--dir", DIR },
-      { "members", "--dir", DIR }, { "snapshot", DIR }, { "wal", DIR },
+      { "members", "--dir", DIR }, { "snapshot", "--dir", DIR },
+      { "wal", "--dir", DIR },
       { "lint", "raft.kv", "--replay", DIR } } do
       local _, _, err = command_line.run(words)
       assert.matches(MESSAGE, err, 1, true)
