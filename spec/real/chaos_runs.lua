@@ -91,6 +91,20 @@ function Runs:run(arguments, through)
   return Cluster.sh("( " .. line_of(self, arguments, through) .. " )")
 end
 
+--- Returns a wrapper for Runs:run that lets Lua code follow the creation of the
+-- members' directory. The code may change the results 'dir' and 'message'.
+function Runs:after_directory(code)
+  self:write("hook", ([[
+    local core = require "raft.core"
+    local temporary = core.file_temporary
+    function core.file_temporary(template)
+      local dir, message = temporary(template)
+      %s
+      return dir, message
+    end]]):format(code))
+  return ("env LUA_INIT=@%s/hook.lua"):format(self.dir)
+end
+
 --- Starts luaraft chaos in the background. @return its process id
 function Runs:start(arguments, through)
   local base = self.dir .. "/run"

@@ -5,10 +5,10 @@
 -- The log of a local member is read from its directory. A remote member sends a
 -- snapshot and entries, which are kept in a temporary directory.
 
+local file_tree = require "raft.support.file_tree"
 local rehearsal = require "raft.upgrade.rehearsal"
 local remote_log = require "raft.admin.remote_log"
 local request = require "raft.admin.request"
-local shell = require "raft.support.shell"
 local version = require "raft.upgrade.version"
 
 local dry_run = {}
@@ -50,16 +50,16 @@ function dry_run.run(member, given)
   if not connection then
     return nil, message, code
   end
-  local is_made, folder = shell.finish "mktemp -d"
-  if not is_made then
-    return nil, folder, "io"
+  local folder, problem = file_tree.temporary()
+  if not folder then
+    return nil, problem, "io"
   end
   local has_run, result, report, why = pcall(function()
     return rehearsal.run_on(remote_log.copy(connection, folder,
       given.commands or rehearsal.COMMANDS), given)
   end)
   connection:close()
-  shell.run("rm -r -- %s", folder)
+  file_tree.remove(folder)
   if not has_run and type(result) == "table" then
     return nil, result.message, result.code
   elseif not has_run then

@@ -6,6 +6,7 @@
 
 local cert = require "raft.cert"
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local shell = require "raft.support.shell"
 
 ---@class ChaosCertificates
@@ -54,8 +55,9 @@ function Certificates:dir_of(name)
   end
   local dir = ("%s/caller-%s"):format(self.dir, name)
   if not core.file_look(dir) then
-    check(shell.finish("mkdir -- %s && cp -p -- %s/ca.crt %s/ca.key %s", dir,
-      self.dir, self.dir, dir))
+    check(file_tree.create(dir))
+    check(shell.finish("cp -p -- %s/ca.crt %s/ca.key %s", self.dir, self.dir,
+      dir))
     check(cert.client { tls = dir, name = name, role = "write" })
   end
   return dir

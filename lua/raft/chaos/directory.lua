@@ -9,6 +9,7 @@
 -- data directories and logs of the members.
 
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local json = require "raft.support.json"
 local output = require "raft.support.output"
 local report = require "raft.report"
@@ -34,7 +35,13 @@ function directory.claim_of(dir)
 end
 
 local function cannot_use(dir, text)
-  return nil, ("cannot use the directory %s: %s"):format(dir, reason_of(text))
+  return nil, ("cannot use the directory %s: %s"):format(dir,
+    reason_of(text:match "[^\n]*$"))
+end
+
+local function not_empty(dir, name)
+  return nil, ('expected an empty directory, or none, got %s with "%s" in it')
+    :format(dir, name)
 end
 
 --- Creates and locks the directory in which runs will be saved. The directory
@@ -45,26 +52,30 @@ end
 ---@return string? message
 function directory.claim(dir)
   local claim = directory.claim_of(dir)
-  local ok, text = shell.finish("mkdir -p -- %s", dir)
+  local ok, text = file_tree.make(dir)
   if not ok then
     return cannot_use(dir, text)
   end
-  ok, text = shell.finish("mkdir -- %s", claim)
-  if ok then
-    ok, text = shell.finish("ls -A -- %s", dir)
-    text = ok and ("\n" .. text .. "\n"):gsub("\nmembers\n", "\n") or text
-    if text == "\n" then
-      return true
-    end
+  local code
+  ok, text, code = file_tree.create(claim)
+  if code == "exists" then
+    return not_empty(dir, "members")
+  elseif not ok then
+    return cannot_use(dir, text)
+  end
+  local names = core.file_list(dir)
+  if not names then
     directory.release(dir)
-  elseif core.file_look(claim) then
-    ok, text = true, "members"
+    return cannot_use(dir, "it cannot be read")
   end
-  if not ok then
-    return cannot_use(dir, text)
+  table.sort(names)
+  for _, name in ipairs(names) do
+    if name ~= "." and name ~= ".." and name ~= "members" then
+      directory.release(dir)
+      return not_empty(dir, name)
+    end
   end
-  return nil, ('expected an empty directory, or none, got %s with "%s" in it')
-    :format(dir, text:match "[^\n]+")
+  return true
 end
 
 --- Releases the lock taken by directory.claim, without removing any files.
@@ -79,7 +90,7 @@ end
 ---@return string name of the new directory; on failure, the last name tried
 function directory.new(name)
   local free, count = name, 1
-  while not shell.finish("mkdir -- %s", free) do
+  while not file_tree.create(free) do
     if not core.file_look(free) then
       return free
     end
@@ -123,7 +134,11 @@ end
 ---@return boolean? ok
 ---@return string text the output of the command
 function directory.copy_members(from, to)
-  return shell.finish("mkdir -p -- %s; cp -R -- %s/. %s/members", to, from, to)
+  local ok, message = file_tree.make(to)
+  if not ok then
+    return nil, tostring(message)
+  end
+  return shell.finish("cp -R -- %s/. %s/members", from, to)
 end
 
 --- Saves a run for later study: writes its reports, copies the directory of the

@@ -4,6 +4,7 @@
 -- limits. core/sim/faults/loss_limit.h has the same rules for the simulator.
 
 local chaos_disk = require "raft.chaos.disk"
+local file_tree = require "raft.support.file_tree"
 local shell = require "raft.support.shell"
 
 ---@class RealCluster
@@ -96,7 +97,7 @@ function RealCluster:wipe(id)
   local member = self.members[id]
   member:kill()
   member.is_lost = true
-  shell.run("rm -rf -- %s", member.dir)
+  file_tree.remove(member.dir)
   self:make_directory(member)
   self.counts.wipes = self.counts.wipes + 1
   self.records:note(self:now(), "sim.wipe", id)
@@ -106,8 +107,8 @@ end
 ---@param id integer
 function RealCluster:copy_directory(id)
   local dir = self.members[id].dir
-  assert(shell.finish("rm -rf -- %s && cp -R -- %s %s", dir .. ".older", dir,
-    dir .. ".older"))
+  assert(file_tree.remove(dir .. ".older"))
+  assert(shell.finish("cp -R -- %s %s", dir, dir .. ".older"))
 end
 
 --- Rolls the directory of a stopped member back to the copy that copy_directory

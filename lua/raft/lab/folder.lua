@@ -4,9 +4,9 @@
 
 local core = require "raft.core"
 local course = require "raft.lab.course"
+local file_tree = require "raft.support.file_tree"
 local languages = require "raft.lab.languages"
 local output = require "raft.support.output"
-local shell = require "raft.support.shell"
 
 local folder = {}
 
@@ -60,25 +60,24 @@ end
 ---@return true?
 ---@return string? message
 function folder.create(dir, language, command)
-  local files, folders = files_of(language, command), {}
+  local files = files_of(language, command)
   for _, file in ipairs(files) do
     if core.file_look(dir .. file[1]) then
       return nil, ("%s%s exists: expected a new or empty directory"):format(dir,
         file[1])
     end
   end
-  for i, file in ipairs(files) do
-    folders[i] = (dir .. file[1]):match "^.*/"
-  end
-  ---@type boolean?, string?
-  local ok, message = shell.finish("mkdir -p -- %s", folders)
   for _, file in ipairs(files) do
-    if not ok then
-      break
+    local path = dir .. file[1]
+    local ok, message = file_tree.make(path:match "^.*/" or ".")
+    if ok then
+      ok, message = output.write(path, "own", { file[2] })
     end
-    ok, message = output.write(dir .. file[1], "own", { file[2] })
+    if not ok then
+      return nil, message
+    end
   end
-  return ok or nil, not ok and tostring(message):match "[^\n]*" or nil
+  return true
 end
 
 local function has_further_files(dir, language)

@@ -8,13 +8,13 @@
 local backup = require "raft.backup"
 local connection = require "raft.admin.connection"
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local inspect = require "raft.inspect"
 local output = require "raft.support.output"
 local player = require "raft.upgrade.player"
 local progress = require "raft.support.progress"
 local remote_log = require "raft.admin.remote_log"
 local request = require "raft.admin.request"
-local shell = require "raft.support.shell"
 
 local source = {}
 
@@ -44,10 +44,9 @@ local PART_BYTES = 1024 * 1024
 ---@param self raft.state.Source
 ---@return string
 local function make_folder(self)
-  local ok, folder = shell.finish "mktemp -d"
-  need(ok or nil, folder, "io")
-  self.folder = folder
-  return folder
+  local folder, message = file_tree.temporary()
+  self.folder = need(folder, message, "io")
+  return self.folder
 end
 
 -- Returns the status of a member once its disk has every command that was
@@ -248,7 +247,7 @@ function source.close(self)
     self.connection:close()
   end
   if self.folder then
-    shell.finish("rm -r -- %s", self.folder)
+    file_tree.remove(self.folder)
   end
 end
 

@@ -2,7 +2,7 @@
 --
 -- shell.lua - the only module that runs shell commands.
 --
--- A command is a format such as "rm -r %s". Each argument is quoted, so that a
+-- A command is a format such as "cat %s". Each argument is quoted, so that a
 -- file name can never be run as a command. The format itself must be a constant
 -- in the source; scripts/lib/rules/once.lua checks that.
 
@@ -64,7 +64,7 @@ end
 
 --- Builds a command, or a part of one. Without further arguments the format is
 -- used unchanged, even if it contains "%".
----@param format string "mkdir -p -- %s"
+---@param format string "cp -- %s %s"
 ---@param ... string|number|table words; a table is a list of words, or a result
 --- of shell.line
 ---@return raft.support.shell.Line

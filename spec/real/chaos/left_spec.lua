@@ -51,21 +51,9 @@ exec /bin/rm "$@"
     assert.same({ "", 0 }, { runs:left() })
   end)
 
-  -- A wrapper for mktemp that simulates Ctrl-C while the members' folder is
-  -- created.
-  local EARLY = [[
-#!/bin/sh
-name=$(/bin/mktemp "$@")
-trap "" INT
-kill -INT 0
-echo "$name"
-]]
-
   it("leaves no folder when Ctrl-C comes while it is made", function ()
-    Cluster.sh(("mkdir %s/bin; cat > %s/bin/mktemp << 'END'\n%sEND\n"
-      .. "chmod +x %s/bin/mktemp"):format(runs.dir, runs.dir, EARLY, runs.dir))
-    local code, said = runs:run(runs:scenario("quiet", QUIET),
-      ("setsid -w env PATH=%s/bin:$PATH"):format(runs.dir))
+    local code, said = runs:run(runs:scenario("quiet", QUIET), "setsid -w "
+      .. runs:after_directory "core.posix.kill(0, core.posix.INT)")
     assert.same({ 3, "luaraft chaos: interrupted; 0 seeds ran; failures:"
       .. " none\n" }, { code, said })
     assert.same({ "", 0 }, { runs:left() })

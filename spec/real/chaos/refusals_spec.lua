@@ -156,24 +156,12 @@ return raft.scenario(given)
       print(core.sim_interrupted())']]) })
   end)
 
-  -- This script sends SIGHUP to luaraft while luaraft reads the script's
-  -- output.
-  local ASKED = [[
-#!/bin/sh
-p=$$
-while ! grep -q ^lua /proc/$p/comm; do
-  p=$(sed -n 's/^PPid:[^0-9]*//p' /proc/$p/status)
-done
-kill -HUP $p
-echo 1234
-]]
-
   it("reports an interrupt, whichever call the signal disturbed", function ()
-    Cluster.sh(("mkdir %s/bin; cat > %s/bin/mktemp << 'END'\n%sEND\n"
-      .. "chmod +x %s/bin/mktemp"):format(runs.dir, runs.dir, ASKED, runs.dir))
-    local path = runs:scenario("quiet", QUIET)
-    local code, said = runs:run(path,
-      ("env PATH=%s/bin:$PATH"):format(runs.dir))
+    local code, said = runs:run(runs:scenario("quiet", QUIET),
+      runs:after_directory [[
+        core.posix.kill(core.posix.getpid(), core.posix.HUP)
+        os.remove(dir)
+        dir, message = nil, "Interrupted system call"]])
     assert.equal(3, code, said)
     assert.equal("luaraft chaos: interrupted; 0 seeds ran; failures: none\n",
       said)

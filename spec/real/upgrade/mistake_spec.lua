@@ -7,7 +7,6 @@ local json = require "raft.support.json"
 local keep = require "raft.upgrade.keep"
 local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
-local shell = require "raft.support.shell"
 local workshop = require "spec.support.workshop"
 
 -- A list in the field 'jobs'. The arguments of the format are the start of
@@ -169,14 +168,9 @@ describe("a mistaken upgrade #once", function ()
 
   it("is refused if a nearly full disk prevents the backup", function ()
     start(JOBS:format("", "jobs"), 1)
-    local finish = shell.finish
-    finally(function () shell.finish = finish end)
-    shell.finish = function (format, ...)
-      if format:find "^df" then
-        return true, "/dev/sda1 1000 999 1 100% /"
-      end
-      return finish(format, ...)
-    end
+    local free_bytes = stub(raft.core, "file_free_bytes",
+      function () return 1024 end)
+    finally(function () free_bytes:revert() end)
     local wanted = { backup_dir = cluster.dir .. "/kept",
       machine = machine("wrong", JOBS:format("", "tasks")) }
     local _, message, code = raft.admin(dir):upgrade(wanted)

@@ -9,6 +9,7 @@
 
 local Questions = require "raft.chaos.audit.questions"
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local input = require "raft.support.input"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
@@ -104,8 +105,8 @@ local function link_log(self, dir)
     local _, id = core.file_look(path)
     if id and name:find "^log%-%d+$" and not self.linked[path .. id] then
       self.linked[path .. id] = true
-      shell.finish("mkdir -p -- %s.whole; ln -f -- %s %s.whole/", dir, path,
-        dir)
+      file_tree.make(dir .. ".whole")
+      shell.finish("ln -f -- %s %s.whole/", path, dir)
     end
   end
 end

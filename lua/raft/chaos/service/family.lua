@@ -13,7 +13,6 @@
 
 local core = require "raft.core"
 local input = require "raft.support.input"
-local shell = require "raft.support.shell"
 
 local family = {}
 
@@ -97,7 +96,7 @@ function family.suspend(process, mark)
     for _, stray in ipairs(strays_of(leader, mark)) do
       if not is_known[stray] then
         is_known[stray] = true
-        if shell.run("kill -STOP %s 2> /dev/null", stray) then
+        if core.posix.kill(tonumber(stray), core.posix.STOP) then
           self.pids[#self.pids + 1] = stray
         elseif stat(stray) then
           self.refused = stray
@@ -111,8 +110,8 @@ function family.suspend(process, mark)
 end
 
 local function release(self, signal)
-  if self.pids[1] then
-    shell.run("kill -s %s %s 2> /dev/null", signal, self.pids)
+  for _, pid in ipairs(self.pids) do
+    core.posix.kill(tonumber(pid), signal)
   end
   if self.guard then
     self.guard:write "done\n"
@@ -123,12 +122,12 @@ end
 
 --- Lets the processes continue.
 function Suspended:resume()
-  release(self, "CONT")
+  release(self, core.posix.CONT)
 end
 
 --- Kills the processes, and waits until their files and ports are free.
 function Suspended:kill()
-  release(self, "KILL")
+  release(self, core.posix.KILL)
   local ends = core.now() + ENDING_US
   for _, pid in ipairs(self.pids) do
     while stat(pid) and core.now() < ends do

@@ -5,6 +5,7 @@
 
 local connection = require "raft.chaos.driver.connection"
 local fields = require "raft.chaos.driver.fields"
+local file_tree = require "raft.support.file_tree"
 local input = require "raft.support.input"
 local messages = require "raft.support.messages"
 local ordered = require "raft.ordered"
@@ -241,7 +242,7 @@ local function write_file(self, place, name, given)
   local path = place.dir .. "/" .. name
   local old = input.read(path)
   if old ~= text and not (old and self.driver.keeps_files) then
-    shell.run("mkdir -p -- %s", path:match "^(.*)/")
+    file_tree.make(path:match "^(.*)/")
     os.remove(path) -- it may have become a link
     assert(output.write(path, "own", { text }))
   end

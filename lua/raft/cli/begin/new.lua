@@ -3,6 +3,7 @@
 -- new.lua - the subcommand luaraft new: copies the files of template/.
 
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local files = require "raft.support.files"
 local gitignore = require "raft.support.member.gitignore"
 local input = require "raft.support.input"
@@ -77,10 +78,11 @@ local function create(dir)
       return nil, path .. " exists: expected a new or empty directory", "exists"
     end
   end
-  local is_made, why = shell.finish("mkdir -p -- %s %s", dir .. "spec",
-    dir .. "scenarios")
-  if not is_made then
-    return nil, why:match "[^\n]*", "io"
+  for _, name in ipairs { "spec", "scenarios" } do
+    local is_made, why = file_tree.make(dir .. name)
+    if not is_made then
+      return nil, why, "io"
+    end
   end
   local values = settings()
   for _, file in ipairs(missing) do

@@ -8,13 +8,13 @@ local certificates = require "raft.chaos.certificates"
 local chaos_process = require "raft.chaos.process"
 local chaos_records = require "raft.chaos.records"
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local gitignore = require "raft.support.member.gitignore"
 local input = require "raft.support.input"
 local inspect = require "raft.inspect"
 local moved = require "raft.node.moved"
 local node = require "raft.node"
 local output = require "raft.support.output"
-local shell = require "raft.support.shell"
 
 ---@class raft.dev.Members
 ---@field [integer] MemberProcess
@@ -84,7 +84,7 @@ end
 
 ---@return string? problem why the directory cannot be used
 local function check_directory(self)
-  local is_made, why = shell.finish("mkdir -p -- %s", self.dir)
+  local is_made, why = file_tree.make(self.dir)
   if not is_made then
     return why
   end
@@ -137,7 +137,7 @@ end
 function Members:erase()
   for _, member in ipairs(self) do
     self:kill(member)
-    shell.finish("rm -rf -- %s", member.dir)
+    file_tree.remove(member.dir)
   end
 end
 

@@ -5,6 +5,7 @@
 local check = require "raft.lab.check"
 local core = require "raft.core"
 local course = require "raft.lab.course"
+local file_tree = require "raft.support.file_tree"
 local folder = require "raft.lab.folder"
 local json = require "raft.support.json"
 local lesson = require "raft.lab.lesson"
@@ -35,7 +36,7 @@ local function install(dir, language, name)
   if core.file_link(path) then
     return nil, "cannot remove the link " .. path
   end
-  shell.finish("mkdir -p -- %s", parent) -- writing reports a failure
+  file_tree.make(parent) -- writing reports a failure
   return output.write(path, "own", { folder.stage_text(language, name) })
 end
 

@@ -6,6 +6,7 @@
 local chaos = require "raft.chaos"
 local core = require "raft.core"
 local file = require "raft.chaos.schedule.file"
+local file_tree = require "raft.support.file_tree"
 local identity_of = require("raft.scenario.result.shrink").identity_of
 local output = require "raft.support.output"
 local scenario = require "raft.scenario"
@@ -36,7 +37,8 @@ local function runner(io, run, given)
     count = count + 1
     io.progress(("%s: shrinking: %d faults, run %d of %d"):format(
       run.subject.label, #plan.faults, count, given.shrink))
-    assert(shell.finish("rm -rf -- %s && mkdir -- %s", dir, dir))
+    assert(file_tree.remove(dir))
+    assert(file_tree.create(dir))
     local ok, result = pcall(chaos.run,
       file.scenario(plan, run.subject.scenario), { dir = dir,
         plain = given.plain, strict = given.strict,

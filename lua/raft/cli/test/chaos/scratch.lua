@@ -4,33 +4,9 @@
 -- removed whatever the outcome, even if a signal kills this process.
 
 local core = require "raft.core"
-local shell = require "raft.support.shell"
+local file_tree = require "raft.support.file_tree"
 
 local scratch = {}
-
-local function fail(text)
-  error("cannot create a directory for the members: " .. text, 0)
-end
-
--- Chooses an unused name for the directory of the members.
-local function choose_directory()
-  local ok, name = shell.finish [[cd "${TMPDIR:-/tmp}"
-    mktemp -d -u "$PWD/luaraft.XXXXXXXX"]]
-  if not (ok and name:find "^/") then
-    fail(name == "" and "mktemp printed nothing" or name)
-  end
-  return name
-end
-
--- Creates the temporary directory for the members. The caller has already
--- started a shell (new_guard) that removes the directory even if a signal kills
--- this process.
-local function make_directory(name)
-  local ok, text = shell.finish("mkdir -m 700 -- %s", name)
-  if not ok then
-    fail(text)
-  end
-end
 
 local GUARD = 'trap "" INT TERM HUP; exec 2> /dev/null; '
   .. 'read -r line || rmdir "$1"; '
@@ -43,7 +19,11 @@ local GUARD = 'trap "" INT TERM HUP; exec 2> /dev/null; '
 local function new_guard(dir, claim)
   local guard, message = core.process_start { "/bin/sh", "-c", GUARD, dir,
     claim or dir, outlives = true }
-  return guard or error(message, 0)
+  if not guard then
+    file_tree.remove(dir)
+    error(message, 0)
+  end
+  return guard
 end
 
 --- Calls a function with a new directory, which is removed afterwards.
@@ -52,12 +32,12 @@ end
 ---@param fn fun(dir: string): T
 ---@return T
 function scratch.with(claim, fn)
-  local dir = choose_directory()
+  local dir, message = file_tree.temporary()
+  if not dir then
+    error(message, 0)
+  end
   local guard = new_guard(dir, claim)
-  local ok, result = pcall(function()
-    make_directory(dir)
-    return fn(dir)
-  end)
+  local ok, result = pcall(fn, dir)
   guard:write("done\n")
   guard:ended(math.huge)
   guard:close()

@@ -7,9 +7,9 @@
 -- the command has finished. That also holds if the command is killed.
 
 local core = require "raft.core"
+local file_tree = require "raft.support.file_tree"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
-local shell = require "raft.support.shell"
 
 ---@class SuiteCase
 ---@field name string
@@ -198,7 +198,7 @@ function suite.open(name, given)
     end
     local folder = path and path:match "^(.+)/"
     if folder and not core.file_look(folder) then
-      shell.finish("mkdir -p -- %s", folder) -- writing reports a failure
+      file_tree.make(folder) -- writing reports a failure
     end
   end
   local self = setmetatable({ name = name, cases = {}, printed = {},
