@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/list.h"
 #include "base/panic.h"
 
 /* Memory blocks are neither rounded up nor reused under AddressSanitizer, which
@@ -93,28 +94,6 @@ int raft_grow (struct raft_memory *memory, void **array, size_t *capacity,
   return RAFT_OK;
 }
 
-static void arena_link (struct raft_arena *arena,
-                        struct raft_arena_head *head) {
-  head->previous = NULL;
-  head->next = arena->blocks;
-  if (head->next != NULL) {
-    head->next->previous = head;
-  }
-  arena->blocks = head;
-}
-
-static void arena_unlink (struct raft_arena *arena,
-                          struct raft_arena_head *head) {
-  if (head->previous != NULL) {
-    head->previous->next = head->next;
-  } else {
-    arena->blocks = head->next;
-  }
-  if (head->next != NULL) {
-    head->next->previous = head->previous;
-  }
-}
-
 static bool arena_fails (struct raft_arena *arena) {
   arena->calls++;
   return arena->fail_at != 0 && arena->calls >= arena->fail_at
@@ -191,7 +170,7 @@ static void *arena_resize (struct raft_memory *memory, void *block,
   raft_assert (head == NULL || head->size == old_size);
   if (size == 0) {
     if (head != NULL) {
-      arena_unlink (arena, head);
+      RAFT_LIST_REMOVE (arena->blocks, head);
       arena->bytes -= old_size;
       arena_give_back (arena, head);
     }
@@ -201,18 +180,18 @@ static void *arena_resize (struct raft_memory *memory, void *block,
     return NULL;
   }
   if (head != NULL) {
-    arena_unlink (arena, head);
+    RAFT_LIST_REMOVE (arena->blocks, head);
   }
   moved = head == NULL ? arena_take (arena, size)
                        : realloc (head, arena_footprint (size));
   if (moved == NULL) {
     if (head != NULL) {
-      arena_link (arena, head);
+      RAFT_LIST_PUSH (arena->blocks, head);
     }
     return NULL;
   }
   moved->size = size;
-  arena_link (arena, moved);
+  RAFT_LIST_PUSH (arena->blocks, moved);
   arena->bytes = arena->bytes - old_size + size;
   if (arena->bytes > arena->peak) {
     arena->peak = arena->bytes;

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/list.h"
 #include "base/memory.h"
 #include "base/panic.h"
 
@@ -23,9 +24,9 @@
 ** wrapped disk on its behalf. */
 struct fault_task {
   struct fs_request request; /* submitted to the wrapped disk */
-  struct fault_task *next;   /* in the queue */
-  struct fault_task *older;  /* in the list of all tasks */
-  struct fault_task *newer;
+  struct fault_task *next_queued;
+  struct fault_task *next; /* in the list of all tasks */
+  struct fault_task *previous;
   struct fault_disk *fault;
   struct fs_request *above;
   /* The error to inject, or RAFT_OK to report the result of the wrapped
@@ -151,14 +152,7 @@ static int next_failure (struct fault_disk *fault,
 /* ---- completions ------------------------------------------------------- */
 
 static void task_free (struct fault_task *task) {
-  if (task->newer != NULL) {
-    task->newer->older = task->older;
-  } else {
-    task->fault->tasks = task->older;
-  }
-  if (task->older != NULL) {
-    task->older->newer = task->newer;
-  }
+  RAFT_LIST_REMOVE (task->fault->tasks, task);
   raft_buffer_free (&task->nothing);
   raft_release (&raft_memory_plain, task, sizeof *task);
 }
@@ -214,10 +208,7 @@ static void pump (struct fault_disk *fault) {
       return;
     }
     fault->is_holding = false;
-    fault->first = task->next;
-    if (fault->first == NULL) {
-      fault->last = NULL;
-    }
+    RAFT_QUEUE_POP (fault->first, fault->last, next_queued);
     send (fault, task);
   }
 }
@@ -234,17 +225,8 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   task->request.owner = task;
   task->request.runtime_data = NULL;
   raft_buffer_init (&task->nothing, &raft_memory_plain);
-  task->older = fault->tasks;
-  if (fault->tasks != NULL) {
-    fault->tasks->newer = task;
-  }
-  fault->tasks = task;
-  if (fault->last != NULL) {
-    fault->last->next = task;
-  } else {
-    fault->first = task;
-  }
-  fault->last = task;
+  RAFT_LIST_PUSH (fault->tasks, task);
+  RAFT_QUEUE_PUSH (fault->first, fault->last, task, next_queued);
   pump (fault);
 }
 

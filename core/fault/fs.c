@@ -16,6 +16,7 @@
 
 #include "base/checksum.h"
 #include "base/error.h"
+#include "base/list.h"
 #include "base/panic.h"
 #include "fault/held.h"
 
@@ -35,8 +36,8 @@ struct fault_fs {
 /* A request that was submitted to the wrapped disk. */
 struct fault_call {
   struct fs_request request;
-  struct fault_call *older;
-  struct fault_call *newer;
+  struct fault_call *next;
+  struct fault_call *previous;
   struct fault_fs *fault;
   struct fs_request *above;
   struct fault_call *first; /* first call made for the request 'above' */
@@ -157,14 +158,7 @@ static void finish_success (const struct fault_call *call) {
 }
 
 static void call_free (struct fault_call *call) {
-  if (call->newer != NULL) {
-    call->newer->older = call->older;
-  } else {
-    call->fault->calls = call->older;
-  }
-  if (call->older != NULL) {
-    call->older->newer = call->newer;
-  }
+  RAFT_LIST_REMOVE (call->fault->calls, call);
   held_free_writes (call->writes);
   raft_buffer_free (&call->nothing);
   raft_release (&raft_memory_plain, call, sizeof *call);
@@ -209,11 +203,7 @@ static struct fault_call *call_new (struct fault_fs *fault,
   call->request.owner = call;
   call->request.runtime_data = NULL;
   raft_buffer_init (&call->nothing, &raft_memory_plain);
-  call->older = fault->calls;
-  if (fault->calls != NULL) {
-    fault->calls->newer = call;
-  }
-  fault->calls = call;
+  RAFT_LIST_PUSH (fault->calls, call);
   return call;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/list.h"
 #include "base/memory.h"
 #include "base/panic.h"
 
@@ -29,12 +30,7 @@ struct held_write *held_copy (uint64_t offset, const uint8_t *data,
 }
 
 void held_append (struct held_file *file, struct held_write *write) {
-  if (file->last == NULL) {
-    file->first = write;
-  } else {
-    file->last->next = write;
-  }
-  file->last = write;
+  RAFT_QUEUE_PUSH (file->first, file->last, write, next);
 }
 
 void held_free_writes (struct held_write *write) {

@@ -90,7 +90,7 @@ static int put_next (struct replica_meta_writer *writer) {
     at->record = at->record->next;
   }
   if (at->record == NULL) {
-    at->session = at->session->newer;
+    at->session = at->session->next;
     at->is_open = false;
   }
   return status;

@@ -15,6 +15,7 @@
 
 #include <string.h>
 
+#include "base/list.h"
 #include "base/panic.h"
 #include "raft/message.h"
 #include "wal/inside.h"
@@ -51,7 +52,7 @@ void wal_reader_free (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   while (reader->first != NULL) {
     struct wal_load *load = reader->first;
-    reader->first = load->next;
+    RAFT_QUEUE_POP (reader->first, reader->last, next);
     wal_load_free (load);
   }
   raft_buffer_free (&reader->bytes);
@@ -64,10 +65,7 @@ static void finish (struct wal *wal, int status) {
   struct wal_load *load = reader->first;
   uint32_t count = status == RAFT_OK ? load->loaded : 0;
   reader->bytes_segment = 0;
-  reader->first = load->next;
-  if (reader->first == NULL) {
-    reader->last = NULL;
-  }
+  RAFT_QUEUE_POP (reader->first, reader->last, next);
   load->next = NULL;
   load->status = status;
   if (status != RAFT_OK) {
@@ -95,12 +93,11 @@ void wal_reader_stop (struct wal *wal) {
   raft_assert (!reader->is_busy);
   while (reader->first != NULL) {
     struct wal_load *load = reader->first;
-    reader->first = load->next;
+    RAFT_QUEUE_POP (reader->first, reader->last, next);
     load->status = RAFT_ECLOSED;
     wal_load_free (load);
     load->done (load);
   }
-  reader->last = NULL;
 }
 
 /* ---- handling a batch --------------------------------------------------- */
@@ -529,16 +526,10 @@ void wal_read (struct wal *wal, struct wal_load *load) {
   raft_assert (load->count > 0 && wal->state != WAL_OPENING
                && wal->state != WAL_CLOSED && !wal->is_ending);
   load->wal = wal;
-  load->next = NULL;
   load->status = RAFT_OK;
   load->detail.text[0] = '\0';
   load->entries = NULL;
   load->loaded = 0;
-  if (reader->last == NULL) {
-    reader->first = load;
-  } else {
-    reader->last->next = load;
-  }
-  reader->last = load;
+  RAFT_QUEUE_PUSH (reader->first, reader->last, load, next);
   serve (wal);
 }

@@ -7,6 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/list.h"
+
 struct large_head {
   _Alignas (SOURCE_ALIGNMENT) struct large_head *next;
   struct large_head *previous;
@@ -56,12 +58,7 @@ static void unshare_next (struct large_list *list, struct large_head *head) {
 
 static void add_block (struct large_blocks *blocks, struct large_head *head) {
   struct large_list *list = list_of (blocks, head);
-  head->previous = NULL;
-  head->next = list->first;
-  if (head->next != NULL) {
-    head->next->previous = head;
-  }
-  list->first = head;
+  RAFT_LIST_PUSH (list->first, head);
   blocks->pages += pages_of (head);
   blocks->bytes += head->size;
   if (blocks->bytes > blocks->peak_bytes) {
@@ -76,10 +73,7 @@ static struct large_head *remove_block (struct large_blocks *blocks,
   if (list->shared == head) {
     unshare_next (list, head->next);
   }
-  *(head->previous != NULL ? &head->previous->next : &list->first) = head->next;
-  if (head->next != NULL) {
-    head->next->previous = head->previous;
-  }
+  RAFT_LIST_REMOVE (list->first, head);
   blocks->pages -= pages_of (head);
   blocks->bytes -= head->size;
   return head;

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "base/list.h"
 #include "sim/member/member.h"
 #include "wire/value.h"
 
@@ -208,12 +209,7 @@ static struct sim_write *write_new (struct sim_member *member,
     .operation = operation, .file = own->file, .offset = own->size,
     .slices = &write->slice, .slice_count = 1, .done = on_written,
     .owner = member };
-  if (own->first_write == NULL) {
-    own->first_write = write;
-  } else {
-    own->last_write->next = write;
-  }
-  own->last_write = write;
+  RAFT_QUEUE_PUSH (own->first_write, own->last_write, write, next);
   own->size += size;
   return write;
 }

@@ -7,23 +7,12 @@
 
 #include <stdlib.h>
 
+#include "base/list.h"
+
 static void push_done (struct real_call *call) {
   struct real_client *caller = call->caller;
-  if (call->previous != NULL) {
-    call->previous->next = call->next;
-  } else {
-    caller->pending = call->next;
-  }
-  if (call->next != NULL) {
-    call->next->previous = call->previous;
-  }
-  call->next = NULL;
-  if (caller->done == NULL) {
-    caller->done = call;
-  } else {
-    caller->done_last->next = call;
-  }
-  caller->done_last = call;
+  RAFT_LIST_REMOVE (caller->pending, call);
+  RAFT_QUEUE_PUSH (caller->done, caller->done_last, call, next);
 }
 
 /* Copies the result of a completed call. If memory runs out, a command ends
@@ -75,12 +64,7 @@ struct real_call *real_call_new (struct real_client *caller,
   }
   call->call.deadline_us = deadline_us;
   call->result.size = 0;
-  call->previous = NULL;
-  call->next = caller->pending;
-  if (call->next != NULL) {
-    call->next->previous = call;
-  }
-  caller->pending = call;
+  RAFT_LIST_PUSH (caller->pending, call);
   return call;
 }
 
@@ -95,10 +79,7 @@ struct real_call *real_call_find (const struct real_client *caller,
 }
 
 void real_call_withdraw (struct real_client *caller, struct real_call *call) {
-  caller->pending = call->next;
-  if (call->next != NULL) {
-    call->next->previous = NULL;
-  }
+  RAFT_LIST_REMOVE (caller->pending, call);
   real_client_recycle (caller, call);
 }
 

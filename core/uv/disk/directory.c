@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/list.h"
 #include "base/panic.h"
 #include "os/os.h"
 #include "replica/directory.h"
@@ -56,13 +57,7 @@ struct directory_maker {
 
 static void submit (struct port_fs *port, struct fs_request *request) {
   struct waiting_disk *disk = (struct waiting_disk *)(void *)port;
-  request->runtime_data = NULL;
-  if (disk->first == NULL) {
-    disk->first = request;
-  } else {
-    disk->last->runtime_data = request;
-  }
-  disk->last = request;
+  RAFT_QUEUE_PUSH (disk->first, disk->last, request, runtime_data);
 }
 
 /* Performs the oldest queued request, or returns false if there is none. Once

@@ -7,6 +7,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "base/list.h"
+
 /* Maximum number of TLS handshakes per loop iteration. The members' addresses
 ** share one such quota, and all other addresses share a second one. Each
 ** handshake needs a signature and a key exchange, and hundreds at once would
@@ -87,13 +89,7 @@ void real_admission_add (struct real_admission *admission,
   applicant->is_listed = true;
   applicant->is_preferred
     = find_member (admission, &host) < admission->member_count;
-  applicant->older = admission->newest;
-  if (admission->newest != NULL) {
-    admission->newest->newer = applicant;
-  } else {
-    admission->oldest = applicant;
-  }
-  admission->newest = applicant;
+  RAFT_DEQUE_APPEND (admission->oldest, admission->newest, applicant);
   admission->count++;
 }
 
@@ -133,23 +129,14 @@ void real_admission_remove (struct real_admission *admission,
   }
   stop_counting (admission, applicant);
   applicant->is_listed = false;
-  if (applicant->older != NULL) {
-    applicant->older->newer = applicant->newer;
-  } else {
-    admission->oldest = applicant->newer;
-  }
-  if (applicant->newer != NULL) {
-    applicant->newer->older = applicant->older;
-  } else {
-    admission->newest = applicant->older;
-  }
+  RAFT_DEQUE_REMOVE (admission->oldest, admission->newest, applicant);
 }
 
 struct real_applicant *real_admission_victim (
   const struct real_admission *admission, bool for_memory) {
   struct real_applicant *oldest = NULL, *stranger = NULL;
   for (struct real_applicant *one = admission->oldest; one != NULL;
-       one = one->newer) {
+       one = one->next) {
     if (for_memory && one->bytes == 0) {
       continue;
     }
@@ -173,7 +160,7 @@ struct real_applicant *real_admission_surplus (
     return NULL;
   }
   for (struct real_applicant *one = admission->newest; one != NULL;
-       one = one->older) {
+       one = one->previous) {
     if (is_counted (one) && is_same_host (&one->host, &applicant->host)) {
       oldest = one;
       count++;

@@ -32,8 +32,8 @@ struct real_host {
 
 /* A new connection that has not yet been accepted as a member or client. */
 struct real_applicant {
-  struct real_applicant *older;
-  struct real_applicant *newer;
+  struct real_applicant *previous;
+  struct real_applicant *next; /* the next newer one */
   struct real_host host;
   uint64_t bytes;        /* memory that the connection uses */
   bool is_listed;
