@@ -48,10 +48,10 @@ local CASES = {
     words = seeds "scripts/chaos/everything.lua" },
   { name = "sim", unit = "a seed of the template", size = 1,
     words = seeds(SEATS) },
-  { name = "search", unit = "a call of lint's search", size = 2000,
+  { name = "search", unit = "a call of the search", size = 2000,
     words = function(size)
-      return { "scripts/luaraft", "lint", SEATS, "--commands=100",
-        "--limit-time=1h", "--search-steps=" .. size }
+      return { "scripts/luaraft", "sim", SEATS, "--seed=1",
+        "--search-steps=" .. size }
     end },
 }
 

@@ -95,12 +95,18 @@ end
 -- members' directory. The code may change the results 'dir' and 'message'.
 function Runs:after_directory(code)
   self:write("hook", ([[
-    local core = require "raft.core"
-    local temporary = core.file_temporary
-    function core.file_temporary(template)
-      local dir, message = temporary(template)
-      %s
-      return dir, message
+    local plain_require = require
+    function require(name)
+      if name == "raft.support.file_tree" and not package.loaded[name] then
+        local core = plain_require "raft.core"
+        local temporary = core.file_temporary
+        function core.file_temporary(template)
+          local dir, message = temporary(template)
+          %s
+          return dir, message
+        end
+      end
+      return (plain_require(name))
     end]]):format(code))
   return ("env LUA_INIT=@%s/hook.lua"):format(self.dir)
 end

@@ -177,7 +177,7 @@ describe("the search of a service with leases #slow", function()
 
   local function run(bug, more)
     local report, searched = search.run { seed = 1, sandbox = true,
-      checks = "cheap", search_steps = 6000, machine = files.service(
+      search_steps = 6000, machine = files.service(
         ("local BUG = %q\n%s\n%s"):format(bug, SERVICE, more)) }
     searched.runner:close()
     return report.ended, (searched.runner.failure or {}).kind

@@ -4,8 +4,8 @@
 
 local Crowd = require "spec.services.crowd"
 local Rig = require "spec.services.rig"
-local lint = require "spec.support.brief_lint"
 local raft = require "raft"
+local search = require "raft.fuzz.search"
 local workshop = require "spec.support.workshop"
 
 local LOCKOUT = [[
@@ -142,8 +142,8 @@ describe("a returned refusal", function()
   end)
 
   it("is followed by the invariants in the search #slow", function()
-    local report = lint.run { commands = 1, search_steps = 2000, time = "1h",
-      machine = file_of [[
+    local _, searched = search.run { seed = 1, sandbox = true,
+      search_steps = 2000, machine = file_of [[
         function S.command:login()
           self.is_broken = math.random(200) == 1
           return service.refusal "denied"
@@ -152,6 +152,6 @@ describe("a returned refusal", function()
         service.invariant(S, "whole", function(self)
           assert(not self.is_broken)
         end)]] }
-    assert.equal("invariant", report.finding.kind)
+    assert.equal("invariant", searched.runner.failure.kind)
   end)
 end)

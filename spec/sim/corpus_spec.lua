@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The verdicts of lint, its search and sim on correct and broken services.
+-- The verdicts of lint, the search and sim on correct and broken services.
 
 local corpus = require "spec.support.corpus"
 local files = require "spec.lua.unit.files"

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- What lint's last line and its saved spec claim.
+-- What lint's last line and its spec claim.
 
+local lint = require "raft.lint"
 local sim_command = require "spec.support.sim_command"
 
 -- The first command raises a Lua error, on which the bug depends.
@@ -38,10 +39,9 @@ describe("lint #slow", function()
     variable = "if self.is_armed then seen = seen + 1; return seen end",
     loop = "while self.is_armed do end",
   } do
-    it("saves a spec that passes a Lua error before a " .. name, function()
+    it("makes a spec that passes a Lua error before a " .. name, function()
       local path = command:write("m.lua", SUM:format(bug))
-      command:shell("luaraft lint --commands 20 --save " .. path)
-      local spec = command:read "m_found_spec.lua"
+      local spec = lint.run { machine = path, commands = 20 }.finding.spec
       assert.is_false(passes(spec))
       command:write("m.lua", SUM:format "")
       assert(passes(spec))

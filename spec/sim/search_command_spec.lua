@@ -3,6 +3,7 @@
 -- The search of luaraft sim MACHINE: when it runs, and what it reports.
 
 local command_line = require "spec.support.command_line"
+local core = require "raft.core"
 local finding = require "raft.fuzz.save.finding"
 local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
@@ -177,8 +178,8 @@ describe("the search of luaraft sim #once", function()
   end)
 
   it("keeps one worker's failure if another one dies", function()
-    local open, run = stub(shell, "open"), stub(shell, "run")
-    finally(function() open:revert(); run:revert() end)
+    local open, kill = stub(shell, "open"), stub(core.posix, "kill")
+    finally(function() open:revert(); kill:revert() end)
     open.invokes(function(_, line)
       return io.popen(line.text:find "1%.%.1" and "echo $$"
         or [[echo $$; echo '{"failure":{"seed":2}}']])
@@ -211,7 +212,7 @@ describe("the search of luaraft sim #once", function()
     assert.equal(0, (command:sim(flags .. 2)))
     command:write("a.lua", STOCK:format "self.shipped == 0")
     local _, searched = require("raft.fuzz.search").run { seed = 2,
-      machine = command.folder .. "/a.lua", sandbox = true, checks = "cheap" }
+      machine = command.folder .. "/a.lua", sandbox = true }
     local _, steps = finding.shrunk(searched.runner,
       (finding.describe(searched.runner)))
     assert.same({ 2, { "deliver" }, { "ship" } },

@@ -10,7 +10,7 @@ local lint = require "raft.lint"
 
 local brief_lint = {}
 
---- Calls lint.run. In the search, nothing is shortened.
+--- Calls lint.run.
 ---@param options raft.lint.Options
 ---@return raft.lint.Report
 function brief_lint.run(options)

@@ -1,18 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- corpus.lua - the services that judge lint, its search, sim and chaos. No tool
+-- corpus.lua - the services that judge lint, the search, sim and chaos. No tool
 -- may fail a correct service. BUGS says which tools must find each bug.
 
+local finding = require "raft.fuzz.save.finding"
 local input = require "raft.support.input"
+local json = require "raft.support.json"
+local report_story = require "raft.report.story"
+local search = require "raft.fuzz.search"
 local sim_command = require "spec.support.sim_command"
+local story = require "raft.fuzz.save.story"
+local warnings = require "raft.watcher.warnings"
 
 local corpus = {}
 
 local DIRECTORY = "spec/fixture/corpus/"
 local TOOLS = {
-  lint = "lint --commands 200 --limit-time 1h --save",
-  -- With one command, the usual tests leave the work to the search.
-  search = "lint --commands 1 --limit-time 1h --search-steps 8000",
+  lint = "lint --commands 200 --limit-time 1h --json --with-text",
   sim = "sim --seeds 1..3 --no-shrink",
   chaos = "chaos --seed 1 --time 5s",
 }
@@ -48,7 +52,8 @@ local CORRECT = {
 }
 
 -- The tools of 'by' must fail, and print the pattern 'says'. The last row of
--- the story matches 'guilty'.
+-- the story matches 'guilty'. The search finds a variable only after its
+-- 'steps'.
 local BUGS = {
   { "a command without a wake", "loans",
     { "self:wake(book)\n  return", "return" },
@@ -81,21 +86,23 @@ local BUGS = {
     guilty = "^login.* 20 " },
   { "a variable in a command", "loans", VARIABLE,
     { "return true", "serial = serial + 1; return serial" }, guilty = "^lend",
-    by = "lint search sim chaos", says = "serial", sample = "lint" },
+    by = "lint search sim chaos", says = "serial", sample = "lint",
+    steps = 2000 },
   { "a variable in a timer", "loans", VARIABLE, before(NO_COUNT[1], NOTE),
-    by = "lint search sim", says = "serial", guilty = EXPIRE },
+    by = "lint search sim", says = "serial", guilty = EXPIRE, steps = 2000 },
   { "a variable in a deep branch", "loans", VARIABLE, after_20_renewals(NOTE),
-    by = "search", says = "serial", guilty = "^renew .* notes" },
+    by = "search", says = "serial", guilty = "^renew .* notes",
+    steps = 8000 },
   { "a migration that converts twice", "loans", before("return S", [[
     function S:migrate(image)
       self:restore(image)
       for _, loan in pairs(self.loans) do loan.renewed = loan.renewed + 100 end
-    end]]), by = "lint search", says = "migrate must check",
+    end]]), by = "lint", says = "migrate must check",
     guilty = "^upgrade .*renewed: %d+ %-> 1%d%d" },
   { "a service that denies every command", "dial",
     before("self.level = level", 'self:refuse "denied"'),
     guilty = "refused %(denied%)",
-    by = "lint search", says = "unexercised", sample = "lint" },
+    by = "lint", says = "unexercised", sample = "lint" },
   { "a list that grows beside events", "dial",
     before("self.level = level", "self[#self + 1] = level"),
     guilty = "^set .* %[%d+%] = %d",
@@ -132,34 +139,60 @@ local function last_row(out)
   return rows[#rows - 1] or ""
 end
 
+-- Returns the exit code, the report, and the finding of lint.
+local function run_command(command, tool, path, row)
+  -- A handler that never succeeds fails a strict run.
+  local code, out, err = command:shell(("luaraft %s %s %s"):format(TOOLS[tool],
+    path, row.is_partly_run and "" or "--strict"))
+  if tool == "lint" then
+    return code, err, select(2, assert(json.decode(out))).finding
+  end
+  return code, out .. err
+end
+
+-- The same for the search, without the seed that sim would run before it. A
+-- search ends at its failure, but a deep one takes longer.
+local function run_search(path, row)
+  local _, searched = search.run { machine = path, sandbox = true, seed = 1,
+    search_steps = row.steps or row.by and 40000 or 8000 }
+  local found = finding.shrunk(searched.runner,
+    finding.describe(searched.runner), { is_searched = true })
+  local warning = searched.warnings[1]
+  if warning and not found then
+    found = { kind = warning.kind, text = warning.text,
+      story = story.of_warning(searched.runner, warning) }
+  elseif not found then
+    return 0, ""
+  end
+  return 1, ("%s%s: %s\n%s"):format(warnings.text(searched.warnings),
+    found.kind, found.text, report_story.text(found.story, "    ")), found
+end
+
 local function judge(command, tool, row)
   local path = command.root .. "/" .. DIRECTORY .. row[2] .. ".lua"
   if row[3] then
     path = command:write("m.lua", source_of(row))
   end
-  local words = TOOLS[tool]
-  if row.by then -- a search ends at its failure, but a deep one takes longer
-    words = words:gsub("8000", "40000")
+  local code, text, found
+  if tool == "search" then
+    code, text, found = run_search(path, row)
+  else
+    code, text, found = run_command(command, tool, path, row)
   end
-  -- A handler that never succeeds fails a strict run.
-  local code, out, err = command:shell(("luaraft %s %s %s"):format(words,
-    path, row.is_partly_run and "" or "--strict"))
-  local text = out .. err
   assert(code == (row.by and 1 or 0) and text:find(row.says or ""), text)
   if row.by and tool ~= "chaos" then
-    assert(last_row(out):find(row.guilty), text)
+    assert(last_row(text):find(row.guilty), text)
   end
-  local calls = text:match "saved: m_found_spec.lua %(calls: (%d+)"
-  if calls or row.says == "lost_wake" then
-    local spec = command:read "m_found_spec.lua"
+  local spec = found and found.spec and found.spec:gsub("DIR", command.folder)
+  if spec or row.says == "lost_wake" then
     assert(not passes(spec), spec)
-    assert(row.says ~= "lost_wake" or tonumber(calls) < 30, spec)
+    assert(row.says ~= "lost_wake" or found.calls < 30, spec)
     command:write("m.lua", source_of { row[1], row[2] })
     assert(passes(spec))
   end
 end
 
---- Defines the specs of one tool. A spec that lint saves for a bug must fail,
+--- Defines the specs of one tool. A spec that is made for a bug must fail,
 --- and must pass with the correct twin.
 ---@param tool "lint"|"search"|"sim"|"chaos"
 ---@param it fun(name: string, body: function) busted's

@@ -9,7 +9,7 @@ local search = require "raft.fuzz.search"
 local tables = require "raft.support.tables"
 
 local function run(text, steps)
-  return tables.copy(search.run { seed = 1, sandbox = true, checks = "cheap",
+  return tables.copy(search.run { seed = 1, sandbox = true,
     search_steps = steps, machine = files.service(
       'local args = require "raft.arguments"\n' .. text) })
 end
@@ -45,7 +45,7 @@ describe("the guided search #slow", function()
 
   it("returns to the rare states of a plain machine", function()
     local report, searched = search.run { seed = 1, sandbox = true,
-      checks = "cheap", search_steps = 6000,
+      search_steps = 6000,
       machine = files.machine [[
         local M = {}
         M.__index = M

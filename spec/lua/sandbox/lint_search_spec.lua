@@ -1,12 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- The search of luaraft lint must save a short spec that fails in raft.unit,
+-- The search must make a short spec that fails in raft.unit,
 -- and that passes once the mistake is mended.
 
 local Runner = require "raft.fuzz.run.runner"
 local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
-local core = require "raft.core"
 local files = require "spec.lua.unit.files"
 local finding = require "raft.fuzz.save.finding"
 local input = require "raft.support.input"
@@ -21,7 +20,7 @@ end
 
 local function searched(path, calls, options)
   local runner = select(2, search.run { machine = path, sandbox = true,
-    seed = 1, checks = "all", search_steps = calls,
+    seed = 1, search_steps = calls,
     machine_options = options }).runner
   return finding.shrunk(runner, finding.describe(runner),
     { is_searched = true }), runner.failure
@@ -97,7 +96,7 @@ local MISTAKES = {
     function S.command:spin() while WRONG do local _ = 1 end end]] },
 }
 
-describe("the search of lint #slow", function()
+describe("the search #slow", function()
   after_each(files.remove)
 
   for _, row in ipairs(MISTAKES) do
@@ -237,83 +236,34 @@ describe("the search of lint #slow", function()
     assert.is_false(found.is_confirmed)
   end)
 
-  it("repeats a timed run by its count, and adds its lines", function()
-    local function run(time, calls)
-      return lint.run { machine = "docs/examples/locks.lua", commands = 5,
-        time = "9s", search = time, search_steps = calls }
-    end
-    local now = 0
-    local clock = stub(os, "clock", function()
-      now = now + 1
-      return now
-    end)
-    finally(function() clock:revert() end)
-    local timed = run "20s"
-    assert.is_true(timed.ok)
-    assert.same(timed.line_hits, run(nil, timed.search.calls).line_hits)
-    assert.not_same(timed.line_hits, run().line_hits)
-  end)
-
-  local function kinds_of_warnings(text, calls)
-    local kinds = {}
-    for i, warning in ipairs(lint.run { commands = 5, search_steps = calls,
-      time = "1h", machine = files.service(text) }.warnings) do
-      kinds[i] = warning.kind
-    end
-    return kinds
-  end
-
-  it("warns of a line that only the search has run", function()
-    assert.same({ "unstorable" }, kinds_of_warnings(NO_ROLLBACK .. [[
+  it("lets sim warn of a line that only it has run", function()
+    local path = files.service(NO_ROLLBACK .. [[
+      local serial = 0
       function S.command:go()
         if math.random(900) == 1 then
-          self.callback = function() end
+          serial = serial + 1
         end
-      end]], 4000))
-  end)
-
-  for _, noun in ipairs { "command", "query" } do
-    it("counts a " .. noun .. " that succeeds only in the search", function()
-      assert.same({}, kinds_of_warnings([[
-        function S.command:go() self.x = math.random(300) == 1 end
-        function S.]] .. noun .. [[:late()
-          return self.x or self:refuse "early"
-        end]], noun == "command" and 4000 or 16000))
-    end)
-  end
-
-  it("reports what it has at Ctrl-C", function()
-    local run = search.run
-    finally(function() search.run = run end)
-    function search.run(given, earlier)
-      function given.progress() io.popen "kill -INT $PPID":close() end
-      return run(given, earlier)
-    end
-    local code, out = command_line.run { "lint", "--commands", "5",
-      "--search-steps", "99", files.service "function S.command:go() end" }
-    assert.equal(130, code)
-    assert.matches("search: 16 calls.*lines: ", out)
-    assert.is_false(core.sim_interrupted())
-  end)
-
-  it("never overwrites a file", function()
-    local path = files.service [[
-      function S.command:go() self.x = 1; print "noise" end
-      service.invariant(S, "no x", function(self) return not self.x end)]]
-    local output = require "raft.support.output"
-    local create, own = output.create, files.machine "-- mine"
-    output.create = function(_, text) return create(own, text) end
-    local second = own:gsub("%.lua$", "-2.lua")
-    finally(function()
-      output.create = create
-      os.remove(second)
-    end)
-    local code, out = command_line.run { "lint", path, "--search", "1h" }
+      end]])
+    local words = { "sim", path, "--strict", "--seed", "1", "--no-shrink" }
+    assert.equal(0, (command_line.run(words)))
+    table.insert(words, "--search-steps=4000")
+    local code, out, err = command_line.run(words)
     assert.equal(1, code)
-    assert.matches("again: [^\n]* %-%-search%-steps %d", out)
-    assert.matches("saved: " .. second, out, 1, true)
-    assert.equal("-- mine", input.read(own))
-    assert.matches('unit:propose({ "go" })', input.read(second), 1, true)
+    assert.matches("serial has changed", out .. err)
+  end)
+
+  it("compares copies of a machine with rollback only if it must", function()
+    local compare = require "raft.fuzz.compare"
+    local all = spy.on(compare, "all")
+    finally(function() all:revert() end)
+    local GO = [[
+      function S.command:go() self.n = (self.n or 0) + 1; return self.n end
+      ]]
+    assert.is_nil((searched(files.service(GO), 50)))
+    assert.spy(all).was_not_called()
+    assert.equal("diverges", searched(files.service(GO .. [[
+      function S:snapshot() return {} end
+      function S:restore() self.n = nil end]]), 200).kind)
   end)
 end)
 
@@ -334,13 +284,18 @@ describe("lint", function()
     end
   end)
 
-  it("names what replaces the search of 1.5.0", function()
-    assert.error_matches(function()
-      lint.run { machine = "raft.kv", search_calls = 5 }
-    end, "search_calls was removed in 2.0: write search_steps")
-    local code, _, err = command_line.run { "lint", "a", "--search-calls", "5" }
-    assert.equal(2, code)
-    assert.matches("removed in 2.0: give --search-steps", err, 1, true)
+  it("names what replaces its search", function()
+    for _, name in ipairs { "search", "search_steps", "search_calls" } do
+      assert.error_matches(function()
+        lint.run { machine = "raft.kv", [name] = 5 }
+      end, name .. " was removed in 2.0: run luaraft sim MACHINE")
+    end
+    for flag, other in pairs { ["--search"] = "sim", ["--search-steps"] = "sim",
+      ["--search-calls"] = "sim", ["--save"] = "test" } do
+      local code, _, err = command_line.run { "lint", "a", flag, "5" }
+      assert.equal(2, code)
+      assert.matches("removed in 2.0: run luaraft " .. other, err, 1, true)
+    end
   end)
 
   it("does not take a failing digest() for a missing one", function()

@@ -43,7 +43,7 @@ describe("a search that tries edges #slow", function()
   local guided, restores = "raft.fuzz.search.guided", nil
 
   local function run(text)
-    return tables.copy(search.run { seed = 1, sandbox = true, checks = "cheap",
+    return tables.copy(search.run { seed = 1, sandbox = true,
       machine = files.service('local args = require "raft.arguments"\n' .. text
         .. [[
 

@@ -161,22 +161,6 @@ describe("a write that a schema refuses", function()
     assert.same(seen[1], seen[2])
   end)
 
-  it("has none if only lint's search makes it succeed #slow", function()
-    local command = sim_command.open()
-    finally(function() command:close() end)
-    command:write("s.lua", watched.service(TOP .. [[
-      function S.command:try(a)
-        local room = { state = "held", free = a == 77 and 1 or -1 }
-        pcall(self.rooms.put, self.rooms, room)
-      end
-      function S.commands(random)
-        return { random(2) == 1 and "book" or "try", random(200) }
-      end]]))
-    local lint = "luaraft lint s.lua --strict --commands 10"
-    assert.matches("refused this write", (select(2, command:shell(lint))))
-    assert.equal(0, (command:shell(lint .. " --search-steps 3000")))
-  end)
-
   it("is not covered in lint and sim #slow", function()
     local command = sim_command.open()
     finally(function() command:close() end)

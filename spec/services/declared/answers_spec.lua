@@ -123,9 +123,9 @@ describe("declared answers", function()
       assert.matches("breaks its declaration", out .. err)
       assert.equal(1, code)
     end
-    local finding = require("raft.lint").run { machine = path, commands = 5,
-      search_steps = 50 }.finding
-    assert.same({ "answer", true }, { finding.kind, finding.is_confirmed })
+    local _, searched = require("raft.fuzz.search").run { machine = path,
+      sandbox = true, seed = 1, search_steps = 50 }
+    assert.equal("answer", searched.runner.failure.kind)
   end)
 
   it("make no client from a broken service", function()

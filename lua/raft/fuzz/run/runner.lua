@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- runner.lua - plays all steps of lint on a bare machine, and runs every check.
+-- runner.lua - plays steps on a bare machine, and runs every check.
 -- A strategy (lint/strategies.lua, search.lua) only chooses the steps.
 --
 -- Each entry gets the index, time and random number that raft.unit would give
@@ -90,14 +90,10 @@ local SEED_MAX = 2147483647
 ---@param path string from subject.find
 ---@param options raft.lint.Options|raft.fuzz.SearchOptions
 ---@param mode raft.fuzz.Mode?
----@param earlier raft.fuzz.Runner? a closed one, to whose records this one adds
 ---@return raft.fuzz.Runner
-function Runner.new(path, options, mode, earlier)
-  local past = earlier
-    or { lines = {}, notes = {}, logs = {}, reached = {}, is_new = true }
+function Runner.new(path, options, mode)
   return setmetatable({ path = path, options = options, mode = mode or {},
-    lines = past.lines, notes = past.notes, logs = past.logs,
-    reached = past.reached, is_new = past.is_new, work = 0,
+    lines = {}, notes = {}, logs = {}, reached = {}, is_new = true, work = 0,
     last_seed = random.new(options.seed):draw() }, Runner)
 end
 
