@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests the rule of scripts/tidy that calls in core/replica point down.
+-- Tests the rules of scripts/tidy that calls point down, and form no circle.
 
 local direction = require "scripts.lib.rules.direction"
 local object = require "scripts.lib.rules.object"
@@ -66,5 +66,51 @@ describe("tidy: the order of a member's parts", function ()
   it("refuses a part without a place in the order", function ()
     assert.matches("lacks timers/",
       said(ORDER, OBJECTS .. "core/replica/timers/tick.o:\n0 T tick\n"))
+  end)
+end)
+
+describe("tidy: circles between files", function ()
+  local function circles(top, objects)
+    local lines = {}
+    for i, one in ipairs(direction.circles(top, object.symbols(objects))) do
+      lines[i] = one.path .. ": " .. one.text
+    end
+    return lines
+  end
+
+  local CIRCLE = [[
+core/client/client.o:
+0 T propose
+  U send
+core/client/send.o:
+0 T send
+  U dial
+core/client/endpoint.o:
+0 T dial
+  U retry
+core/client/call.o:
+0 T retry
+  U send
+]]
+
+  it("accepts two ways to one file", function ()
+    assert.same({}, circles("core/replica", OBJECTS))
+  end)
+
+  it("names the files and functions of a circle, and no others", function ()
+    assert.same({ "core/client/send.c: uses dial of core/client/endpoint.c, "
+      .. "which uses retry of core/client/call.c, "
+      .. "which uses send of core/client/send.c: "
+      .. "join these files, or move a function out of the circle" },
+      circles("core/client", CIRCLE))
+  end)
+
+  it("refuses a circle through two subdirectories", function ()
+    local objects = OBJECTS:gsub("  U memcpy", "  U take")
+    assert.equal(1, #circles("core/replica", objects))
+  end)
+
+  it("leaves other modules alone", function ()
+    assert.same({}, circles("core/replica", OBJECTS .. CIRCLE))
   end)
 end)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- direction.lua - checks that calls between the parts of a module point down.
+-- direction.lua - checks that calls between the parts of a module point down,
+-- and that its files do not call each other in a circle.
 --
 -- A part is a subdirectory of the module, its directory itself, or a file that
 -- is named in the order. A reference is a symbol that a file of one part uses
@@ -11,6 +12,9 @@ local direction = {}
 
 direction.TOP = "core/replica"
 direction.DOCUMENT = "docs/internals/member.md"
+
+--- The modules whose files must not form a circle.
+direction.WITHOUT_CIRCLES = { "core/client", "core/replica" }
 
 local UPWARD_MAX = 10
 
@@ -88,6 +92,61 @@ function direction.check(document, symbols, module)
   if upward > UPWARD_MAX then
     complain(module.DOCUMENT, "%d references point up, the limit is %d",
       upward, UPWARD_MAX)
+  end
+  return found
+end
+
+-- Returns the files of the module 'top' in the order of 'symbols'. Each has a
+-- 'path', and a list 'uses' of the symbols that it takes from other such files.
+local function files_of(top, symbols)
+  local files, by_path, home = {}, {}, {}
+  for _, symbol in ipairs(symbols) do
+    local name = direction.source_of(top, {}, symbol.file)
+    if name and not by_path[symbol.file] then
+      by_path[symbol.file] = { path = top .. "/" .. name, uses = {} }
+      files[#files + 1] = by_path[symbol.file]
+    end
+    if name and symbol.kind:find "[TDRB]" then
+      home[symbol.name] = by_path[symbol.file]
+    end
+  end
+  for _, symbol in ipairs(symbols) do
+    local file = by_path[symbol.file]
+    if file and symbol.kind == "U" and home[symbol.name] then
+      table.insert(file.uses, { name = symbol.name, file = home[symbol.name] })
+    end
+  end
+  return files
+end
+
+--- Reports each reference that closes a circle between the files of a module.
+---@param top string the module's directory
+---@param symbols table[] as returned by object.symbols
+---@return table[] complaints
+function direction.circles(top, symbols)
+  -- 'trail' describes the references that lead to the file being visited, and
+  -- 'place' says where the reference of each file on that way is.
+  local found, trail, place, is_done = {}, {}, {}, {}
+  local function visit(file)
+    if is_done[file] then
+      return
+    end
+    local here = #trail + 1
+    place[file] = here
+    for _, use in ipairs(file.uses) do
+      trail[here] = ("%s of %s"):format(use.name, use.file.path)
+      if place[use.file] then
+        found[#found + 1] = { path = use.file.path, text = ("uses %s: join "
+          .. "these files, or move a function out of the circle"):format(
+          table.concat(trail, ", which uses ", place[use.file])) }
+      else
+        visit(use.file)
+      end
+    end
+    trail[here], place[file], is_done[file] = nil, nil, true
+  end
+  for _, file in ipairs(files_of(top, symbols)) do
+    visit(file)
   end
   return found
 end
