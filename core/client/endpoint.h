@@ -60,12 +60,11 @@ struct client_endpoint {
   const char *denial;     /* equals 'reason' if a certificate was refused */
   /* True if 'reason' describes a failed connection attempt. */
   bool failed_to_connect;
-  /* An endpoint that stopped responding is avoided until this time
-  ** (endpoint.c). */
+  /* An endpoint that stopped responding is avoided until this time. */
   raft_time silent_until;
   raft_time overloaded_at; /* when it last said that it is overloaded */
   bool is_probing; /* client_probe began the latest connection attempt */
-  bool is_in_round;      /* see endpoint.h */
+  bool is_in_round;      /* see "round" above */
   char cluster[CLIENT_CLUSTER_SIZE]; /* on this connection; empty: unknown */
   bool has_answered;     /* a call, on this connection */
   raft_time status_due;  /* when a call may bring a status request again */
@@ -77,7 +76,7 @@ struct client_endpoint {
   bool is_leaving; /* the connection gets no more calls, and is then closed */
 };
 
-/* The search for an endpoint that serves (endpoint.c). */
+/* The search for an endpoint that serves. */
 struct client_search {
   unsigned next;         /* the endpoint to try next in the round */
   unsigned tries;        /* since the last success */

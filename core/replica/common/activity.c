@@ -34,7 +34,7 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
                     | A (INSTALL) | A (CONVERTED) | A (WITNESS),
   [ACTIVITY_FREEZE] = A (APPLY) | NO_STATE | A (AHEAD) | A (AWAIT)
                       | A (INSTALL) | A (CONVERTED),
-  /* RESTORE has no row. install.c waits until the machine has done all that
+  /* RESTORE has no row. receive.c waits until the machine has done all that
   ** changes its state, and earlier queries simply run first. */
   [ACTIVITY_RELOAD]
     = A (APPLY) | A (SAVE) | A (AWAIT) | A (INSTALL) | A (RELOAD)

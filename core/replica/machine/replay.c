@@ -15,7 +15,6 @@
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
 #include "replica/machine/start.h"
-#include "replica/members/members.h"
 #include "session/admit.h"
 #include "session/keys.h"
 #include "session/limits.h"

@@ -9,8 +9,6 @@
 **       every snapshot keeps a copy of entry 1, because compaction removes it
 **       from the log. */
 
-#include <string.h>
-
 #include "replica/directory.h"
 #include "replica/inside.h"
 #include "replica/members/inside.h"

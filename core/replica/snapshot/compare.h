@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** compare.h - all members take a snapshot when they apply a SNAPSHOT entry
-** (compare.c), and then compare the hashes of their states (compare.c). Unequal
-** hashes prove that the states differ only if the hashes are "reliable", that
-** is, independent of how a machine happens to save its state. Only files
-** in this directory may include this header. */
+** compare.h - all members take a snapshot when they apply a SNAPSHOT entry,
+** and then compare the hashes of their states. Unequal hashes prove that the
+** states differ only if the hashes are "reliable", that is, independent of how
+** a machine happens to save its state. Only files in this directory may include
+** this header. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_COMPARE_H
 #define RAFT_REPLICA_SNAPSHOT_COMPARE_H
@@ -70,6 +70,9 @@ uint64_t replica_marks_threshold (const struct replica *replica);
 bool replica_mark_is_due (const struct replica *replica);
 /* Called when the due snapshot has begun, or cannot be taken. */
 void replica_mark_clear (struct replica *replica);
+/* Claims or releases the activities FREEZE and SAVE. Called when the state of
+** the snapshot has changed, or the index at which one is due. */
+void replica_take_claim (struct replica *replica);
 
 /* ---- compare.c -------------------------------------------------------- */
 /* Records the hash of this member's state after entry 'index', compares it with
@@ -88,9 +91,5 @@ bool replica_process_compare (struct replica *replica);
 raft_time replica_compare_deadline (const struct replica *replica);
 void replica_compare_map (const struct replica *replica,
                           struct status_map *map);
-
-/* ---- retention.c ------------------------------------------------------- */
-/* Returns the bytes of entries between two regular snapshots. */
-uint64_t replica_marks_interval (const struct replica *replica);
 
 #endif

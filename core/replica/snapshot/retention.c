@@ -18,7 +18,7 @@
 /* How much of the log stays behind the newest regular snapshot.
 **
 ** Those entries spare a follower that lags the transfer of a snapshot.
-** retention.c may keep the files of further ones, for operators.
+** The history (below) may keep the files of further ones, for operators.
 **
 ** Rule: the log retains at most retained_entries, in files of at most
 **       retained_bytes. If the snapshot is larger, its size is the limit, since

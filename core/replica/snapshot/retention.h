@@ -6,7 +6,6 @@
 #ifndef RAFT_REPLICA_SNAPSHOT_RETENTION_H
 #define RAFT_REPLICA_SNAPSHOT_RETENTION_H
 
-#include "base/types.h"
 #include "replica/replica.h"
 
 /* A follower that is receiving a snapshot, or the entries after it. */

@@ -140,17 +140,12 @@ struct upgrade_forward {
   uint8_t answer[WIRE_UPGRADE_TEXT_MAX + 1];
 };
 
-struct upgrade_request;
-
 struct upgrade_preflight {
   struct machine_request request;
   struct machine_entry entry;
   struct raft_slice code; /* keeps the code of the pending request alive */
   raft_time poll_at;
 };
-
-struct upgrade_caller;
-struct upgrade_request;
 
 struct replica_upgrade {
   struct upgrade_convert convert;
@@ -234,8 +229,6 @@ bool replica_first_blocks_commands (const struct replica *replica);
 /* Appends a VERSION entry. Errors: those of replica_propose_now. */
 int replica_version_propose (struct replica *replica,
                              struct wire_machine_version version);
-
-/* ---- first.c: the code that a majority runs ---------------------------- */
 /* On the leader: returns a voter whose code differs from the leader's, and has
 ** enough members to become version 1; or 0. It prefers one that answers. */
 raft_id replica_majority_rival (const struct replica *replica);
@@ -251,6 +244,8 @@ void replica_decide_on_report (struct replica *replica, raft_id from,
 /* Abandons the upgrade. The operator gets the error 'refusal' if the leader has
 ** not appended the VERSION entry yet, and RAFT_EUNKNOWN otherwise. */
 void replica_decide_abandon (struct replica *replica, int refusal);
+void replica_preflight_on_code (struct replica *replica, raft_id from,
+                                struct wire_view code);
 
 /* ---- status.c --------------------------------------------------------- */
 /* Returns the highest revision of the sandbox ('semantics') that all
@@ -264,11 +259,7 @@ void replica_upgrade_answer (struct replica *replica,
                              const struct upgrade_caller *caller,
                              bool is_changed);
 
-/* ---- decide.c: preflight ----------------------------------------------- */
-void replica_preflight_on_code (struct replica *replica, raft_id from,
-                                struct wire_view code);
-
-/* ---- request.c: passing requests to the leader ------------------------- */
+/* ---- request.c --------------------------------------------------------- */
 /* Handles a forwarded request other than an upgrade, or the answer to one.
 ** Returns false if the report is neither. */
 bool replica_forward_on_admin (struct replica *replica, raft_id from,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- members.lua - chooses the member for each attempt, and the pause before it.
--- The rules are those of core/client/endpoint.c and learned.h.
+-- The rules are those of core/client/endpoint.c and endpoint.h.
 
 local address = require "raft.support.address"
 
