@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** message.c - encodes messages in one shared buffer and sends them. */
+** message.c - encodes messages in one shared buffer, sends them, and finds
+** the address of a member. */
 
 #include "replica/inside.h"
 

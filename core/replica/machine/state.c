@@ -309,7 +309,7 @@ bool replica_machine_is_full (const struct replica *replica) {
               >= WIRE_SEMANTICS_FULL_ENTRIES;
 }
 
-/* ---- status ------------------------------------------------------------ */
+/* ---- results ----------------------------------------------------------- */
 
 void replica_request_done (struct machine_request *request) {
   if (request->bytes.capacity > RESULTS_KEPT_BYTES) {

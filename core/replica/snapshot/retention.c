@@ -13,29 +13,7 @@
 #include "replica/machine/versions.h"
 #include "replica/snapshot/inside.h"
 
-/* ---- the log behind a snapshot ----------------------------------------- */
-
-/* How much of the log stays behind the newest regular snapshot.
-**
-** Those entries spare a follower that lags the transfer of a snapshot.
-** The history (below) may keep the files of further ones, for operators.
-**
-** Rule: the log retains at most retained_entries, in files of at most
-**       retained_bytes. If the snapshot is larger, its size is the limit, since
-**       that many entries are still cheaper to send.
-** Rule: a leader also retains all that a receiver of a snapshot will need, for
-**       as long as that member gains on it. Otherwise, under load, one transfer
-**       would follow another.
-** Rule: on a disk that is nearly full, no file is retained for either reason.
-** Rule: the limits in bytes leave the snapshot's last entry. Without its term,
-**       a member whose snapshot is damaged could not vote. */
-
-#define TIGHT_US (60 * RAFT_SECOND) /* after the last sign of a full disk */
-#define CHECK_US (100 * RAFT_MILLISECOND)
-/* A receiver that is silent for this long is taken for dead. */
-#define SILENT_US (5 * RAFT_SECOND)
-
-/* ---- receivers of a snapshot ------------------------------------------- */
+/* ---- the newest snapshots, and their interval -------------------------- */
 
 raft_index replica_snapshot_index (const struct replica *replica) {
   return replica->snapshots->index;
@@ -59,6 +37,30 @@ uint64_t replica_marks_interval (const struct replica *replica) {
   uint64_t share = replica->snapshots->bytes * limits->snapshot_percent / 100;
   return share > limits->snapshot_bytes ? share : limits->snapshot_bytes;
 }
+
+/* ---- the log behind a snapshot ----------------------------------------- */
+
+/* How much of the log stays behind the newest regular snapshot.
+**
+** Those entries spare a follower that lags the transfer of a snapshot.
+** The history (below) may keep the files of further ones, for operators.
+**
+** Rule: the log retains at most retained_entries, in files of at most
+**       retained_bytes. If the snapshot is larger, its size is the limit, since
+**       that many entries are still cheaper to send.
+** Rule: a leader also retains all that a receiver of a snapshot will need, for
+**       as long as that member gains on it. Otherwise, under load, one transfer
+**       would follow another.
+** Rule: on a disk that is nearly full, no file is retained for either reason.
+** Rule: the limits in bytes leave the snapshot's last entry. Without its term,
+**       a member whose snapshot is damaged could not vote. */
+
+#define TIGHT_US (60 * RAFT_SECOND) /* after the last sign of a full disk */
+#define CHECK_US (100 * RAFT_MILLISECOND)
+/* A receiver that is silent for this long is taken for dead. */
+#define SILENT_US (5 * RAFT_SECOND)
+
+/* ---- receivers of a snapshot ------------------------------------------- */
 
 void replica_retention_on_receiver (struct replica *replica, raft_id member,
                                     raft_index index) {
