@@ -8,8 +8,9 @@ import os
 from collections.abc import Coroutine
 from typing import Any, Callable, Generic, Iterable, TypeVar
 
+from .awaiting import _run
 from .batches import _Queue
-from .lanes import _Threads, _run
+from .lanes import _Threads
 from ..client import Client
 from ..constants import _S, _T
 from ..errors import Refused, _has_met_index
