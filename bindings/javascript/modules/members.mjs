@@ -1,26 +1,746 @@
 // SPDX-License-Identifier: MIT
 //
-// members.mjs - what a client knows of its cluster.
+// members.mjs - sends a call to a cluster's members, until it has its outcome.
 
 import crypto from "node:crypto";
+import http from "node:http";
+import { Readable } from "node:stream";
 import { setImmediate } from "node:timers"; // a test may fake the global one
-import { Batch } from "./batch.mjs";
-import { firstSent, isFromProxy, judged, throwIfCancelled } from "./calls.mjs";
+import { firstSent, isFinal, isFromMember, isFromProxy, judged, stateAge,
+  throwIfCancelled, throwRefusal, toReply } from "./calls.mjs";
 import { now } from "./clock.mjs";
-import { CALLS_MAX, FAREWELL, FORGET, PAUSE, PROBE_PAUSE, STAY, TIMEOUT_MAX,
+import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, FAREWELL, FORGET, GRACE, LINGER,
+  MAY_BE_APPLIED, PASSING, PAUSE, PROBE_PAUSE, RESULT_MAX, STAY, TIMEOUT_MAX,
   UNSTATED_AGE, ignore } from "./constants.mjs";
 import { KeyHistory, seriesClock } from "./doubts.mjs";
 import { Failed } from "./errors.mjs";
-import { Exchange } from "./exchange.mjs";
-import { Pool } from "./pool.mjs";
+import { Pool, resetOnClose } from "./pool.mjs";
 import { Queue } from "./queue.mjs";
-import { Route } from "./route.mjs";
 import { Stop, follow } from "./stop.mjs";
 import { readTls, tlsOptions } from "./tls.mjs";
-import { encode } from "./values.mjs";
+import { decode, duration, encode, sizeOf } from "./values.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
+/** @typedef {import("./queue.mjs").Place} Place */
 /** @typedef {import("./calls.mjs").Reply} Reply */
+
+const LINGERING_MAX = 8; // such requests of one client
+const PIECE = 2 ** 18; // characters of a large body that are written at once
+
+// After these, a command may succeed without the keys that it has carried.
+const NOT_CARRIED = [400, 403, 413, 431];
+
+const RENAMED = { error: "key_expired", message: "the certificate's name has "
+  + "changed since the first attempt, whose outcome is unknown" };
+
+/** The lingering requests of all clients. At an exit, the kernel would close
+ *  their connections without a reset. @type {Set<Exchange>} */
+const allLingering = new Set();
+const closeLingering = () => allLingering.forEach((one) => one.close());
+
+/** A member refuses a body that is too large before it has arrived. Writing
+ *  all of it first could outlast the timeout. @param {string} body */
+function* piecesOf(body) {
+  for (let at = 0, end; at < body.length; at = end) {
+    end = at + PIECE;
+    if (Number(body.codePointAt(end - 1)) > 0xffff) end++; // a surrogate pair
+    yield Buffer.from(body.slice(at, end));
+  }
+}
+
+/** One request, and its response. If it is given up, it lingers for a while,
+ *  since the next call needs its connection. */
+class Exchange {
+  /** What to report if it ends now, without a response. */
+  status = 503;
+  code = "unreachable";
+  isOver = false;
+  isLingering = false;
+  /** When it was written. */
+  sent = NaN;
+  received = 0;
+  /** @type {(reply: Reply) => void} */
+  settle = ignore;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  timer;
+
+  /** The member gets a shorter timeout, so that it can still say that it has
+   *  dropped the call.
+   *  @param {Members} members @param {string} address @param {Call} call
+   *  @param {number} timeout @param {number} wait */
+  constructor(members, address, call, timeout, wait,
+    carried = members.toCarry(call)) {
+    this.members = members;
+    this.address = address;
+    this.call = call;
+    this.timeout = timeout;
+    this.wait = wait;
+    this.began = now();
+    this.queue = call.timeout ? members.queue(call) : undefined;
+    this.load = this.queue ? this.queue.given + this.queue.lingering : 0;
+    this.pool = members.pool(address);
+    this.isGiven = members.addresses.includes(address);
+    this.forwards = !call.isForAnyMember && members.forwarders.has(address);
+    const most = Math.min(timeout, call.patience ?? Infinity);
+    const granted = most - Math.min(GRACE, most / 4);
+    this.heldFrom = this.began + wait + most / 2;
+    let path = `${call.path}?timeout=${duration(granted)}`;
+    if (call.parameters) path += call.parameters;
+    if (wait > 0) path += `&wait=${duration(wait)}`;
+    this.carried = carried;
+    if (this.carried) path += "&cancel";
+    this.request = http.request({ host: this.pool.host, port: this.pool.port,
+      path, method: call.body ? "POST" : "GET", agent: this.pool,
+      headers: this.headers() });
+  }
+
+  headers() {
+    const { call, members } = this, { cluster } = members;
+    /** @type {Record<string, string>} tracing libraries would damage a list */
+    const headers = { "Host": this.address, "Content-Type": "application/json",
+      "Accept-Encoding": "identity",
+      "Content-Length": String(Buffer.byteLength(call.body)) };
+    if (call.count) headers["Content-Type"] = "application/x-ndjson";
+    if (call.count && call.path === "/propose") {
+      headers["Luaraft-Batch-Bytes"] = String(BATCH_BYTES);
+    }
+    headers["Luaraft-Forward"] = this.forwards ? "1" : "0";
+    if (call.key) {
+      const key = call.isInSeries ? call.key
+        : Buffer.from(call.key).toString("latin1"); // it may not be ASCII
+      headers["Idempotency-Key"] = `"${key}"`;
+    }
+    if (["/propose", "/cancel"].includes(call.path)) {
+      headers["Luaraft-Sender"] = `${members.id}.${++members.requests}`;
+    }
+    if (this.carried) headers["Luaraft-Cancel"] = this.carried.keys;
+    if (cluster && !this.isGiven) headers["Luaraft-Cluster"] = cluster;
+    return headers;
+  }
+
+  /** @param {Stop} stop @param {number} connect the time to get a connection
+   *  @returns {Promise<Reply>} */
+  run(stop, connect) {
+    const { call, request, timeout } = this;
+    /** @param {any} error */
+    const fail = (error) => this.fail(error, stop);
+    const close = () => this.fail(new Error("no answer"), stop, true);
+    const giveUp = () => this.giveUp(stop);
+    this.timer = setTimeout(giveUp, Math.ceil(timeout + this.wait));
+    if (call.isBackground) this.timer.unref();
+    if (connect < timeout) {
+      setTimeout(() => this.code === "unreachable" && close(), connect).unref();
+    }
+    stop.wake = giveUp;
+    request.on("error", fail).on("socket", (socket) => {
+      if (call.isBackground || this.isLingering) socket.unref();
+      if (!socket.connecting) return this.write();
+      socket.once(this.pool.secure ? "secureConnect" : "connect",
+        () => this.write());
+    }).on("response", (response) => {
+      /** @type {Buffer[]} */
+      const parts = [], { socket, statusCode } = response;
+      response.on("data", (part) => {
+        parts.push(part);
+        if (call.count && parts.length > 1) this.onProgress(part.length);
+      });
+      response.on("error", fail).on("end", () => {
+        const bytes = parts.length === 1 ? parts[0] : Buffer.concat(parts);
+        const reply = this.read(response, bytes, socket);
+        if (reply) {
+          this.noteResponse(reply, response.headers);
+          this.finish(reply);
+          if ("isLeft" in socket) socket.destroy();
+        } else {
+          fail(new Error(`expected a member, got status ${statusCode}`));
+        }
+      });
+    });
+    return new Promise((settle) => { this.settle = settle; });
+  }
+
+  write() {
+    const { call, request } = this;
+    if (request.destroyed || !request.socket || request.socket.destroyed) {
+      return;
+    }
+    if (this.isLingering) return this.writeNothing();
+    if (call.path === "/propose"
+        && this.members.isRenamed(call, request.socket)) {
+      // After this status, the calls of a batch go alone.
+      this.settle({ status: 400, answer: RENAMED });
+      call.onConnected?.();
+      return this.close();
+    }
+    this.sent = now();
+    if (call.path === "/propose") request.path += stateAge(call);
+    if (call.sent === undefined || !call.key) call.sent = this.sent;
+    call.sentTo = this.address;
+    [this.status, this.code] = [504, "unknown"];
+    if (call.lines) {
+      const body = call.lines();
+      request.setHeader("Content-Length", Buffer.byteLength(body)).end(body);
+    } else if (call.body.length > PIECE) {
+      Readable.from(piecesOf(call.body)).pipe(request);
+    } else if (call.key && !call.isInSeries) {
+      // With a string, Node.js would encode the headers again.
+      request.end(Buffer.from(call.body));
+    } else {
+      request.end(call.body);
+    }
+    call.onConnected?.();
+  }
+
+  /** A batch whose response is arriving would not be faster a second time.
+   *  @param {number} bytes */
+  onProgress(bytes) {
+    const { queue, call: { count = 1, timeout = 0 } } = this;
+    this.received += bytes;
+    if (queue) queue.bytes = Math.max(queue.bytes, this.received / count);
+    if (!this.isLingering && now() + this.timeout < this.began + timeout) {
+      this.timer?.refresh();
+    }
+  }
+
+  /** Node.js keeps a connection only after a response. */
+  writeNothing() {
+    const { request } = this;
+    this.timer?.refresh();
+    Object.assign(request, { method: "GET", path: "/health?live" });
+    request.removeHeader("Idempotency-Key");
+    request.setHeader("Content-Length", 0).end();
+  }
+
+  /** Returns nothing if the response is not a member's.
+   *  @param {http.IncomingMessage} response @param {Buffer} bytes
+   *  @param {import("node:net").Socket} socket */
+  read({ statusCode = 0, headers }, bytes, socket) {
+    // The call may have gone on to another attempt.
+    const call = this.isLingering ? { ...this.call } : this.call;
+    let answer;
+    try {
+      answer = Object(decode(bytes.toString()));
+    } catch {
+      answer = {};
+    }
+    if (statusCode === 200 && !call.body) answer = { result: answer };
+    call.status = statusCode;
+    if (this.carried && NOT_CARRIED.includes(statusCode)) {
+      this.members.hasReports = false;
+      return { status: 503,
+        answer: { error: "busy", message: "Luaraft-Cancel was refused" } };
+    }
+    if (call.body && this.sent > 0) {
+      this.members.hasReports = "luaraft-queued" in headers;
+    }
+    if (!isFromMember(call, statusCode, answer)) return;
+    if (statusCode === 200) {
+      this.carried?.calls.forEach((one) => this.members.abandoned.delete(one));
+    }
+    if (this.isGiven && statusCode === 307) {
+      this.members.cluster = String(headers["luaraft-cluster"] ?? "");
+    }
+    if (statusCode === 200 && call.path !== "/cancel" && this.sent > 0) {
+      this.queue?.onAnswers(bytes.length, call.count ?? 1);
+    }
+    if (bytes.length > RESULT_MAX) call.largeAt = this.address;
+    const hint = String(headers["luaraft-leader"] ?? "");
+    return toReply(statusCode, answer, { socket, headers,
+      location: statusCode < 300 ? "" : headers.location,
+      servedFor: this.forwards ? hint.split("/")[2] ?? "" : undefined,
+      isLate: now() > this.heldFrom });
+  }
+
+  /** Adapts the window to the member's report.
+   *  @param {Reply} reply @param {http.IncomingHttpHeaders} headers */
+  noteResponse({ status, isBusy, parts = [] }, headers) {
+    const { queue, call: { timeout = 0 } } = this;
+    if (!queue || Number.isNaN(this.sent) || this.call.path === "/cancel") {
+      return;
+    }
+    const isUnserved = isBusy || parts.some((one) => one.isBusy)
+      || this.isLingering && "luaraft-overloaded" in headers
+        && (status >= 503 || parts.some((one) => one.status >= 503));
+    if (!isUnserved && !isFinal(status)) return;
+    const { window } = queue, took = now() - this.sent;
+    const queued = Number(headers["luaraft-queued"]) || 0;
+    let share = window.share(queued, took, timeout);
+    // An unserved call has waited for all of its spare time.
+    if (isUnserved) share = Math.max(share, 2);
+    window.onReport(this.load, share, took);
+    if (share > 1) {
+      queue.onLate();
+      queue.batchesFrom = queue.lateUntil = now() + BATCH_PAUSE;
+    }
+  }
+
+  /** Lets the call go on at once. @param {Stop} stop */
+  giveUp(stop) {
+    if (this.isOver || this.isLingering) return;
+    const { queue } = this;
+    if (queue && stop.aborted) this.maybeLeaveSilent(queue);
+    if (Number.isNaN(this.sent)) this.pool.onGivenUp(now() - this.began);
+    this.report(new Error("no answer"), stop, true);
+    if (this.mayLinger(stop)) this.linger(stop.aborted);
+    else this.close();
+  }
+
+  /** Later calls begin at another member if this one has been silent for as
+   *  long as an attempt may take, although no caller has waited that long.
+   *  @param {Queue} queue */
+  maybeLeaveSilent(queue) {
+    const { call, pool, members: { addresses, first } } = this;
+    if (queue.asked <= queue.answered) queue.asked = this.began;
+    if (now() < queue.asked + Number(call.timeout) / 3) return;
+    queue.asked = 0;
+    pool.avoid(this.request.socket);
+    pool.closeIdle();
+    const role = call.isForAnyMember ? "reader" : "leader";
+    const next = addresses.indexOf(first[role]) + 1;
+    first[role] = addresses[next % addresses.length];
+  }
+
+  /** A closed connection ends a wait at the member. @param {Stop} stop */
+  mayLinger({ aborted }) {
+    const { members } = this;
+    if (this.wait > 0 || members.isClosed) return false;
+    if (aborted && this.mustTellMember()) return false;
+    return members.lingering.size < LINGERING_MAX;
+  }
+
+  /** If other clients make even a lone query late, the member must change its
+   *  order, and only a closed connection tells it that the caller has left. A
+   *  new connection is spared, as its handshake may have caused the delay. */
+  mustTellMember() {
+    const window = this.queue?.window;
+    return this.call.path === "/query" && this.load <= 1
+      && this.request.reusedSocket && window?.callersGiveUp()
+      && window.isNarrow();
+  }
+
+  /** If it has timed out and stays silent, the other connections are suspect.
+   *  @param {boolean} isCancelled */
+  linger(isCancelled) {
+    const { request, members, queue } = this;
+    this.isLingering = true;
+    request.socket?.unref();
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => {
+      const { socket } = request;
+      if (!isCancelled && this.sent > 0 && !Object(socket).isLeft) {
+        this.pool.leave(socket);
+      }
+      this.close();
+    }, LINGER).unref();
+    members.lingering.add(this);
+    if (allLingering.add(this).size === 1) process.on("exit", closeLingering);
+    const closed = new Promise((resume) => request.on("close", resume));
+    const end = closed.then(() => {
+      members.lingering.delete(this);
+      allLingering.delete(this);
+      if (allLingering.size === 0) process.off("exit", closeLingering);
+    });
+    queue?.hold(end);
+  }
+
+  close() {
+    this.isOver = true;
+    clearTimeout(this.timer);
+    const isEndedByClose = this.members.isClosed && !this.isLingering;
+    if (this.request.destroyed) return; // its connection may be in the pool
+    if (this.call.path === "/propose" && this.sent > 0 && !isEndedByClose) {
+      resetOnClose(this.request.socket);
+    }
+    this.request.destroy();
+  }
+
+  /** @param {any} error @param {Stop} stop */
+  fail(error, stop, isSilent = false) {
+    if (this.isOver) return;
+    if (!this.isLingering) this.report(error, stop, isSilent);
+    this.close();
+  }
+
+  /** Gives the call a reply in place of a response.
+   *  @param {any} error @param {Stop} stop @param {boolean} isSilent */
+  report(error, stop, isSilent) {
+    const { pool, request } = this;
+    let { status, code } = this;
+    const socket = /** @type {any} */ (request.socket);
+    const isAccepted = socket?.sentName !== undefined;
+    const isInHandshake = isAccepted && code === "unreachable";
+    if (socket?.authorizationError
+        || /^denied|ALERT_.*(CERTIFICATE|UNKNOWN_CA)/.test(error.code)) {
+      [status, code] = [503, "denied"];
+    }
+    if (isInHandshake && !stop.aborted) {
+      code = pool.onFailedHandshake(socket.sentName, code);
+    }
+    const hasNewName = isInHandshake && !pool.handshakes.has(pool.nextName);
+    this.settle({ status, isSilent, socket: status === 504 ? socket : undefined,
+      isClosed: isAccepted && !isSilent && !hasNewName && code !== "denied",
+      answer: { error: code, message: error.message || error.code } });
+    this.call.onConnected?.(); // or it has given up
+    if (!stop.aborted) pool.avoid(socket);
+  }
+
+  /** @param {Reply} reply */
+  finish(reply) {
+    this.isOver = true;
+    clearTimeout(this.timer);
+    this.settle(reply);
+  }
+}
+
+// After these statuses, the calls of a batch may succeed alone.
+const NOT_IN_BATCH = [400, 403, 406, 413, 415];
+const REFUSED = [...NOT_IN_BATCH, 422, 428]; // a proxy's check of body or key
+
+// The status of a command whose result was too large for its batch.
+const LEFT_OUT = 303;
+
+/** One attempt of several like calls, in one request. */
+class Batch {
+  /** The calls that still wait for it.
+   *  @type {Map<Call, (reply?: Reply) => void>} */
+  calls = new Map();
+  stop = new Stop();
+  timeout = Infinity;
+
+  /** Returns no reply if the call is cancelled, or must be sent alone.
+   *  @param {Call} call @param {number} timeout @param {Stop} stop
+   *  @returns {Promise<Reply | undefined>} */
+  join(call, timeout, stop) {
+    if (this.calls.size > 0) call.onConnected?.(); // it opens no connection
+    this.timeout = Math.min(this.timeout, timeout);
+    return new Promise((settle) => {
+      this.calls.set(call, settle);
+      stop.wake = () => {
+        this.calls.delete(call);
+        if (this.calls.size === 0) this.stop.abort(stop.reason);
+        settle(undefined);
+      };
+    });
+  }
+
+  /** Returns the reply to a failed /cancel, which must go first.
+   *  @param {Members} members @param {string} address */
+  async send(members, address, connect = Infinity) {
+    const [first] = this.calls.keys(), ends = now() + this.timeout;
+    const whole = { ...first, key: undefined };
+    let failure;
+    if (this.calls.size > 1 && members.mustCancelBefore(whole)) {
+      failure = await members.cancel(address, whole, this.timeout, this.stop,
+        connect);
+    }
+    if (this.calls.size > 1 && !failure) {
+      await this.ask(members, address, Math.max(1, ends - now()), connect);
+    }
+    return failure;
+  }
+
+  /** A call may be cancelled while the batch connects, and the leader keeps
+   *  only the latest cancelled keys. It refuses {}.
+   *  @param {Call} call @param {string} address */
+  write(call, address) {
+    if (!this.calls.has(call)) return "{}\n";
+    call.sent ??= now(); // from now on, only /cancel can stop it
+    call.sentTo = address;
+    if (!call.key) return `{"query":${call.body}}\n`;
+    return `{"key":${JSON.stringify(call.key)},"command":${call.body}}\n`;
+  }
+
+  /** Settles the calls, except those that may succeed alone.
+   *  @param {Members} members @param {string} address @param {number} timeout
+   *  @param {number} connect */
+  async ask(members, address, timeout, connect) {
+    const calls = [...this.calls.keys()], queue = members.queue(calls[0]);
+    const earlier = calls.map(({ sent }) => sent);
+    const whole = { ...calls[0], key: undefined, status: 0, largeAt: "",
+      count: calls.length, doubtedAt: Math.min(...calls.map(firstSent)),
+      lines: () => calls.map((call) => this.write(call, address)).join("") };
+    // Nothing cancels a query at the member. So while callers give up, a first
+    // attempt asks for its response, with the member's report, before it has
+    // stopped lingering.
+    if (whole.path === "/query" && !earlier.some(Boolean)
+        && queue.window.callersGiveUp()) {
+      whole.patience = Math.max(queue.window.patience, LINGER / 2);
+    }
+    const reply = await members.ask(address, whole, timeout, 0, this.stop,
+      connect);
+    const isRefused = REFUSED.includes(whole.status);
+    if (isRefused) queue.batchesFrom = now() + PROBE_PAUSE;
+    calls.forEach((call, i) => {
+      const own = reply.parts?.[i] ?? reply, settle = this.calls.get(call);
+      if (!settle) return;
+      if (whole.largeAt && call.key && sizeOf(own.answer) > RESULT_MAX) {
+        call.largeAt = address;
+      }
+      if ((isRefused ? REFUSED : NOT_IN_BATCH).includes(own.status)) {
+        call.sent = earlier[i];
+      } else if (own.status === LEFT_OUT) {
+        call.isApplied = true;
+      } else if (!isRefused) {
+        this.calls.delete(call);
+        settle(own);
+      }
+    });
+  }
+}
+
+const HEADROOM = 1.1; // calls may arrive this much faster than their answers
+const CROWDED = 1000; // the least pause after a member had no room for a wait
+// The time to reach a leader, beyond two round trips, before asking a follower.
+const FIRST_CONNECT = 150;
+const CLOSED_PAUSE = 300; // between connections that are accepted and closed
+
+// What a leader's address gives if it leads nowhere, or to another cluster.
+const OUT_OF_REACH = ["denied", "not_leader", "unknown", "unreachable"];
+
+/** The attempts of one call, at one member after the other. A busy leader is
+ *  asked again, and gets twice the time of a silent member. */
+class Route {
+  attempts = 0;
+  /** @type {Map<string, Failed>} the latest, by address */
+  errors = new Map();
+  /** @type {Record<string, number>} */
+  tries = {};
+  isOverloaded = false;
+  /** The follower to ask if 'address' is out of reach. */
+  namedBy = "";
+  /** The time for a connection to a leader that was named. */
+  connect = Infinity;
+  /** Of that time, while no follower can forward. */
+  growth = 1;
+
+  /** @param {Members} members @param {Call} call @param {Place} place
+   *  @param {Stop} stop
+   *  @param {{timeout: number, waitEnds: number, ends: number}} times */
+  constructor(members, call, place, stop, { timeout, waitEnds, ends }) {
+    this.members = members;
+    this.call = call;
+    this.place = place;
+    this.stop = stop;
+    this.timeout = timeout;
+    this.waitEnds = waitEnds;
+    this.ends = ends;
+    this.queue = members.queue(call);
+    /** @type {"reader" | "leader"} */
+    this.role = call.isForAnyMember ? "reader" : "leader";
+    this.address = members.first[this.role];
+    this.turn = members.addresses.indexOf(this.address);
+  }
+
+  /** Returns the call's result. @returns {Promise<any>} */
+  async run() {
+    const { call, stop, queue, timeout } = this, { answered } = queue;
+    for (;;) {
+      throwIfCancelled(call, stop);
+      const earlier = call.sent, began = now();
+      const reply = await this.attempt(began), { status, answer } = reply;
+      const isBusy = this.noteLoad(reply, began);
+      this.noteLeader(reply, isBusy);
+      if (status === 200) return answer.result;
+      const error = this.errorOf(reply, earlier);
+      if (stop.aborted || this.maybeUseFollower()) continue;
+      this.errors.set(this.address, error);
+      this.isOverloaded ||= isBusy;
+      if (isBusy && this.ends - now() < Math.min(GRACE, timeout / 4)) break;
+      if (isBusy && this.role === "leader") continue;
+      this.moveOn(reply, began);
+      await this.rest(reply, isBusy);
+      if (call.queue === "wait") await this.queueAgain();
+      if (now() >= this.ends || this.isDenied()) break;
+    }
+    const failure = this.failure();
+    if (queue.answered === answered) queue.failure = failure;
+    throw judged(call, failure);
+  }
+
+  /** @param {number} began */
+  attempt(began) {
+    const { members, connect } = this;
+    let share = this.timeout / 3;
+    if (this.role === "leader" && began < members.busyUntil) share *= 2;
+    share += Math.min(GRACE, share / 3);
+    // A second attempt would only cost a connection.
+    if (began < this.queue.lateUntil) share = Math.max(share, LINGER);
+    this.attempts++;
+    this.connect = Infinity;
+    return members.attempt(this.address, this.call,
+      Math.max(1, Math.min(share, this.ends - began)),
+      Math.max(0, this.waitEnds - began), this.stop, connect);
+  }
+
+  /** Learns how fast the member is, and returns whether it is overloaded.
+   *  @param {Reply} reply @param {number} began */
+  noteLoad(reply, began) {
+    const { members, call, queue, role, timeout } = this, { status } = reply;
+    const took = now() - Math.max(began, this.waitEnds);
+    const pool = members.pool(this.address);
+    if (status < 500) pool.quickest = Math.min(pool.quickest, now() - began);
+    if (reply.isBusy) members.overloadedAt[role] = now();
+    const isBusy = reply.isBusy
+      || status === 504 && members.overloadedAt[role] > began;
+    if (isBusy || status === 200 && took > timeout / 3) {
+      queue.onLate();
+      if (role === "leader") members.busyUntil = now() + timeout;
+    }
+    if (!isBusy && !this.stop.aborted) {
+      // The query that watches a brief hold has hardly any timeout. After a
+      // brief silence, the request lingers, and decides later.
+      const isBrief = call.queue === "holder" || reply.isSilent;
+      const least = Math.max(timeout / 6, isBrief ? STAY : 0);
+      const beginsOverload = reply.isHeld && role === "leader"
+        && members.forwarders.size === 0
+        && queue.answered > began - timeout / 3;
+      const isLate = took > least && !beginsOverload && now() > queue.lateUntil;
+      members.maybeReconnect(this.address, call, reply, isLate);
+    }
+    if (isFinal(status)) {
+      queue.answered = now();
+      queue.failure = undefined;
+      call.closings = 0;
+      queue.excess -= HEADROOM;
+    }
+    if (status === 200 && reply.isSlow && call.isForAnyMember) {
+      members.maybeLeaveSlow(this.address, timeout).catch(ignore);
+    }
+    return isBusy;
+  }
+
+  /** Learns whether the leader is in reach.
+   *  @param {Reply} reply @param {boolean} isBusy */
+  noteLeader({ status, answer, servedFor }, isBusy) {
+    const { members, address } = this;
+    if (this.namedBy && (status < 500 || isBusy
+        || !OUT_OF_REACH.includes(answer.error))) {
+      members.first.leader = address;
+      this.namedBy = "";
+    }
+    if (isFinal(status) && this.role === "leader"
+        && members.forwarders.size > 0) {
+      members.maybeReturn(address, this.timeout, servedFor).catch(ignore);
+    }
+  }
+
+  /** Returns the error of an attempt, or throws it if it is final.
+   *  @param {Reply} reply @param {number} [earlier] the call's 'sent' before */
+  errorOf({ status, answer }, earlier) {
+    const { call } = this;
+    if (!MAY_BE_APPLIED.includes(status) && !call.isApplied) {
+      call.sent = earlier;
+    }
+    if (["apply_failed", "conflict"].includes(answer.error)) {
+      call.sent = undefined; // earlier requests have had the same fate
+    }
+    const error = new Failed(answer.error, answer.message ?? "",
+      answer.detail ?? {}); // a gateway's JSON may have nulls
+    throwRefusal(error);
+    if (isFinal(status)) throw judged(call, error);
+    return error;
+  }
+
+  nextAddress() {
+    const { addresses } = this.members;
+    return addresses[++this.turn % addresses.length];
+  }
+
+  /** If the named leader is out of reach, lets the follower forward calls. */
+  maybeUseFollower() {
+    const { members } = this;
+    if (!this.namedBy || now() >= this.ends) return false;
+    members.forwarders.set(this.namedBy, this.address);
+    members.probeAt = 0;
+    this.namedBy = "";
+    this.address = members.first.leader = this.nextAddress();
+    return true;
+  }
+
+  isRoundOver() {
+    return this.attempts % (this.members.addresses.length + 1) === 0;
+  }
+
+  /** Chooses the address of the next attempt.
+   *  @param {Reply} reply @param {number} began */
+  moveOn({ location = "", servedFor, isClosed }, began) {
+    const { call, address } = this;
+    this.tries[address] = (this.tries[address] ?? 0) + 1;
+    if (this.role === "leader" && location && !this.isRoundOver()) {
+      let trip = now() - began;
+      if (servedFor === undefined) { // not yet asked
+        // A proxy may have held this redirect, so an earlier answer may show
+        // the round trip better. If that is too short, the follower forwards.
+        this.namedBy = address;
+        trip = Math.min(trip, this.members.pool(address).quickest);
+      } else {
+        this.growth *= 3;
+      }
+      this.connect = this.growth * (FIRST_CONNECT + 2 * trip);
+    }
+    if (isClosed) call.closings = (call.closings ?? 0) + 1;
+    let named = location.split("/")[2];
+    if (call.isForAnyMember && this.members.addresses.includes(named)) {
+      named = ""; // or all readers would gather at the leader
+    }
+    this.address = named && !this.isRoundOver() ? named : this.nextAddress();
+  }
+
+  /** Waits until the next attempt is due.
+   *  @param {Reply} reply @param {boolean} isBusy */
+  rest({ answer, isClosed }, isBusy) {
+    const { call, stop } = this;
+    // The more calls there are, the less often each may try.
+    const pause = PAUSE * Math.ceil(this.queue.given / CALLS_MAX);
+    if (answer.error === "overloaded" && now() < this.waitEnds) {
+      const longer = pause + CROWDED * (1 + Math.random());
+      return stop.pause(Math.min(longer, this.waitEnds - now()), call);
+    }
+    if (call.reportsOutage && now() < this.waitEnds) {
+      this.waitEnds = now();
+      this.ends = this.waitEnds + this.timeout;
+    }
+    // Readers must not move as a herd, nor calls to a black hole.
+    if (!isBusy && !this.namedBy) this.members.first[this.role] = this.address;
+    let rest = this.isRoundOver() ? pause : 0;
+    if (isClosed && Number(call.closings) > 2) {
+      rest = Math.max(rest, CLOSED_PAUSE);
+    }
+    return stop.pause(Math.min(rest, this.ends - now()), call);
+  }
+
+  /** Calls that wait are too many to connect again all at once. */
+  async queueAgain() {
+    const { queue, place } = this;
+    queue.leave(place);
+    if (queue.join(place).isGiven) return;
+    await this.stop.pause(this.ends - now(), { place });
+    if (!this.namedBy) this.address = this.members.first[this.role];
+  }
+
+  /** Whether most members have denied it, at each of their IP addresses. */
+  isDenied() {
+    const { members } = this;
+    const denied = [...this.errors].filter(([at, { code }]) =>
+      code === "denied" && this.tries[at] >= members.pool(at).ips.length);
+    return denied.length > members.addresses.length / 2;
+  }
+
+  /** Returns one error for all attempts, with the most telling code. */
+  failure() {
+    const { call, errors } = this;
+    const text = [...errors].map(([at, e]) => `${at}: ${e.message}`).join("; ");
+    if (this.isOverloaded) {
+      return new Failed(call.key && call.sent ? "timeout" : "overloaded",
+        `the cluster is overloaded: ${text}`);
+    }
+    /** @param {Failed} error */
+    const rank = (error) =>
+      [...PASSING.slice(0, -1), "denied", "unreachable"].indexOf(error.code);
+    const [best] = [...errors.values()].sort((a, b) => rank(a) - rank(b));
+    return new Failed(best.code, text, best.detail);
+  }
+}
 
 const BATCH_BODY_MAX = 4096; // characters of each call in a batch
 const AGE_SPAN = 5000; // by which the ages in a batch may differ

@@ -7,9 +7,8 @@ client. (luaraft.py is another module: it runs a program in the simulator.)
 
 from .aio.client import (AsyncClient, AsyncFollow, AsyncHold, AsyncJob,
                          AsyncLease, AsyncLock, AsyncWatch)
-from .client import Client
+from .client import Client, Hold, Job, Lease, Lock
 from .errors import Error, Failed, Lost, OutcomeUnknown, PositionLost, Refused
-from .holds import Hold, Job, Lease, Lock
 from .streams import Follow, Watch
 from .threads import Cancel
 

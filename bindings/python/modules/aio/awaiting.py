@@ -7,8 +7,8 @@ import contextlib
 from concurrent.futures import Future
 from typing import Any, Callable
 
+from ..client import Hold
 from ..constants import _FAREWELL, _T
-from ..holds import Hold
 from ..threads import Cancel, _spawn
 
 

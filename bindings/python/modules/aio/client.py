@@ -11,10 +11,9 @@ from typing import Any, Callable, Generic, Iterable, TypeVar
 from .awaiting import _run
 from .batches import _Queue
 from .lanes import _Threads
-from ..client import Client
+from ..client import Client, Hold, Job, Lease, Lock
 from ..constants import _S, _T
 from ..errors import Refused, _has_met_index
-from ..holds import Hold, Job, Lease, Lock
 from ..keys import _GivenKey
 from ..streams import Watch, _Stream
 from ..threads import Cancel
