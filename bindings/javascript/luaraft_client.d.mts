@@ -35,6 +35,24 @@ export class OutcomeUnknown extends RaftError {
 export class Lost extends RaftError {
 }
 
+/** Iterates over the events of a topic. */
+export class Watch {
+    protected constructor();
+    /** A watch that starts after it gets the events that are still to come. */
+    position: string;
+    /** Ends the iteration. */
+    close(): void;
+    [Symbol.asyncIterator](): AsyncGenerator<Event, void>;
+}
+
+/** Iterates over the changing answer to a query. */
+export class Follow<T = any> {
+    protected constructor();
+    /** Ends the iteration. */
+    close(): void;
+    [Symbol.asyncIterator](): AsyncGenerator<T, void>;
+}
+
 /** A lock, lease or job. It renews itself while the event loop runs. */
 export class Hold {
     protected constructor();
@@ -74,24 +92,6 @@ export class Job extends Hold {
     release(delay?: number | undefined): Promise<boolean>;
     /** Deletes the job, and returns whether it still existed. */
     done(): Promise<boolean>;
-}
-
-/** Iterates over the events of a topic. */
-export class Watch {
-    protected constructor();
-    /** A watch that starts after it gets the events that are still to come. */
-    position: string;
-    /** Ends the iteration. */
-    close(): void;
-    [Symbol.asyncIterator](): AsyncGenerator<Event, void>;
-}
-
-/** Iterates over the changing answer to a query. */
-export class Follow<T = any> {
-    protected constructor();
-    /** Ends the iteration. */
-    close(): void;
-    [Symbol.asyncIterator](): AsyncGenerator<T, void>;
 }
 
 /** Calls a cluster. One client can serve a whole process. */

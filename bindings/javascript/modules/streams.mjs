@@ -7,10 +7,13 @@ import { hasMetIndex, isPassing } from "./errors.mjs";
 import { encode } from "./values.mjs";
 
 /** @typedef {import("./calls.mjs").Call} Call */
-/** @typedef {import("./client.mjs").Client} Client */
+/** @typedef {import("./members.mjs").Members} Members */
 /** @typedef {import("./stop.mjs").Stop} Stop */
 
 const POLL_MIN = 1000; // the shortest such wait of a watch with onContact
+
+/** What a stream needs of its Client, whose timeout may change.
+ *  @typedef {{_members: Members, timeout: number}} Caller */
 
 /** @typedef {{signal?: AbortSignal,
  *    onContact?: (hasContact: boolean) => void}} FollowOptions */
@@ -20,7 +23,7 @@ class Stream {
   closing = new AbortController();
   hasContact = true;
 
-  /** @param {Client} client @param {FollowOptions} options */
+  /** @param {Caller} client @param {FollowOptions} options */
   constructor(client, { signal, onContact }) {
     this.client = client;
     this.signal = signal;
@@ -77,7 +80,7 @@ class Stream {
 
 /** Iterates over the events of a topic. */
 export class Watch {
-  /** @param {Client} client @param {string} topic @param {string} position
+  /** @param {Caller} client @param {string} topic @param {string} position
    *  @param {WatchOptions} options */
   constructor(client, topic, position, options) {
     /** A watch that starts after it gets the events that are still to come. */
@@ -111,7 +114,7 @@ export class Watch {
 /** Iterates over the changing answer to a query.
  *  @template [T=any] */
 export class Follow {
-  /** @param {Client} client @param {any} question
+  /** @param {Caller} client @param {any} question
    *  @param {FollowOptions} options */
   constructor(client, question, options) {
     this._stream = new Stream(client, options);

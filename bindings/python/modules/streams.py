@@ -4,24 +4,29 @@
 from __future__ import annotations
 
 import collections
-from typing import TYPE_CHECKING, Any, Callable, Generic
+from typing import Any, Callable, Generic, Protocol
 
 from .calls import _Call
 from .constants import _PASSING, _PAUSE, _POLL, _S, _T
 from .errors import Failed, Refused, _has_met_index
+from .members import _Members
 from .threads import Cancel
 from .values import _encode
 
-if TYPE_CHECKING:
-    from .client import Client
-
 _POLL_MIN = 1.0  # the shortest such wait of a watch with on_contact
+
+
+class _Caller(Protocol):
+    """What a stream needs of its Client, whose timeout may change."""
+
+    _members: _Members
+    timeout: float
 
 
 class _Stream(Generic[_T]):
     """Repeats a waiting query through outages, and iterates over the items."""
 
-    def __init__(self, client: Client,
+    def __init__(self, client: _Caller,
                  on_contact: Callable[[bool], object] | None) -> None:
         self._client = client
         self._on_contact, self._has_contact = on_contact, True
@@ -92,7 +97,7 @@ class Watch(_Stream[dict[str, Any]]):
     A watch that starts after 'position' gets the events that are still to come.
     """
 
-    def __init__(self, client: Client, topic: str, position: str,
+    def __init__(self, client: _Caller, topic: str, position: str,
                  prefix: str | None,
                  on_contact: Callable[[bool], object] | None) -> None:
         super().__init__(client, on_contact)
@@ -121,7 +126,7 @@ class Watch(_Stream[dict[str, Any]]):
 class Follow(_Stream[_T]):
     """Iterates over the changing answer to a query, for one thread."""
 
-    def __init__(self, client: Client, question: Any,
+    def __init__(self, client: _Caller, question: Any,
                  on_contact: Callable[[bool], object] | None) -> None:
         super().__init__(client, on_contact)
         self._body, self._cursor = _encode(question), ""
