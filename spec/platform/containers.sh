@@ -2,14 +2,12 @@
 #
 # Runs the commands of docs/reference/containers.md.
 # scripts/platforms/containers calls this file with the name of one step, each
-# time as after a reboot. A second argument, "by_hand", takes the Compose file
-# without --peers.
+# time as after a reboot.
 
 set -eu
 ip link set lo up
 
 FILE=docs/deploy/compose/compose.yaml
-[ "${2:-}" != by_hand ] || FILE=docs/deploy/compose.yaml
 # podman-compose 1.0 names a project after the file's directory.
 NAME=$(basename "$(dirname $FILE)")
 export COMPOSE_PROJECT_NAME="$NAME"
@@ -24,12 +22,10 @@ fail() {
   exit 1
 }
 
-# block N: prints the Nth shell block of the page. Members that were set up by
-# hand need no bootstrap.
+# block N: prints the Nth shell block of the page.
 block() {
   awk -v n="$1" '/^```/ { if (/sh/) n--; on = /sh/ && !n; next } on' \
-    docs/reference/containers.md | sed "s,docs/deploy/[a-z/]*.yaml,$FILE," |
-    if [ "$NAME" = deploy ]; then sed '/ bootstrap$/d'; else cat; fi
+    docs/reference/containers.md
 }
 
 # await WHAT COMMAND...: repeats COMMAND until it succeeds.
@@ -72,10 +68,6 @@ has_caught_up() {
     assert(select(2, one:query({ 'get', 'k$2' }, { read = 'stale' })) == $2)"
 }
 
-has_logged() {
-  podman logs "${NAME}_$1_1" 2>&1 | grep -q "$2"
-}
-
 step_reset() {
   podman rm -af -t 0
   podman pod rm -af
@@ -94,10 +86,8 @@ step_first_boot() {
   for id in 1 2 3; do
     seen=$(podman exec "${NAME}_member${id}_1" \
       find /data /etc/luaraft /setup -name '*.key')
-    own=$id
-    [ "$NAME" = deploy ] || own=1
-    [ "$seen" = "/etc/luaraft/tls/member-$own.key" ] ||
-      fail "expected member $id to see only its own key, got $seen"
+    [ "$seen" = "/etc/luaraft/tls/member-1.key" ] ||
+      fail "expected member $id to see only the members' key, got $seen"
   done
 
   write 1 $KEYS
@@ -132,28 +122,6 @@ step_replace() {
   [ "$(podman wait "${NAME}_setup_1")" = 0 ] || fail "expected a new CA"
   read_all $((3 * KEYS)) "with a new CA"
   compose down -v
-}
-
-step_refuse() {
-  compose down
-  podman volume rm deploy_data3
-  block 1 | sh
-  [ "$(podman wait deploy_setup_1)" = 0 ] || fail "expected setup to succeed"
-  await "member 3 to refuse its new volume" has_logged member3 not_initialised
-  read_all $((3 * KEYS)) "without member 3"
-
-  podman rm -f -t 0 deploy_member3_1
-  compose down
-  podman volume rm deploy_setup
-  block 1 | sh
-  await "setup to change nothing" has_logged setup "changes nothing"
-  read_all $((3 * KEYS)) "without the volume of setup"
-  [ -z "$(podman run --rm -v deploy_data3:/data --entrypoint ls luaraft \
-    -A /data)" ] || fail "expected the volume of member 3 to stay empty"
-
-  podman rm -f -t 0 deploy_member3_1
-  compose down -v
-  [ -z "$(podman volume ls -q | grep ^deploy_)" ] || fail "expected no volumes"
 }
 
 # The project of luaraft new, whose limit of seats comes from a second file.

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# The check of scripts/platforms/kubernetes, in its namespaces. The argument
-# names a manifest in docs/deploy.
+# The check of scripts/platforms/kubernetes, in its namespaces.
 
 set -eu
 docs=$PWD/docs
@@ -71,15 +70,11 @@ await "the API server" kubectl label namespace default \
 kube-controller-manager --kubeconfig .kube/config --leader-elect=false \
   --controllers statefulset,disruption --secure-port 0 > controllers.log 2>&1 &
 
-if [ "$1" = kustomize ]; then
-  cp -R "$docs/deploy/kustomize" .
-  cd kustomize/cluster
-  mkdir tls
-  touch tls/ca.crt tls/member-1.crt tls/member-1.key
-  kubectl apply -k .
-else
-  kubectl apply -f "$docs/deploy/$1"
-fi
+cp -R "$docs/deploy/kustomize" .
+cd kustomize/cluster
+mkdir tls
+touch tls/ca.crt tls/member-1.crt tls/member-1.key
+kubectl apply -k .
 await "three pods" kubectl get pod luaraft-1 luaraft-2 luaraft-3
 set_ready 1 False
 set_ready 2 True
@@ -106,9 +101,7 @@ has_command() {
     -o 'jsonpath={.spec.template.spec.containers[0].command}')" ]
 }
 
-if [ "$1" = kustomize ]; then
-  kubectl apply -k ../maintenance
-  await "idle pods" has_command '["sleep","infinity"]'
-  kubectl apply -k .
-  await "members again" has_command ''
-fi
+kubectl apply -k ../maintenance
+await "idle pods" has_command '["sleep","infinity"]'
+kubectl apply -k .
+await "members again" has_command ''

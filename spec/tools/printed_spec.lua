@@ -52,9 +52,8 @@ describe("the printed command lines #once", function ()
     local count, report = 0, ""
     for path in paths:gmatch "[^\n]+" do
       local find = path:find "%.md$" and printed.in_page or printed.in_script
-      -- These two abbreviate commands for containers.
+      -- The page on containers abbreviates its commands.
       local text = read(path):gsub("%$client ", "luaraft ")
-        :gsub("\n *issue (%l+ %S+ %-%-)", "\nluaraft cert %1")
         :gsub("${PEERS} $FLAGS", "a:1,b:1,c:1") -- in the unit for systemd
       local lines = find(text)
       local has_target = text:find "LUARAFT_TO" or text:find "compose%.yaml"
@@ -70,20 +69,18 @@ describe("the printed command lines #once", function ()
   it("are accepted as the arguments of containers", function ()
     local lines = {}
     for name, pattern in pairs { Containerfile = "CMD (%b[])",
-      ["compose.yaml"] = 'command: (%["[^/].-%])',
       ["compose/compose.yaml"] = 'command: (%b[])' } do
       for list in read("docs/deploy/" .. name):gmatch(pattern) do
         table.insert(lines, (select(2, assert(json.decode(list)))))
       end
     end
-    local manifests = read "docs/deploy/kubernetes.yaml"
-      .. read "docs/deploy/kustomize/cluster/members.yaml"
-    for list in manifests:gmatch "args:(.-)\n +%a" do
+    local manifest = read "docs/deploy/kustomize/cluster/members.yaml"
+    for list in manifest:gmatch "args:(.-)\n +%a" do
       local script = "luaraft" .. list:gsub("%$%(%u+%)", "name")
         :gsub("# (%- %S+) #[^\n]*", "%1"):gsub("\n +%-", "")
       table.insert(lines, printed.in_script(script)[1])
     end
-    assert.is_true(#lines >= 7)
+    assert.is_true(#lines >= 4)
     assert.equal("", mistakes_of(lines))
   end)
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Checks that the parts of docs/deploy/kustomize refer to each other. Prints
-what a kubelet would run and request, and the script of Compose's setup."""
+what a kubelet would run and request, and the commands of Compose."""
 
 import json
 
@@ -11,13 +11,33 @@ def load(name):
     return list(yaml.safe_load_all(open("docs/deploy/" + name)))
 
 
-*others, members = load("kustomize/cluster/members.yaml")
-*checked, by_hand = load("kubernetes.yaml")  # see manifest.py
-assert others == checked
-for key in "serviceName", "selector", "podManagementPolicy", "updateStrategy":
-    assert members["spec"][key] == by_hand["spec"][key], key
+peers, service, budget, members = load("kustomize/cluster/members.yaml")
 pod = members["spec"]["template"]
-assert pod["metadata"] == by_hand["spec"]["template"]["metadata"]
+assert (pod["metadata"]["labels"] == peers["spec"]["selector"]
+        == service["spec"]["selector"]
+        == budget["spec"]["selector"]["matchLabels"]
+        == members["spec"]["selector"]["matchLabels"])
+assert members["spec"]["serviceName"] == peers["metadata"]["name"]
+assert 2 * budget["spec"]["maxUnavailable"] < members["spec"]["replicas"]
+[spread] = pod["spec"]["topologySpreadConstraints"]
+assert spread["minDomains"] == members["spec"]["replicas"]
+
+# kubectl apply cannot change the other fields of an existing StatefulSet. The
+# names also lead to the volumes of a former manifest, such as data-luaraft-1.
+MUTABLE = {"replicas", "ordinals", "template", "updateStrategy",
+           "persistentVolumeClaimRetentionPolicy"}
+assert members["metadata"]["name"] == "luaraft"
+assert members["spec"]["ordinals"] == {"start": 1}
+assert members["spec"]["updateStrategy"] == {"type": "OnDelete"}
+assert {key: value for key, value in members["spec"].items()
+        if key not in MUTABLE} == {
+    "serviceName": "luaraft-members",
+    "podManagementPolicy": "Parallel",
+    "selector": {"matchLabels": {"app.kubernetes.io/name": "luaraft"}},
+    "volumeClaimTemplates": [{
+        "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"],
+                 "resources": {"requests": {"storage": "10Gi"}}}}]}
 
 [kustomization] = load("kustomize/cluster/kustomization.yaml")
 [certificate] = load("kustomize/cluster/cert-manager.yaml")
@@ -36,10 +56,13 @@ for variable in reversed(container["env"]):
     arguments = arguments.replace(
         f'$({variable["name"]})', variable.get("value", "default"))
 [compose] = load("compose/compose.yaml")
+for id in 1, 2, 3:  # as in the former file, whose clusters move to this one
+    assert f"data{id}:/data" in compose["services"][f"member{id}"]["volumes"]
 print(json.dumps({
     "arguments": arguments,
     "files": " ".join(secret["files"]),
     "live": container["livenessProbe"]["httpGet"]["path"],
     "ready": container["readinessProbe"]["httpGet"]["path"],
     "uris": ",".join("URI:" + uri for uri in certificate["spec"]["uris"]),
+    "member": " ".join(compose["services"]["member1"]["command"]),
     "setup": compose["services"]["setup"]["command"][0].replace("$$", "$")}))

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs the commands of docs/reference/kubernetes.md with processes as pods, and
--- the setup of docs/deploy/compose. Each runs in namespaces of its own.
+-- those of docs/deploy/compose. Each runs in namespaces of its own.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
@@ -20,6 +20,41 @@ voters() {
   for n in $(seq $replicas); do probe luaraft-$n "$ready"; done
   echo "== $*: $(luaraft query $to '["get","x"]')"
 }
+]]
+
+-- 'without_peers DOMAIN ID ID ID' starts a cluster as the manifests of 1.10
+-- without --peers did, with a certificate for each id, and sets x.
+local WITHOUT_PEERS = [[
+without_peers() {
+  local domain=$1 members= n
+  shift
+  luaraft cert authority
+  luaraft cert client operator --role admin
+  for n in 1 2 3; do
+    luaraft cert member ${!n} --host $prefix$n$domain
+    members+=,${!n}=$prefix$n$domain:7101
+  done
+  for n in 1 2 3; do
+    mkdir volume-$n
+    luaraft init --id ${!n} --dir volume-$n/member --members ${members#,}
+  done
+  install -D -t secret tls/ca.crt tls/member-*
+  arguments="serve raft.kv --dir=/data/member --listen=[::]:7101 --tls=/tls \
+    --forward --http=[::]:8080" start_pods
+  luaraft propose $to '["set","x",1]'
+  voters "$@"
+}
+]]
+
+-- These members are on different hosts, so a follower redirects to the same
+-- HTTP port on the leader's host.
+local REDIRECT = [[
+luaraft cert client reader --role read
+until for n in 1 2 3; do
+  curl -isk --noproxy '*' --cert tls/client-reader.crt \
+    --key tls/client-reader.key --json '["size"]' \
+    https://luaraft-$n.luaraft-members.default.svc:8080/query
+done | grep '^Location: https://luaraft-.*:8080/query'; do sleep 0.2; done
 ]]
 
 describe("the deployment with --peers: #once", function ()
@@ -60,6 +95,12 @@ describe("the deployment with --peers: #once", function ()
     return lines
   end
 
+  -- Returns the script of the service "setup", for the members' TLS directory.
+  local function compose_setup(tls)
+    return "(" .. given.setup:gsub("/etc/luaraft/tls", tls)
+      :gsub("/setup/client", "client") .. ")\n"
+  end
+
   -- scripts/platforms/kubernetes runs blocks[6], the evictions.
   it("pods replace a volume, and scale #long", function ()
     assert.same({ "1 2 3: 1", "1 2 4: 1", "1 2 4 5 6: 1", "1 2 4: 1" },
@@ -95,9 +136,52 @@ describe("the deployment with --peers: #once", function ()
       ]] .. blocks[2] .. "voters 1 2 3\n"))
   end)
 
+  it("pods take over the volumes of members without --peers #long", function ()
+    local step = web.read "docs/reference/changelog.md"
+      :match "\n### Kubernetes and Compose\n.-\n```sh\n(.-\n)```"
+    -- The third host has once lost its volume, so it has the id 4.
+    assert.same({ "1 2 4: 1", "1 2 4: 1", "1 4 5: 1" }, run(WITHOUT_PEERS
+      .. "without_peers .luaraft-members.default.svc 1 2 4\n" .. REDIRECT .. [[
+        openssl rand -hex 24 > token
+        files="${files//member-1/member-100} token"
+        arguments+=" --http-token-file=/tls/token"
+      ]] .. step .. [[
+        voters 1 2 4
+        for name in luaraft{,.default{,.svc{,.cluster.local}}}; do
+          curl -fsS --noproxy '*' --cacert tls/ca.crt -u ":$(cat token)" \
+            --connect-to ::luaraft-1: https://$name:7101/metrics > metrics
+          grep ^raft_term metrics
+        done
+        kubectl delete pvc/data-luaraft-2
+        voters 1 4 5
+      ]]))
+  end)
+
+  it("Compose takes over the volumes of members without --peers #long",
+    function ()
+      local member = given.member:gsub("%${[%u_]+:%-(.-)}", "%1")
+        :gsub(" /data", "=/data"):gsub(" /etc/luaraft/tls", "=/tls")
+        :gsub("0%.0%.0%.0", "[::]")
+      assert.same({ "1 2 3: 1", "1 2 3: 1", "1 2 4: 1" },
+        run(WITHOUT_PEERS .. "arguments='" .. member .. "'\n" .. [[
+          prefix=member
+          without_peers "" 1 2 3
+          stop_pods 1 2 3
+          rm -r tls secret
+          mkdir secret client
+        ]] .. compose_setup "secret" .. [[
+          to="--to member1:7101 --tls client --timeout 30s"
+          start_pods
+          voters 1 2 3
+          stop_pods 3
+          rm -r volume-3
+          start_pods
+          voters 1 2 4
+        ]]))
+    end)
+
   it("Compose's setup makes and renews certificates", function ()
-    local setup = "(" .. given.setup:gsub("/etc/luaraft/tls", "members")
-      :gsub("/setup/client", "client") .. ")\n"
+    local setup = compose_setup "members"
     assert.same({ "ca.crt member-1.crt member-1.key",
       "ca.crt client-operator.crt client-operator.key revoked.crl", "renewed" },
       run("mkdir members client new; touch new/ca.key\n" .. setup .. [[

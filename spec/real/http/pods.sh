@@ -6,9 +6,9 @@
 # shellcheck disable=SC2154
 
 ip link set lo up
-top=$PWD replicas=3 pids=()
+top=$PWD replicas=3 prefix=luaraft- pids=()
 for n in 1 2 3 4 5; do
-  echo "127.0.1.$n luaraft-$n.luaraft-members.default.svc luaraft-$n"
+  echo "127.0.1.$n luaraft-$n.luaraft-members.default.svc luaraft-$n member$n"
 done > hosts
 echo 127.0.1.1 localhost >> hosts # the tunnel
 mount --bind hosts /etc/hosts
@@ -25,7 +25,7 @@ start_pods() {
     fi
     local line=${arguments//=\/data/=$top/volume-$n}
     line=${line//=\/tls/=$top/secret}
-    unshare -u sh -c "hostname luaraft-$n
+    unshare -u sh -c "hostname $prefix$n
       exec luaraft ${line//\[::\]/127.0.1.$n}" 2>> "$top/log" &
     pids[n]=$!
   done
@@ -58,6 +58,11 @@ kubectl() {
       cp $files "$top/secret"
       ;;
     "delete pod -l "*) stop_pods 1 2 3 ;;
+    "delete "*statefulset/luaraft\ secret/luaraft-tls)
+      stop_pods 1 2 3
+      rm -r "$top/secret"
+      return
+      ;;
     "delete "*pvc*)
       for n in 1 2 3 4 5; do
         if [[ $* = *data-luaraft-$n* ]]; then

@@ -28,7 +28,7 @@ local WITH_PEERS = {
 local BY_HAND = {
   { "docs/deploy/luaraft@.service", UNIT },
   { "docs/reference/by-hand.md", SERVE },
-  { "docs/deploy/compose.yaml", COMPOSE },
+  { "docs/deploy/Containerfile", "\nCMD %[(.-)%]\n" },
 }
 
 -- Returns those arguments, with the default of each ${VARIABLE:-default}.
@@ -220,20 +220,12 @@ describe("docs/deploy.md #once", function ()
 
   it("starts a container as the compose file does", function ()
     -- Users of the bare image may rely on redirects.
-    local arguments = arguments_of(BY_HAND[3]):gsub('"%-%-forward", ', "")
+    local arguments = arguments_of(WITH_PEERS[3])
+      :gsub('%s+"%-%-peers".*"%-%-forward",', "")
     assert.matches("\nCMD [" .. arguments .. "]\n",
       read "docs/deploy/Containerfile", 1, true)
     assert.matches('\nENTRYPOINT ["lua5.4", "/usr/local/bin/luaraft"]\n',
       read "docs/deploy/Containerfile", 1, true)
-  end)
-
-  it("tells members that were set up by hand what to mount", function ()
-    local root = Cluster.folder()
-    finally(function () Cluster.sh("rm -rf " .. root) end)
-    local code, said = Cluster.sh(("(cd %s && mkdir -p own data1/member tls1)"
-      .. " && sh docs/deploy/compose-setup %s"):format(root, root))
-    assert.equal(0, code, said)
-    assert.matches("mount /etc/luaraft/member1 in place of tls1", said)
   end)
 
   it("has valid systemd units", function ()
