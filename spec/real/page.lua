@@ -50,16 +50,28 @@ cat out
 (exit $code)]]
 
 --- Returns the shell blocks of a manual page. Their loopback addresses are
--- replaced with a random one, to avoid port conflicts.
-function page.blocks(path)
+-- replaced with 'host', by default a random one, to avoid port conflicts.
+function page.blocks(path, host)
   local file = assert(io.open(path, "rb"))
-  local blocks, host = {}, Cluster.host()
+  local blocks = {}
+  host = host or Cluster.host()
   for block in file:read "*a":gmatch "\n```sh\n(.-\n)```" do
     blocks[#blocks + 1] = block:gsub("127%.%d+%.%d+%.%d+", host)
   end
   file:close()
   assert(#blocks > 0, path)
   return blocks
+end
+
+--- Returns the shell blocks of a page that leaves the start of its members to
+-- docs/deploy.md, joined, after the commands that start them there.
+-- @param machine what the members serve, with any further flags of serve
+function page.after_start(path, machine)
+  local host = Cluster.host()
+  local start = page.blocks("docs/deploy.md", host)[1]
+    :match "^.-\nluaraft bootstrap[^\n]*\n"
+  local before, after = start:match "^(.- serve )raft%.kv(.*)$"
+  return before .. machine .. after .. table.concat(page.blocks(path, host))
 end
 
 --- Runs commands until one fails, and ends the members that they have started.
