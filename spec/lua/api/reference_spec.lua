@@ -150,6 +150,9 @@ describe("docs/reference/lua #once", function ()
     local _, libraries = assert(machine:query { "names" })
     machine:close()
     libraries["callers."].test_names = nil -- for lint
+    for _, name in ipairs { "question", "text", "whole", "choice" } do
+      libraries["args."][name] = nil -- it only says what to write instead
+    end
     for prefix, names in pairs(libraries) do
       assert.same(names, reference.names(prefix), prefix)
     end
