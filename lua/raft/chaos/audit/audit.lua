@@ -43,7 +43,7 @@ end
 ---@param member table options of raft.node
 ---@return Audit
 function Audit.new(cluster, member)
-  local machine = { machine = member.machine, options = member.options,
+  local machine = { machine = member.machine, options = member.machine_options,
     sandbox = member.sandbox, memory = member.memory,
     instructions = member.instructions }
   return setmetatable({ cluster = cluster, machine = machine, read_time = 0,
