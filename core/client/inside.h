@@ -25,9 +25,7 @@
 #define RAFT_CLIENT_INSIDE_H
 
 #include "base/panic.h"
-#include "client/cancel.h"
 #include "client/client.h"
-#include "client/denied.h"
 #include "client/endpoint.h"
 #include "client/timeout.h"
 
@@ -39,6 +37,14 @@ static inline bool client_is_queued (const struct client_call *call) {
 /* The first number of slots: for those calls, and a request that opens a
 ** session. */
 #define CLIENT_SLOTS (CLIENT_PLAIN_MAX + 1)
+
+/* The cancelled calls that one endpoint has yet to hear of (cancel.c). */
+struct client_cancels {
+  unsigned endpoint;
+  unsigned count;
+  uint32_t ids[WIRE_CANCEL_MAX];
+};
+
 struct client {
   struct client_options options;
   unsigned depth;
@@ -304,5 +310,19 @@ void client_trial_on_answer (struct client *client, unsigned endpoint,
 void client_lane_enter (struct client *client, struct client_call *call);
 /* Moves queued calls to the waiting list while there is room. */
 void client_lanes_advance (struct client *client);
+
+/* ---- denied.c ---------------------------------------------------------- */
+/* Handles a connection that ended because a certificate was refused. Implements
+** client_on_denied. */
+void client_deny (struct client *client, unsigned endpoint, const char *reason);
+
+/* ---- cancel.c ---------------------------------------------------------- */
+/* Called before a call is cancelled or times out. */
+void client_cancels_add (struct client *client, const struct client_call *call);
+/* Tells the member of the cancelled calls. */
+void client_cancels_send (struct client *client);
+/* Called before the client hangs up. It cancels the commands in flight there,
+** which it could not do later. They are sent again, or end as unknown. */
+void client_cancels_on_leave (struct client *client, unsigned endpoint);
 
 #endif

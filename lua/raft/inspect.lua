@@ -82,7 +82,7 @@ end
 -- as a problem.
 ---@return integer covered the index of the newest snapshot, or 0. The log need
 --- not contain entries up to this index. A damaged snapshot counts too, because
---- its file name gives the index (core/replica/open.c)
+--- its file name gives the index (core/replica/snapshot/choose.c)
 local function read_snapshots(self, indexes, with_blocks)
   for i, index in ipairs(indexes) do
     local one = self.survey:snapshot(index, with_blocks)

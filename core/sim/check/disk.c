@@ -41,7 +41,7 @@ static raft_term term_at (const struct wal_recovered *recovered,
 
 /* Returns whether the log lacks the snapshot's last entry or has it with
 ** another term, in which case a starting member discards the log
-** (replica/open.c). */
+** (replica/replica.c). */
 static bool is_log_dropped (const struct inspection *inspection,
                             const struct wal_recovered *recovered) {
   return inspection->covered > recovered->base_index
