@@ -139,7 +139,7 @@ return raft.scenario(given)
       .. " the methods 'snapshot' and 'restore', got %s/bare.lua without"
       .. " them")
       :format(runs.dir)
-    for _, row in ipairs { { story, 4 }, { nemesis, 5 } } do
+    for _, row in ipairs { { story, 5 }, { nemesis, 5 } } do
       local code, said = runs:run(row[1])
       assert.equal(1, code, said)
       local place = ("%s:%d"):format(row[1], row[2])
