@@ -5,6 +5,7 @@
 #include "replica/requests/cancelled_keys.h"
 
 #include "base/checksum.h"
+#include "base/list.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
 #include "replica/requests/inside.h"
@@ -134,8 +135,7 @@ static struct key *key_of (struct replica *replica, struct sender *sender,
   }
   *key = (struct key){ .next = *bucket, .name = name, .sender = sender->id };
   *bucket = key;
-  *(sender->count > 0 ? &sender->newest->newer : &sender->oldest) = key;
-  sender->newest = key;
+  RAFT_QUEUE_PUSH (sender->oldest, sender->newest, key, newer);
   sender->count++;
   table->count++;
   raft_assert (table->count <= KEYS_MAX);
