@@ -186,7 +186,7 @@ describe("docs/reference/lua #once", function ()
     for name in reference.text:gmatch "raft%.[%w_]+" do
       modules[name] = nil
     end
-    for name in pairs(modules) do -- older-releases.md has these
+    for name in pairs(modules) do -- only stored versions need these
       if name:find "^raft%.semantics_" or name == "raft.defaults_1_9" then
         modules[name] = nil
       end

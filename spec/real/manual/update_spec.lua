@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs what docs/reference/older-releases.md tells an operator to do.
+-- Runs what docs/reference/changelog.md tells an operator to do.
 
 local Cluster = require "spec.real.cluster"
 local whole_file = require "spec.support.whole_file"
@@ -12,7 +12,7 @@ local function started()
   return cluster
 end
 
-describe("the page on older releases #once", function ()
+describe("the release notes #once", function ()
   it("copies raft.kv to another cluster", function ()
     local old, new = started(), started()
     local from, to = old:client(), new:client()
@@ -26,8 +26,8 @@ describe("the page on older releases #once", function ()
     assert(from:propose { "set", "7", false })
     local path = old.dir .. "/copy.lua"
     local file = assert(io.open(path, "w"))
-    file:write(whole_file.read "docs/reference/older-releases.md"
-      :match "```lua\n(.-)```")
+    file:write(whole_file.read "docs/reference/changelog.md"
+      :match "with xxHash 0%.7\n.-```lua\n(.-)```")
     file:close()
     local code, printed = Cluster.sh(("%s %s %s %s"):format(
       Cluster.COMMAND:match "%S+", path, old.addresses[1], new.addresses[1]))
