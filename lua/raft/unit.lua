@@ -142,14 +142,14 @@ function Unit:propose(command, given)
 end
 
 --- Sends a query, and returns what client:query would.
----@param question any
+---@param query any
 ---@param given raft.unit.CallOptions?
 ---@return true? ok
 ---@return any result the machine's answer; on failure: the error message
 ---@return string? code
 ---@return table? detail
-function Unit:query(question, given)
-  return request(self, "unit:query", "query", question, given)
+function Unit:query(query, given)
+  return request(self, "unit:query", "query", query, given)
 end
 
 --- Like unit:propose, but returns a call at once, while the command waits.
@@ -161,11 +161,11 @@ function Unit:send_propose(command, given)
 end
 
 --- Like unit:query, but returns a call at once, while the query waits.
----@param question any
+---@param query any
 ---@param given raft.unit.CallOptions?
 ---@return raft.unit.Call call
-function Unit:send_query(question, given)
-  return new_call(self, "unit:send_query", "query", question, given)
+function Unit:send_query(query, given)
+  return new_call(self, "unit:send_query", "query", query, given)
 end
 
 --- Returns whether the call has ended.

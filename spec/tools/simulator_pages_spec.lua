@@ -36,9 +36,8 @@ describe("the generator of the known bugs #once", function ()
     }["docs/reference/bugs.md"]
   end
 
-  it("gives a bug its row", function ()
-    assert.matches("\n| `stale_vote` | Harm. | here | `elected` |\n",
-      page "elected", 1, true)
+  it("lists a bug under its subject", function ()
+    assert.matches("\n| votes | `stale_vote` |\n", page "elected", 1, true)
   end)
 
   it("refuses a bug that nothing catches", function ()

@@ -117,9 +117,6 @@ describe("the example in the Lua API #once", function ()
   examples("records", run_service)
   examples("callers", run_service)
   examples("leases", run_service)
-  examples("unit", function (source, code)
-    return run_test(source, recording(code))
-  end)
 
   describe("with a real member", function ()
     local cluster, path

@@ -370,24 +370,9 @@ first numbers, then strings byte by byte, then 'false' and 'true'.]],
   { "editor/ordered", "ordered." },
 }
 
-local unit = {
-  name = "unit", title = "Functions of raft.unit", common = CALLS,
-  summary = "Unit tests of a state machine.",
-  text = [[
-A bug in the state machine raises an error at the test's line. For an
-introduction, see docs/debugging.md#unit-tests.]],
-  { "unit", "unit.open", as = "raft.unit" },
-  object("Methods of a unit", "raft.Unit",
-    "raft.unit returns an object with the following methods."),
-  { "unit", "Unit:", as = "unit:" },
-  object("A call of a unit", "raft.unit.Call",
-    "unit:send_propose and unit:send_query return a call."),
-  { "unit", "Call:", as = "unit_call:" },
-}
-
 return {
   { title = "Members and clients",
     raft, node, client, plain, admin, backup, cert, state },
   { title = "Machines and services",
-    service, arguments, callers, leases, records, atomic, ordered, unit },
+    service, arguments, callers, leases, records, atomic, ordered },
 }

@@ -33,6 +33,23 @@ local function of_cluster(file, only, without)
     without = without }
 end
 
+local unit = {
+  name = "unit", title = "Functions of raft.unit",
+  common = { command = "the command", query = "the query",
+    result = "the machine's answer" },
+  summary = "Unit tests of a state machine.",
+  text = [[
+A bug in the state machine raises an error at the test's line. For an
+introduction, see docs/debugging.md#unit-tests.]],
+  { "unit", "unit.open", as = "raft.unit" },
+  methods("raft.Unit", "Methods of a unit",
+    "'command' and 'query' are values such as { \"get\", \"x\" }."),
+  { "unit", "Unit:", as = "unit:" },
+  methods("raft.unit.Call", "A call of a unit",
+    "unit:send_propose and unit:send_query return a call."),
+  { "unit", "Call:", as = "unit_call:" },
+}
+
 local scenario = {
   name = "scenario", title = "Scenarios in Lua",
   summary = "`raft.scenario` defines a test of a whole cluster.",
@@ -47,7 +64,10 @@ For an introduction, see docs/scenarios.md. A scenario's file must follow
   { heading = "The result of a run", class = "SimResult", without =
     "fault_schedule watched cost evidence has_run_on has_overlap" },
   { heading = "A violation", class = "Violation" },
-  { heading = "Statistics of a run", class = "Statistics", without = "name" },
+  { heading = "Statistics of a run", class = "Statistics",
+    without = "name ok fail refused unknown latency_us", text = [[
+[The statistics](docs/reference/scenarios.md#statistics) have
+[the counts](#counts-of-calls) of all calls, and these fields:]] },
   { heading = "Counts of calls", class = "CallCounts" },
 }
 
@@ -157,7 +177,7 @@ These test a built-in service, or your own with
   { "workload", "workload.", as = "raft.workload.", only = "lock jobs watch" },
   { heading = "Options of workloads for services",
     class = "ServiceWorkloadOptions", is_options = true },
-  { heading = "Custom workloads" },
+  rows("Custom workloads", nil, "BuiltInWorkload"),
   { "workload", "workload.", as = "raft.workload.", only = "custom" },
   { heading = "Options of custom workloads",
     class = "CustomWorkloadOptions", is_options = true },
@@ -222,7 +242,8 @@ local sim = {
   { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
-'names' lists all but 'slow_leader', 'balancer' and 'sessions'.]] },
+'names' lists all but 'slow_leader', 'balancer', 'sessions' and
+'outages'.]] },
   methods("Simulation", "Methods of a simulation", [[
 raft.sim.new returns a simulation. Times are microseconds. 'id' is a member's
 number, from 1. 'from', 'to', 'one' and 'other' are members or lists of members.
@@ -389,7 +410,7 @@ The methods with a [filter](#fields-of-labfilter) return
 }
 
 return {
-  { title = "Tests", scenario, cluster, workload, nemesis, lint, chaos, history,
-    sim, schedule, report },
+  { title = "Tests", unit, scenario, cluster, workload, nemesis, lint, chaos,
+    history, sim, schedule, report },
   { title = "Learning", textbook, program, lab },
 }

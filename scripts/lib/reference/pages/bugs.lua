@@ -17,62 +17,61 @@ local bugs = {}
 local HEAD = [[
 # Known bugs of Raft implementations
 
-luaraft tests its checks with bugs that implementations of Raft have had, and
-with *deliberate* mistakes in the parts that only luaraft has. Each is a patch
-in `spec/bugs`:
+luaraft tests its checks with %d bugs. Implementations of Raft have had most of
+them, and the others are *deliberate* mistakes in the parts that only luaraft
+has. Each is a patch in `spec/bugs`:
 
-    luaraft bugs                        # lists them
-    luaraft bugs show commit_old_term   # prints one patch
+    luaraft bugs                        # what each does, and where it was seen
+    luaraft bugs show commit_old_term   # its patch, and what catches it
+
+Among the sources, `#` precedes the number of a project's issue or pull request,
+and `@` precedes a commit. "Paper" is the Raft paper, and "Diss." is Ongaro's
+dissertation.
 
 [A special build](../internals/contributing.md#a-build-with-known-bugs) has all
-of them, and `--bug NAME` switches one on
-([an example](../learning.md#break-it)).
+of these bugs, and `--bug NAME` [switches one on](../learning.md#break-it).]]
 
-In the column "seen in", `#` precedes the number of a project's issue or pull
-request, and `@` precedes a commit. "Paper" is the Raft paper, and "Diss." is
-Ongaro's dissertation.
-
+local CAUGHT = [[
 ## What catches them
 
-The column "caught by" names an [invariant](simulator-options.md#invariants).
+A patch's line `Caught:` names an [invariant](simulator-options.md#invariants).
 `scripts/mutants` runs random simulations with each bug, and fails unless one of
-them violates that invariant. Other seeds may violate another invariant first.
+them violates that invariant, although other seeds may violate another first.
 No [profile](simulator-options.md#profiles) of these runs was written for a
-particular bug.
-
-If the random runs do not reach a bug, the column names the spec that does.]]
+particular bug. If the random runs do not reach a bug, the line names the spec
+that does.]]
 
 local IMPOSSIBLE = [[
 ## Bugs that are impossible here
 
 These known bugs have no patch, because luaraft's design rules them out.]]
 
-local function row_of(patch, invariants)
+local function check_caught(patch, invariants)
   local caught = assert(patch.caught, patch.path .. ": expected a line Caught:")
   if not invariants[caught] then
     local spec = input.read(caught) or ""
     assert(spec:find("%f[%w_]" .. patch.name .. "%f[^%w_]"), patch.path
       .. ": expected an invariant or a spec with this bug, got " .. caught)
   end
-  return { "`" .. patch.name .. "`", sentences.of(patch.does), patch.seen,
-    "`" .. caught .. "`" }
 end
 
 ---@param list table[]? of patches; default: those in spec/bugs
 ---@return table<string, string> texts by path
 function bugs.pages(list)
+  list = list or patches.list "."
   local groups, invariants = {}, simulator.violations()
-  for _, patch in ipairs(list or patches.list ".") do
+  for _, patch in ipairs(list) do
+    check_caught(patch, invariants)
     local group = patch.path:match "^spec/bugs/([^/]+)"
     groups[group] = groups[group] or {}
-    table.insert(groups[group], row_of(patch, invariants))
+    table.insert(groups[group], "`" .. patch.name .. "`")
   end
-  local parts = { HEAD }
-  for group, rows in ordered.pairs(groups) do
-    parts[#parts + 1] = "## Known bugs: " .. group
-    parts[#parts + 1] = markdown.table(
-      { "bug", "what it does", "seen in", "caught by" }, rows)
+  local subjects = {}
+  for group, names in ordered.pairs(groups) do
+    subjects[#subjects + 1] = { group, table.concat(names, ", ") }
   end
+  local parts = { HEAD:format(#list),
+    markdown.table({ "subject", "bugs" }, subjects), CAUGHT }
   local rows = {}
   for _, bug in ordered.pairs(impossible) do
     rows[#rows + 1] = { sentences.of(bug.does), bug.seen,

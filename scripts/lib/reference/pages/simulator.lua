@@ -24,8 +24,16 @@ local CHECKS = {
   { "Other checks of a run", "core/sim/simulation.h" },
 }
 
-local UNITS = { us = "duration",
-  ["enum sim_heal"] = "[a word](#values-of-the-option-heal)" }
+-- The units that neither the name nor the meaning of an option gives away.
+local IS_SHOWN = { permille = true, ["per million"] = true,
+  ["set of bits"] = true }
+
+-- The counters that the page explains. Only luaraft's specs need the others.
+local EXPLAINED = [[
+events messages requests forwarded lost cut crashes kills restarts pauses
+partitions stops syncs snapshots_taken snapshots_sent snapshots_installed
+elections leaders terms truncations committed commands commands_failed invoked
+acknowledged reads_done refusals unknowns]]
 
 local function code(text)
   return "`" .. text .. "`"
@@ -67,6 +75,39 @@ function parts.groups()
   return code(table.concat(declared.groups, "`, `"))
 end
 
+local function default_of(option)
+  local text = code(value_text(option.name, option.value))
+  if IS_SHOWN[option.unit] then
+    return text .. " " .. option.unit
+  elseif option.unit == "yes or no" then
+    return option.value == 0 and "no" or "yes"
+  elseif option.name == "heal" then
+    return "[" .. text .. "](#values-of-the-option-heal)"
+  end
+  return text
+end
+
+local function meaning_of(option)
+  local text = meaning(option.name, (option.meaning:gsub("^fault: ", "")))
+  for name, own in ordered.pairs(declared.durations) do
+    if own == option.name then
+      text = text .. " Also named " .. code(name) .. "."
+    end
+  end
+  return text
+end
+
+function parts.weights()
+  local rows = {}
+  for _, option in ipairs(sim.options()) do
+    if option.unit == "weight" then
+      assert(option.value == 0, option.name .. ": expected the default 0")
+      rows[#rows + 1] = { code(option.name), meaning_of(option) }
+    end
+  end
+  return markdown.table({ "option", "fault" }, rows)
+end
+
 function parts.options(read)
   local titles = {} -- by the first option of each section
   for title, name in read "core/sim/options.h"
@@ -79,19 +120,14 @@ function parts.options(read)
     if titles[option.name] then
       sections[#sections + 1] = { title = titles[option.name] }
     end
-    local text = meaning(option.name, (option.meaning:gsub("^fault: ", "")))
-    for name, own in ordered.pairs(declared.durations) do
-      if own == option.name then
-        text = text .. " Also named " .. code(name) .. "."
-      end
+    if option.unit ~= "weight" then
+      table.insert(sections[#sections],
+        { code(option.name), default_of(option), meaning_of(option) })
     end
-    table.insert(sections[#sections], { code(option.name),
-      code(value_text(option.name, option.value)),
-      UNITS[option.unit] or option.unit, text })
   end
   for i, rows in ipairs(sections) do
     sections[i] = "### Simulator options for " .. rows.title .. "\n\n"
-      .. markdown.table({ "option", "default", "unit", "meaning" }, rows)
+      .. markdown.table({ "option", "default", "meaning" }, rows)
   end
   return table.concat(sections, "\n\n")
 end
@@ -119,8 +155,8 @@ function parts.profiles(read)
     .. read "lua/raft/sim/lasting.lua")
   local rows = {}
   for i, name in ipairs(profile_names) do
-    rows[i] = { code(name),
-      (meaning(name, comments[name]):gsub('"([%l_]+)"', code)) }
+    local text = meaning(name, comments[name]):gsub('"([%l_]+)"', code)
+    rows[i] = { code(name), text:match "^(.-%.) %u" or text }
   end
   return markdown.table({ "profile", "what happens" }, rows)
 end
@@ -144,12 +180,18 @@ function parts.invariants(read)
 end
 
 function parts.counters(read)
-  local rows = {}
+  local rows, others = {}, {}
   for name, text in read "core/sim/counters.h"
       :gmatch '\n  X%(([%w_]+),[%s\\]+"(.-)"' do
-    rows[#rows + 1] = { code(name), meaning(name, text) }
+    if EXPLAINED:find("%f[%w_]" .. name .. "%f[^%w_]") then
+      rows[#rows + 1] = { code(name), meaning(name, text) }
+    else
+      others[#others + 1] = code(name)
+    end
   end
   return markdown.table({ "counter", "what it counts" }, rows)
+    .. "\n\n[`counters.h`](../../core/sim/counters.h) explains the others: "
+    .. table.concat(others, ", ") .. "."
 end
 
 ---@return table<string, true> names that the C sources pass to sim_violate
