@@ -138,7 +138,7 @@ describe("the deployment with --peers: #once", function ()
 
   it("pods take over the volumes of members without --peers #long", function ()
     local step = web.read "docs/reference/changelog.md"
-      :match "\n### Kubernetes and Compose\n.-\n```sh\n(.-\n)```"
+      :match "\n#### Kubernetes and Compose\n.-\n```sh\n(.-\n)```"
     -- The third host has once lost its volume, so it has the id 4.
     assert.same({ "1 2 4: 1", "1 2 4: 1", "1 4 5: 1" }, run(WITHOUT_PEERS
       .. "without_peers .luaraft-members.default.svc 1 2 4\n" .. REDIRECT .. [[
