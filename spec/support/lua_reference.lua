@@ -43,9 +43,14 @@ for page in lfs.dir(DIR) do
         section.defaults[option] = has_defaults and cells:match "^(.-) |" or ""
       end
       option = line:match "&emsp;option `([%w_]+)` |"
+        or line:match "^%- .-Option `([%w_]+)`"
       if option then
-        section.defaults[option] = line:match " Default: (.*)%. |$"
-          or line:find " Required%. |$" and "required" or ""
+        section.defaults[option] = line:match " Default: (.*)%.[ |]*$"
+          or line:find " Required%.[ |]*$" and "required" or ""
+      end
+      anchor = line:match '^%- <a id="([^"]+)">'
+      if anchor then
+        by_link[page .. "#" .. anchor] = section
       end
     end
   end
@@ -77,7 +82,9 @@ end
 -- Returns the defaults of a heading's options, or those of a function's.
 local function defaults_of(heading)
   local section = by_heading[heading] or error("no heading " .. heading)
-  if section.options then
+  if by_heading["Options of " .. heading] then
+    section = by_heading["Options of " .. heading]
+  elseif section.options then
     local page, anchor = section.options:match "(.*)(#.*)"
     section = by_link[(page == "" and section.page or page) .. anchor]
   end

@@ -13,7 +13,7 @@ describe("the generated reference #once", function ()
     end)
 
     it("has no page that is left over: " .. name, function ()
-      local pipe = assert(io.popen(("grep -rlF '`scripts/reference %s` writes'"
+      local pipe = assert(io.popen(("grep -rlF '`scripts/reference %s`.'"
         .. " docs | LC_ALL=C sort"):format(name)))
       local marked = {}
       for path in pipe:lines() do

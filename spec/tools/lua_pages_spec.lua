@@ -54,19 +54,43 @@ describe("the generator of Lua pages #once", function ()
     for _, line in ipairs {
       "## shop.open",
       "`shop.open(options)`",
-      "- Returns `true, shelf`, or [`nil, message, code`](../errors.md).",
+      "- Returns `true, shelf`, or [an error](README.md#results-and-errors).",
       "- `shelf` (`table`): Its goods.",
-      "### Options of shop.open",
-      "| `dir` | `string` | required | Where it's kept, see"
-        .. " [Backup and restore](../../backup.md#take-a-backup). |",
-      '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
-      "| `on_log` | `fun(text: string)` |  | Gets a line. |",
-      "| `on_end` | `fun(a: string or false): true?, string?` |  |"
-        .. " Hears of [`shop.close`](#shopclose). |",
+      '- <a id="options-of-shopopen"></a>Option `dir` (`string`): Where'
+        .. " it's kept, see [Take a backup](../../backup.md#take-a-backup)."
+        .. " Required.",
+      "- Option `size` (`string` or `integer`): A limit for `dir`."
+        .. ' Default: `"1GiB"`.',
+      "- Option `on_end` (`fun(a: string or false): true?, string?`):"
+        .. " Hears of [`shop.close`](#shopclose).",
     } do
       assert.truthy(page:find("\n" .. line .. "\n", 1, true), line)
     end
     assert.is_nil(page:find "bug")
+  end)
+
+  it("gives many options a table of their own", function ()
+    local page = page_of((SOURCE:gsub("%-%-%-@field bug",
+      "---@field a integer? one\n---@field b integer? two\n%0")))
+    for _, line in ipairs {
+      "### Options of shop.open",
+      '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
+      "| `on_log` | `fun(text: string)` |  | Gets a line. |",
+    } do
+      assert.truthy(page:find("\n" .. line .. "\n", 1, true), line)
+    end
+    assert.not_matches("`options`", page, 1, true)
+  end)
+
+  it("explains a parameter of several functions once", function ()
+    local index = annotations.read({ "shop" }, function ()
+      return ("--- Acts.\n---@param item string\nfunction shop.@(item)\nend\n")
+        :rep(2):gsub("%.@", ".buy", 1):gsub("%.@", ".sell")
+    end)
+    local page = render.pages(index, { { name = "shop", title = "Shop",
+      common = { item = "a fruit" }, { "shop", "shop." } } }).shop
+    assert.matches("`item` %(`string`%): A fruit%.\n\n## shop%.buy", page)
+    assert.equal(1, select(2, page:gsub("A fruit", "")))
   end)
 
   it("gives the rows of a table the anchors of headings", function ()
@@ -75,8 +99,8 @@ describe("the generator of Lua pages #once", function ()
       { heading = "Hours", is_table = true }, { "shop", "shop." } } }).shop
     for _, text in ipairs {
       '\n| <a id="shopopen"></a>`shop.open(options)` | Opens a shop.<br>'
-        .. "Returns `true, shelf`, or [`nil, message, code`](../errors.md).<br>"
-        .. "`shelf`: Its goods. |\n"
+        .. "Returns `true, shelf`, or [an error](README.md#results-and-errors)."
+        .. "<br>`shelf`: Its goods. |\n"
         .. '| <a id="options-of-shopopen"></a>&emsp;option `dir` | Where',
       "#take-a-backup). Required. |\n",
       '\n| &emsp;option `size` | A limit for `dir`. Default: `"1GiB"`. |\n',

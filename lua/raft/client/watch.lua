@@ -36,13 +36,13 @@ end
 --- answer, while the client's loop runs. The call ends only when it is
 --- cancelled, or when the query fails. See docs/clients.md#follow-a-live-query.
 ---@param client raft.Client
----@param question any
+---@param query any
 ---@param given raft.client.FollowOptions|function|nil
 ---@param fn raft.client.OnAnswer? receives each answer; default: required
 ---@return raft.Call call
-function watch.follow(client, question, given, fn)
+function watch.follow(client, query, given, fn)
   tasks.check_client(client, "follow")
-  return tasks.start(client, nil, steps.of_follow(question, given, fn))
+  return tasks.start(client, nil, steps.of_follow(query, given, fn))
 end
 
 return watch

@@ -6,7 +6,10 @@
 -- parameters, and the classes that the table's text explains.
 
 local Writer = require "scripts.lib.reference.lua.cells"
+local markdown = require "scripts.lib.reference.markdown"
 local prose = require "scripts.lib.reference.lua.prose"
+
+local FAILURE = "[an error](README.md#results-and-errors)"
 
 local function names_of(rows)
   local names = {}
@@ -14,6 +17,10 @@ local function names_of(rows)
     names[i] = row.name
   end
   return table.concat(names, ", ")
+end
+
+local function has_word(text, word)
+  return (" " .. (text or "") .. " "):find(" " .. word .. " ", 1, true)
 end
 
 function Writer:signature(name)
@@ -46,15 +53,16 @@ end
 
 function Writer:is_implied(row)
   local group = self.section.group
-  return group and (" " .. (group.implied or "") .. " ")
-    :find(" " .. row.types[1] .. " ", 1, true)
+  return group and has_word(group.implied, row.types[1])
 end
 
---- Returns a row's type, or nil if a table needs none.
+--- Returns a row's type, or nil if the reader needs none.
 function Writer:needed_type(row)
   local type = self:type(row)
-  if not self.section.group or type:find '[[{("]' and not self:is_implied(row)
-  then
+  if type == "`any`" then
+    return nil
+  elseif not self.section.group
+     or type:find '[[{("]' and not self:is_implied(row) then
     return type
   end
 end
@@ -109,10 +117,9 @@ local function outcomes(results)
     end
     if i == 2 and row.name == "message" then
       failure = "`nil, message`"
-    elseif i == 3 and row.name == "code" then
-      failure = "[`nil, message, code`](../errors.md)"
-    elseif failure and row.name == "detail" then
-      failure = "[`nil, message, code, detail`](../errors.md)"
+    elseif i == 3 and row.name == "code" or failure and row.name == "detail"
+    then
+      failure = FAILURE
     else
       row.is_success = true
       table.insert(successes, row)
@@ -135,13 +142,16 @@ function Writer:result(row, failure)
   local text = row.text ~= "" and " " .. self:meaning(row, row.text) or ""
   if failure then
     return ("Returns %s, or %s.%s"):format(type, failure, text)
-  elseif text == "" and self:is_implied(row) then
+  elseif text == ""
+     and (self:is_implied(row) or has_word(self.page.implied, row.types[1])
+       or type == "`boolean`" and self:description():find "^Returns.* whether")
+  then
     return nil
   end
   local is_said = self:description():find "[Rr]eturns "
     or self:description():find "^Lists "
   local is_plain = not type:find "`%]%(" and not type:find "{"
-  type = type .. (row.is_optional and " or `nil`" or "")
+  type = self:type_or_nil(row)
   if self.section.group and is_plain and text ~= "" then
     return "Result:" .. text
   elseif self.section.group and is_said then
@@ -154,8 +164,14 @@ end
 
 function Writer:add_results(lines)
   local rows, successes, failure = outcomes(self.section.fn.results)
+  local second = #successes == 2 and successes[1].name == "ok" and successes[2]
   if #successes == 1 then
     lines[#lines + 1] = self:result(table.remove(rows, 1), failure)
+  elseif second and failure and second.text == ""
+     and self:type(second):find "^%[" then
+    table.remove(rows, 2)
+    lines[#lines + 1] = ("Returns `true` and a %s, or %s."):format(
+      self:type(second), failure)
   else
     lines[#lines + 1] = ("Returns `%s`%s."):format(
       names_of(successes):gsub("^ok,", "true,"),
@@ -168,14 +184,64 @@ function Writer:add_results(lines)
   end
 end
 
+--- Returns the line of an option that stands with its function.
+function Writer:option(row)
+  local default, text = self:default(row)
+  local line = self:line(row, text, default)
+  if not default and self.is_required(row) then
+    line = line .. " Required."
+  end
+  return "Option " .. line
+end
+
+--- Returns the lines of the page's common parameters that several functions
+--- take. From then on, the functions leave them out.
+---@param sections table[] of the page
+---@return string[]
+function Writer:share_parameters(sections)
+  local lines, is_seen = {}, {}
+  for _, section in ipairs(sections) do
+    self.section = section
+    for _, row in ipairs(section.params or {}) do
+      if row.text == "" and (self.page.common or {})[row.name] then
+        local line = self:line(row, "")
+        if is_seen[line] and not self.is_shared[line] then
+          lines[#lines + 1], self.is_shared[line] = line, true
+        end
+        is_seen[line] = true
+      end
+    end
+  end
+  return lines
+end
+
+-- Whether a parameter only stands for the options that follow its function.
+function Writer:has_own_options(row)
+  local section = self.section
+  if row.name ~= "options" or row.text ~= "" then
+    return false
+  end
+  local link = self.plan.classes[row.types[1]] or ""
+  return section.options or not section.group and not self:type(row):find " "
+    and self:near(link) == "#" .. markdown.id("Options of " .. section.heading)
+end
+
 ---@return string[] lines about the parameters and the results
 function Writer:details()
-  local lines = {}
+  local lines, options = {}, self.section.options
   for _, row in ipairs(self.section.params) do
-    if not (self.section.options and row.name == "options" and row.text == "")
-    then
+    if not self:has_own_options(row) then
       local default, text = self:default(row)
-      lines[#lines + 1] = self:line(row, text, default)
+      local line = self:line(row, text, default)
+      if not self.is_shared[line] then
+        lines[#lines + 1] = line
+      end
+    end
+  end
+  if options and not self.section.group then
+    local anchor = markdown.anchor(options.heading)
+    for _, row in ipairs(options.fields) do
+      lines[#lines + 1], anchor = anchor .. self:option(row), ""
     end
   end
   if self.section.fn.results[1] then

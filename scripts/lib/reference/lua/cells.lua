@@ -53,6 +53,17 @@ function Writer:type(row)
   return is_spelled_out and "`string`" or table.concat(shown, " or ")
 end
 
+--- Like Writer:type, but also says whether the value may be nil.
+function Writer:type_or_nil(row)
+  local type = self:type(row)
+  if not row.is_optional or type == "`any`" then
+    return type
+  elseif type:find " " then
+    return type .. " or `nil`"
+  end
+  return (type:gsub("`(.-)`", "`%1?`", 1))
+end
+
 function Writer:meaning(row, text)
   if text == "" then
     text = (self.page.common or {})[row.name] or ""

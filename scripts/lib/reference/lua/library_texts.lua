@@ -12,6 +12,9 @@ leases. The timer may notice a jump of that clock only after a minute.
 
 A query may be answered when the time has come, but the timer has not run
 yet. So let queries compare the time with self:time.]],
+  ["self:check_timers"] = [[
+Refuses the command unless 'count' further timers fit within the limit. A
+service without rollback calls this before it changes anything.]],
   ["self:token"] = [[
 Returns a [fencing token](docs/services/lock.md#fencing-tokens): a number above
 all that this counter has returned. It is at least the time in milliseconds, so

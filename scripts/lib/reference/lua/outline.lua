@@ -5,7 +5,8 @@
 -- A page has a 'name', a 'title', a 'summary' for the index, an opening 'text',
 -- and perhaps 'common': meanings by name, for rows that have none. Its 'texts'
 -- replace the comments of functions, by heading, and its 'params' replace their
--- parameters. Its 'usage' has examples, see usage.lua. Its items:
+-- parameters. Its 'implied' names results that its text explains. Its 'usage'
+-- has examples, see usage.lua. Its items:
 --
 --   { "node", "node.start", as = "raft.node" }   one function of raft/node.lua
 --   { "node", "Node:", as = "node:", without = "a b" }   all with this prefix
@@ -28,8 +29,9 @@ local markdown = require "scripts.lib.reference.markdown"
 
 local outline = {}
 
--- In a table, a function with more options gets a section for them.
-local OPTIONS_IN_ROWS = 5
+-- Up to this many options stand with their function, and fields form a list.
+-- More get a table of their own.
+outline.FEW = 5
 
 local function is_public(text)
   return not text:find "^%s*[Nn]ot public"
@@ -139,8 +141,8 @@ local function add_section(plan, page, item, level, owner)
     if inherited then
       section.fields = class.fields
     end
-    if owner and owner.group and section.text == ""
-       and #section.fields <= OPTIONS_IN_ROWS then
+    if owner and section.text == "" and #section.fields <= outline.FEW
+       and (owner.group or not inherited) then
       section.owner, owner.options = owner, section
     elseif inherited and section.text == "" then
       section.text = ("It also takes [these options](%s)."):format(inherited)

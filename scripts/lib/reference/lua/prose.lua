@@ -4,10 +4,11 @@
 --
 -- 'name', "text", { tables }, --flags and names with "_", "." or ":" become
 -- code. docs/x.md#y and [words](docs/x.md#y) become links, and so does the name
--- of a function that has a heading. A link without words shows the title of its
--- page. An indented paragraph is an example.
+-- of a function that has a heading. A link without words shows the heading to
+-- which it leads. An indented paragraph is an example.
 
 local input = require "raft.support.input"
+local markdown = require "scripts.lib.reference.markdown"
 
 local prose = {}
 
@@ -25,6 +26,11 @@ end
 
 local function title_of(path)
   local page = assert(input.read("docs/" .. path:match "^[^#]*"))
+  for heading in page:gmatch "\n##+ ([^\n]+)" do
+    if markdown.id(heading) == path:match "#(.*)" then
+      return heading
+    end
+  end
   return (assert(page:match "^# ([^\n]+)", "expected a title in " .. path))
 end
 

@@ -15,6 +15,12 @@ function Writer:add(block)
   end
 end
 
+function Writer:list(lines)
+  if lines[1] then
+    self:add("- " .. table.concat(lines, "\n- "))
+  end
+end
+
 function Writer:fields(section)
   local cells = {}
   for i, row in ipairs(section.fields) do
@@ -22,14 +28,20 @@ function Writer:fields(section)
     if section.is_options then
       default, text = self:default(row)
       default = default or self.is_required(row) and "required" or ""
-    elseif row.is_optional then
-      type = type .. " or `nil`"
+    else
+      type = self:type_or_nil(row)
     end
     cells[i] = { self.name(row), type, default, self:meaning(row, text) }
   end
-  if cells[1] then
+  if #cells > outline.FEW or cells[1] and section.is_options then
     self:add(markdown.filled_table({ section.is_options and "option" or "field",
       "type", "default", "meaning" }, cells))
+  else
+    local lines = {}
+    for i, row in ipairs(cells) do
+      lines[i] = ("%s (%s): %s"):format(row[1], row[2], row[4])
+    end
+    self:list(lines)
   end
 end
 
@@ -48,10 +60,7 @@ end
 function Writer:fn(section)
   self:add(self:signature(section.heading))
   self:add(self:description())
-  local lines = self:details()
-  if lines[1] then
-    self:add("- " .. table.concat(lines, "\n- "))
-  end
+  self:list(self:details())
   local example = self.page.usage and self.page.usage.examples[section.heading]
   if example then
     self:add("```lua\n" .. example .. "```")
@@ -98,7 +107,7 @@ end
 
 local function page_text(plan, page, problems)
   local writer = setmetatable({ plan = plan, page = page, problems = problems,
-    blocks = { "# " .. page.title }, section = {} }, Writer)
+    blocks = { "# " .. page.title }, section = {}, is_shared = {} }, Writer)
   function writer.link_of(name)
     local link = plan.functions[name] or plan.classes[name]
     if link and name ~= writer.section.heading then
@@ -112,6 +121,11 @@ local function page_text(plan, page, problems)
       assert(writer:near(plan.functions[name] or ""):find "^#",
         ("%s.md has an example, but no function %s"):format(page.name, name))
     end
+  end
+  local shared = writer:share_parameters(plan.sections[page])
+  if shared[1] then
+    writer:add "Several functions take these parameters:"
+    writer:list(shared)
   end
   for _, section in ipairs(plan.sections[page]) do
     writer.section = section

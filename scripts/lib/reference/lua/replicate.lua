@@ -59,8 +59,7 @@ These names are for the option 'machine', and not for 'require'.
   raft.machines.lists and raft.machines.rooms are
   [machines for tests](docs/reference/nemeses.md#workloads).
 - raft.machine.kv_1, raft.machine.kv_2 and raft.machine.kv_3 are
-  [earlier sources](docs/reference/changelog.md#earlier-texts-of-raftkv) of
-  raft.kv.]],
+  [stored sources](docs/reference/machines.md#raftkv) of raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
 raft.cli and raft.machine are not fields of 'raft'. Load them by name, as in
@@ -80,14 +79,13 @@ program. For an introduction, see docs/clients/hosts.md.]],
   { "admin/join", "join.join", as = "raft.join" },
   { "node", "node.start", as = "raft.node" },
   fields("raft.node.Record", "Fields of a log record"),
-  object("Methods of a node", "raft.Node",
-    "raft.node returns a running member, which has the following methods."),
+  object("Methods of a node", "raft.Node", "raft.node returns it."),
   { "node", "Node:", as = "node:" },
 }
 
 local CALLS = {
   command = 'the command, such as { "set", "x", 1 }',
-  question = 'the query, such as { "get", "x" }',
+  query = 'the query, such as { "get", "x" }',
   result = "the machine's answer",
 }
 
@@ -104,7 +102,7 @@ as in client:propose(command, callback).]],
   { heading = "Options of raft.client", class = "raft.client.Options",
     level = 3, is_options = true },
   object("Methods of a client", "raft.Client",
-    "raft.client and node:client return a client with the following methods."),
+    "raft.client and node:client return it."),
   { "client", "Client:propose", as = "client:propose" },
   fields("raft.client.More", "Third result of client:propose"),
   { "client", "Client:", as = "client:",
@@ -153,20 +151,26 @@ its method 'wait'. Other coroutines can cancel it.]]),
     "This call also has mirror:age and mirror:sync."),
 }
 
+local AS_IN_DRY_RUN = [[losses module_doubles dropped_options dropped_events
+dropped_timers full kept_fields left_fields lowered_version repeated_migration
+shared_differences shared_unchecked]]
+
 local admin = {
   name = "admin", title = "Administration in Lua",
   summary = "`raft.admin` changes the members, the leader and the code.",
   text = "For an introduction, see docs/membership.md and docs/upgrade.md.",
   { "admin", "admin.open", as = "raft.admin" },
-  object("Methods of an admin", "raft.Admin",
-    "raft.admin returns an object with the following methods."),
+  object("Methods of an admin", "raft.Admin", "raft.admin returns it."),
   { "admin", "Admin:members", as = "admin:members" },
   fields "raft.admin.Member",
   fields "raft.admin.CatchUp",
   { "admin", "Admin:", as = "admin:", without = "members" },
   fields("raft.admin.Erased", "Result of admin:erase_history"),
   fields("raft.admin.Unerased", "A member that is not erased"),
-  fields("raft.admin.Upgraded", "Result of admin:upgrade"),
+  { heading = "Result of admin:upgrade", class = "raft.admin.Upgraded",
+    level = 3, without = AS_IN_DRY_RUN, text = "The result may also have these"
+      .. " fields of [a dry run](#result-of-a-dry-run): "
+      .. AS_IN_DRY_RUN:gsub("%S+", "'%0'"):gsub("%s+", ", ") },
   fields("raft.upgrade.Report", "Result of a dry run"),
 }
 
@@ -237,8 +241,8 @@ A service defines some of these functions:
 
 A handler takes up to 7 arguments. A null argument arrives as nil. Within an
 object or a list, null arrives as raft.null, which **counts as true**. A handler
-that [declares its arguments](docs/records.md#declare-the-arguments) never sees
-raft.null.]]),
+that [declares its arguments](docs/records.md#declare-the-arguments) sees
+raft.null only where the type is args.nullable.]]),
   { heading = "Durations in a service", text = [[
 A duration is a string with the unit 'us', 'ms', 's', 'min', 'h' or 'd', such as
 `"30s"`. If a client sends a bare number other than 0 to a built-in handler, or
@@ -277,7 +281,7 @@ is the error apply_failed with the text `refused(CODE): MESSAGE`.]] },
 local arguments = {
   name = "arguments", title = "Functions of raft.arguments",
   summary = "Types for the arguments of handlers.",
-  texts = library_texts,
+  texts = library_texts, implied = "raft.arguments.Type",
   common = { part = SERVICES.part, value = SERVICES.value,
     name = "the handler's name" },
   text = [[

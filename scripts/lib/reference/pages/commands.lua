@@ -110,23 +110,27 @@ end
 
 -- Adds the tables of a command's or verb's arguments and flags.
 local function add_tables(parts, command)
-  local arguments, verbs, own, common = {}, {}, {}, {}
+  local rows, own, verbs, common = {}, {}, {}, {}
   for _, flag in ipairs(visible(command)) do
     if IS_COMMON[flag[2]] then
       common[#common + 1] = commands.split(flag)
+    elseif flag[2] == flags.ADMIN_TO[2] then
+      common[#common + 1] = "--to (with --tls and the role admin)"
     else
-      table.insert(is_argument(flag) and arguments or own, row_of(flag))
+      table.insert(is_argument(flag) and rows or own, row_of(flag))
     end
     for _, word in ipairs(flag.words or {}) do
       verbs[#verbs + 1] = { "`" .. word[1] .. "`", word[2] }
     end
   end
-  add_table(parts, { "argument", "meaning", "default" }, arguments)
+  for _, row in ipairs(own) do
+    rows[#rows + 1] = row
+  end
+  add_table(parts, { "argument", "meaning", "default" }, rows)
   add_table(parts, { "verb", "meaning" }, verbs)
-  add_table(parts, { "flag", "meaning", "default" }, own)
   if common[1] then
-    parts[#parts + 1] = ("From [the common flags](README.md#common-flags), it"
-      .. " takes %s."):format(marked(listed(common)))
+    parts[#parts + 1] = ("[Common flags](README.md#common-flags): %s.")
+      :format(marked(table.concat(common, ", ")))
   end
   for _, names in ipairs(command.exclusive or {}) do
     parts[#parts + 1] = marked("Give only one of " .. listed(names) .. ".")
@@ -134,13 +138,13 @@ local function add_tables(parts, command)
 end
 
 local function exit_codes(own)
-  local rows = {}
+  local lines = {}
   for code = 0, 255 do
     if own[code] then
-      rows[#rows + 1] = { tostring(code), marked(own[code]) }
+      lines[#lines + 1] = ("- **%d**: %s"):format(code, marked(own[code]))
     end
   end
-  return markdown.table({ "exit code", "meaning" }, rows)
+  return table.concat(lines, "\n")
 end
 
 ---@param command raft.cli.Command
@@ -165,8 +169,8 @@ function generator.page(command, about)
   end
   if next(own) then
     parts[#parts + 1] = "## Exit codes of " .. command.name
+    parts[#parts + 1] = "Besides [the common ones](README.md#exit-codes):"
     parts[#parts + 1] = exit_codes(own)
-    parts[#parts + 1] = "See [the common exit codes](README.md#exit-codes)."
   end
   return table.concat(parts, "\n\n")
 end

@@ -29,12 +29,14 @@ local CONVENTIONS = [[
 
 ## Results and errors
 
-Most functions return `ok, result`, where `ok` is `true`. A failure returns
-[`nil, message, code, detail`](../errors.md). Some return an object in place of
-`true`, such as `raft.node` and `client:lock`. Wrong arguments raise an error.
+Most functions return `true, result`, and some an object, such as `raft.node`
+and `client:lock`. One that returns *an error* returns
+[`nil, message, code`](../errors.md), and perhaps a table `detail`. Wrong
+arguments raise a Lua error instead.
 
 A name with a colon, such as `node:run`, is a method of an object. A parameter
-with `?` is optional. So is each option that is not marked as required.
+with `?` is optional, and so is each option that is not marked as required. A
+type with `?` may be nil.
 
 ## Examples
 
