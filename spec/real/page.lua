@@ -74,6 +74,19 @@ function page.after_start(path, machine)
   return before .. machine .. after .. table.concat(page.blocks(path, host))
 end
 
+--- Returns the whole first example of docs/deploy.md, which stores 3 apples,
+-- followed by the blocks of the given pages.
+function page.after_apples(...)
+  local host = Cluster.host()
+  local blocks = { page.blocks("docs/deploy.md", host)[1] }
+  for _, path in ipairs { ... } do
+    for _, block in ipairs(page.blocks(path, host)) do
+      blocks[#blocks + 1] = block
+    end
+  end
+  return blocks
+end
+
 --- Runs commands until one fails, and ends the members that they have started.
 -- @return the exit code, and what the commands have printed
 function page.run(commands)

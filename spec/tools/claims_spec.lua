@@ -58,6 +58,17 @@ describe("the manual says #once", function()
     assert.equal(13, count)
   end)
 
+  it("what each key means that status.md leaves to the metrics", function()
+    local page, count = whole_file.read "docs/reference/status.md", 0
+    for list in page:gmatch "\n%[The metrics%]%b() explain ([^\n]+)" do
+      for key in list:gmatch "`[%w_]+`" do
+        says("reference/metrics.md", "Key: " .. key)
+        count = count + 1
+      end
+    end
+    assert.is_true(count > 50)
+  end)
+
   it("that raft.cli.run is public", function()
     says("reference/lua/raft.md", "## raft.cli.run")
     says("architecture.md", "#raftclirun) is public")

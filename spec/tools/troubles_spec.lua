@@ -25,19 +25,18 @@ local function sections()
   return texts
 end
 
--- Returns the line that the page must have for each trouble, by its name.
+-- Returns the severity of each trouble and the answer of /health, by its name.
 local function declared()
-  local lines = {}
+  local troubles = {}
   for row in read "core/replica/trouble.c":gmatch "\n  TROUBLE (%b())" do
     local name, severity, code = row:match "([%w_]+), %u+, (%u+), RAFT_([%u_]+)"
     local answer = "200"
     if code ~= "OK" then
       answer = "503 `" .. code:sub(2):lower() .. "`"
     end
-    lines[name] = ("Severity: %s. `/health` answers %s."):format(
-      severity:lower(), answer)
+    troubles[name] = { severity:lower(), answer }
   end
-  return lines
+  return troubles
 end
 
 -- Returns the text of each rule, by the name of its alert.
@@ -55,10 +54,13 @@ end
 
 describe("docs/troubles.md #once", function ()
   it("has exactly the troubles, with severity and error", function ()
-    local described = {}
-    for anchor, text in pairs(sections()) do
-      if text:find "^### `[%w_]+`\n" then
-        described[anchor] = text:match "\n(Severity: [^\n]*)" or "missing"
+    local described, texts = {}, sections()
+    local parts = { read "docs/troubles.md":match(
+      "\n## Critical troubles\n(.*)\n## Troubles that are warnings\n(.*)") }
+    for i, severity in ipairs { "critical", "warning" } do
+      for name in parts[i]:gmatch "\n### `([%w_]+)`\n" do
+        described[name] = { severity,
+          texts[name]:match "\n`/health` answers (503 `[%w_]+`)%.\n" or "200" }
       end
     end
     assert.truthy(described.no_leader)

@@ -133,7 +133,7 @@ names.PLAIN = {
   { "raft_machine_needed_bytes", "gauge", "machine_bytes_needed",
     "Memory that the machine's state needs, with room for garbage." },
   { "raft_machine_limit_bytes", "gauge", "machine_bytes_limit",
-    "The option --memory: a machine that needs more stops the member." },
+    "The option --memory, near which a leader refuses to add to the state." },
   { "raft_machine_full", "gauge", "machine_full",
     "1 while this member, as a leader, would refuse to add to the state." },
   { "raft_service_bytes", "gauge", "service_bytes",

@@ -21,6 +21,11 @@ page:close()
 for key in OF_STATUS:gmatch "\n| `([%w_]+)` |" do
   KEYS[key] = true
 end
+for list in OF_STATUS:gmatch "\n%[The metrics%]%b() explain ([^\n]+)" do
+  for key in list:gmatch "`([%w_]+)`" do
+    KEYS[key] = true
+  end
+end
 -- These keys are optional.
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   leader_age_us = true, snapshot_error = true, slow = true, slow_us = true,
@@ -226,7 +231,8 @@ describe("the status of members #once", function ()
       assert.equal(family.type, kind, name)
       assert.equal(family.help, (help:gsub("`", "")))
       for label in pairs(family.samples[1].labels) do
-        assert.matches("`" .. label .. "`", "`cluster` `member`" .. labels)
+        assert.matches("`" .. label .. "`", "`cluster` `member` `le`"
+          .. labels)
       end
     end
   end)

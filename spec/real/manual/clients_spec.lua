@@ -36,9 +36,9 @@ describe("the commands of #once", function ()
 
   it("docs/reference/reads.md succeed", function ()
     local code, out =
-      page.run(table.concat(page.blocks "docs/reference/reads.md"))
+      page.run(table.concat(page.after_apples "docs/reference/reads.md"))
     assert.equal(0, code, out)
-    assert.truthy(out:find("null\n1\n1\n1\n1\n1\n1\n", 1, true), out)
+    assert.truthy(out:find("null\n3\n3\n3\n3\n3\n", 1, true), out)
     assert.matches("\nconfiguration %d+, leases of 200 ms\n", out)
     assert.matches("expected index 9999 to be applied, this member has %d+ "
       .. "%(too_stale%)", out)

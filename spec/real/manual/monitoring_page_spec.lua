@@ -7,10 +7,10 @@ local page = require "spec.real.page"
 
 describe("docs/monitoring.md #once", function ()
   it("does what it says, command for command", function ()
-    local blocks, script = page.blocks "docs/monitoring.md", ""
-    for _, block in ipairs(page.blocks "docs/reference/monitoring.md") do
-      blocks[#blocks + 1] = block
-    end
+    local blocks =
+      page.after_apples("docs/monitoring.md", "docs/reference/monitoring.md")
+    local start, script = table.remove(blocks, 1), ""
+    blocks[1] = start .. blocks[1]
     blocks[5] = blocks[5] .. "cat shop.prom\n"
     for i, block in ipairs(blocks) do
       script = script .. ("echo '@@ %d'\n"):format(i) .. block
@@ -28,9 +28,9 @@ describe("docs/monitoring.md #once", function ()
     assert.truthy(parts[2]:find "configuration 1")
     assert.truthy(parts[3]:find 'raft_term{[^\n]+} %d+', parts[3])
     assert.truthy(parts[4]:find '^raft_term{[^\n]+} %d+', parts[4])
-    assert.equal("# TYPE shop_milk gauge\nshop_milk 1", parts[5])
+    assert.equal("# TYPE shop_apples gauge\nshop_apples 3", parts[5])
     assert.truthy(parts[6]:find "all intact\n")
-    assert.truthy(parts[6]:find '"value":%["set","milk",1%]')
+    assert.truthy(parts[6]:find '"value":%["set","apples",3%]')
     assert.truthy(parts[7]:find("log-0000000001: damaged at offset 1024", 1,
       true), parts[7])
     assert.truthy(parts[7]:find "1 damaged\n.*code 1\n.*code 1", parts[7])

@@ -10,11 +10,15 @@ local function commands_of(path)
   return table.concat(page.blocks(path))
 end
 
+local function after_apples(path)
+  return table.concat(page.after_apples(path))
+end
+
 describe("the commands of #once", function ()
   it("docs/membership.md add, remove and replace a member", function ()
-    local code, out = page.run(commands_of "docs/membership.md")
+    local code, out = page.run(after_apples "docs/membership.md")
     assert.equal(0, code, out)
-    assert.matches('\n4 +[%d.]+:7104 +voter.*{"leader":4}.*\n1\n{"index":%d+}\n'
+    assert.matches('\n4 +[%d.]+:7104 +voter.*{"leader":4}.*\n3\n{"index":%d+}\n'
       .. ".*5 +[%d.]+:7103 +voter", out)
   end)
 
@@ -48,17 +52,17 @@ describe("the commands of #once", function ()
 
   it("docs/backup.md keep the last archive if a backup fails", function ()
     local lines = commands_of "docs/backup.md":match "[^\n]*| gzip.-\n.-\n"
-    local _, out = page.run("set +e; mkdir -p data; all=--wrong\n"
+    local _, out = page.run("set +e; mkdir -p data; export LUARAFT_TO=:\n"
       .. "echo earlier > data/shop.backup.gz\n" .. lines
       .. "cat data/shop.backup.gz\n")
     assert.matches("earlier\n", out)
   end)
 
   it("docs/backup.md restore a backup, and recover a cluster", function ()
-    local code, out = page.run(commands_of "docs/backup.md"
+    local code, out = page.run(after_apples "docs/backup.md"
       .. "luaraft members --dir data/1\n")
     assert.equal(0, code, out)
-    assert.equal(4, select(2, out:gsub('"checksum":[^\n]*"name":"shop",', "")),
+    assert.equal(4, select(2, out:gsub('"checksum":[^\n]*"name":"raft",', "")),
       out)
     local recovered = out:match '"name":"shop%-2",[^\n]*\n3(\n.*)'
     assert.truthy(recovered, out)

@@ -36,9 +36,14 @@ describe("TLS #once", function ()
     local script = PROLOGUE:format((Cluster.COMMAND:gsub(" ", " $root/")))
     local pages = Site.read "docs/secure.md"
       .. Site.read "docs/reference/security.md"
+    local blocks = {}
     for block in pages:gmatch "\n```sh\n(.-\n)```" do
-      script = script .. block:gsub("serve raft.kv", "%0" .. STEADY)
+      blocks[#blocks + 1] = block
     end
+    local start = Site.read "docs/deploy.md":match "\n```sh\n(.-\n)```"
+      :gsub("serve raft.kv", "%0 --tls tls" .. STEADY)
+    table.insert(blocks, 2, start)
+    script = script .. table.concat(blocks)
     Site.write(runs.dir .. "/page", (script:gsub("127.0.0.1", Cluster.host())))
     local code, out = Cluster.sh(("bash %s/page 2> %s/log"):format(
       runs.dir, runs.dir))

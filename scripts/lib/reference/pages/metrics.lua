@@ -154,7 +154,7 @@ local function row_of(metric, key)
   local help = metric.help:gsub("%w+_[%w_]+", "`%0`"):gsub("%-%-%a+", "`%0`")
   local labels = {}
   for _, label in ipairs(metric.labels) do
-    if label ~= "cluster" and label ~= "member" then
+    if label ~= "cluster" and label ~= "member" and label ~= "le" then
       labels[#labels + 1] = "`" .. label .. "`"
     end
   end
