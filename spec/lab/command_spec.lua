@@ -51,7 +51,9 @@ describe("luaraft lab #once", function()
     local code, out = lab "check 2"
     local page = whole_file.read "docs/learning.md"
     assert.equal(1, code)
-    assert.equal(page:match "```\n(Stage 2: .-)```", out)
+    local shown = page:match "```\n(Stage 2: .-)```"
+    assert.equal(shown, out:sub(1, #shown))
+    assert.matches("luaraft play failure.lua\n.*Its page is stages/02/", out)
     code, out = command:shell("cd 'my raft'; "
       .. out:match "luaraft sim[^\n]*text" .. " --view")
     assert.equal(1, code)

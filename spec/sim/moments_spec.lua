@@ -4,8 +4,6 @@
 
 local raft = require "raft"
 local tables = require "raft.support.tables"
-local whole_file = require "spec.support.whole_file"
-local workshop = require "spec.support.workshop"
 
 local function outcome(run, more)
   return raft.scenario(tables.copy({ run = run }, more)):run()
@@ -110,11 +108,16 @@ describe("cluster:snapshot", function()
 end)
 
 describe("cluster:await_moment", function()
-  it("runs the example of its page", function()
-    local page = whole_file.read "docs/reference/moments.md"
-    local path = workshop.write(page:match "```lua\n(.-)```")
-    finally(function() os.remove(path) end)
-    assert.is_true(raft.scenario.load(path):run().ok)
+  it("lets a follower crash while it receives a snapshot", function()
+    passes(function(cluster)
+      local leader, late = leave_behind(cluster, 1)
+      assert(cluster:snapshot(leader))
+      cluster:restart(late)
+      cluster:await_moment("snapshot_half_sent", late)
+      cluster:crash(late)
+      cluster:restart(late)
+      cluster:await_moment("snapshot_installed", late)
+    end)
   end)
 
   it("stops at each step of a change of members", function()

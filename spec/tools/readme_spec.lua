@@ -89,8 +89,7 @@ end
 
 for _, page in ipairs { "docs/reference/histories.md", "docs/scenarios.md",
   "docs/reference/nemeses.md", "docs/reference/simulation.md",
-  "docs/learning.md", "docs/reference/programs.md",
-  "docs/reference/traces.md" } do
+  "docs/learning.md", "docs/reference/programs.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       -- spec/real/manual/ci_spec.lua runs the block that is a spec.

@@ -7,13 +7,8 @@ local whole_file = require "spec.support.whole_file"
 
 describe("the example of luaraft state in docs/debugging.md #once", function ()
   it("shows a lock, its past and its changes", function ()
-    local commands = {}
-    for _, block in ipairs(page.blocks "docs/debugging.md") do
-      if block:find("\nluaraft state ", 1, true) then
-        commands[#commands + 1] = block
-      end
-    end
-    local code, out = page.run(table.concat(commands))
+    local code, out =
+      page.run(page.after_start("docs/debugging.md", "raft.services"))
     assert.equal(0, code, out)
     assert.matches('\n{"owner": "bob", "token": %d+}\n', out)
     local changes = whole_file.read "docs/debugging.md"

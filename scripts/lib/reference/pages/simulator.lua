@@ -28,6 +28,12 @@ local CHECKS = {
 local IS_SHOWN = { permille = true, ["per million"] = true,
   ["set of bits"] = true }
 
+-- The options that the page only names, since they serve luaraft's own specs.
+local OF_SPECS = [[
+obey slow_leader_us hash_interval redial_us read_ahead_bytes apply_byte_us
+instant forwards renamed sourceless databases varied_limits keyed padding_bytes
+key_padding_bytes retry_us inspect_disk bits_by_time]]
+
 -- The counters that the page explains. Only luaraft's specs need the others.
 local EXPLAINED = [[
 events messages requests forwarded lost cut crashes kills restarts pauses
@@ -37,6 +43,10 @@ acknowledged reads_done refusals unknowns]]
 
 local function code(text)
   return "`" .. text .. "`"
+end
+
+local function is_among(names, name)
+  return names:find("%f[%w_]" .. name .. "%f[^%w_]") ~= nil
 end
 
 local function meaning(name, phrase)
@@ -97,6 +107,16 @@ local function meaning_of(option)
   return text
 end
 
+function parts.specs()
+  local names = {}
+  for _, option in ipairs(sim.options()) do
+    if is_among(OF_SPECS, option.name) then
+      names[#names + 1] = code(option.name)
+    end
+  end
+  return table.concat(names, ", ")
+end
+
 function parts.weights()
   local rows = {}
   for _, option in ipairs(sim.options()) do
@@ -120,7 +140,7 @@ function parts.options(read)
     if titles[option.name] then
       sections[#sections + 1] = { title = titles[option.name] }
     end
-    if option.unit ~= "weight" then
+    if option.unit ~= "weight" and not is_among(OF_SPECS, option.name) then
       table.insert(sections[#sections],
         { code(option.name), default_of(option), meaning_of(option) })
     end
@@ -183,7 +203,7 @@ function parts.counters(read)
   local rows, others = {}, {}
   for name, text in read "core/sim/counters.h"
       :gmatch '\n  X%(([%w_]+),[%s\\]+"(.-)"' do
-    if EXPLAINED:find("%f[%w_]" .. name .. "%f[^%w_]") then
+    if is_among(EXPLAINED, name) then
       rows[#rows + 1] = { code(name), meaning(name, text) }
     else
       others[#others + 1] = code(name)
