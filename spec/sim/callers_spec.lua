@@ -148,7 +148,7 @@ describe("a scenario's client with a name", function()
     assert.is_nil(result.violation)
     local text = schedules.table_text(result.schedule, "")
     local saved = assert((rawget(_G, "loadstring") or load)(text))()
-    local again = scenario:of_schedule(schedules.renamed(saved))
+    local again = scenario:of_schedule(saved)
       :run { record = true }
     assert.is_true(again.ok)
     assert.equal(assert(result.trace_hash), again.trace_hash)

@@ -34,7 +34,7 @@ local function fill_state(run)
   end
   for number = 1, run.cluster.keys do
     local key = number .. ("x"):rep(cluster.KEY_BYTES)
-    client:wait(client:propose({ "set", key, number }, 30 * SECOND))
+    client:wait(client:propose({ "set", key, number }, { timeout = "30s" }))
   end
 end
 
