@@ -12,7 +12,8 @@ local PLACEHOLDERS = { ADDRESS = "a:1", ADDRESSES = "a:1,b:1", ID = "1",
   LEVEL = "serializable", MEMBERS = "1=a:1", SHELL = "bash", ["{}/4"] = "1/4" }
 
 -- The variables that a page may take over from the page that it continues.
-local INHERITED = { all = "a:1,b:1", to = "a:1,b:1" }
+local INHERITED = { all = "a:1,b:1", to = "a:1,b:1",
+  LUARAFT_TO = "a:1,b:1,c:1" }
 
 -- Splits the first command of shell code into words. An unknown variable, such
 -- as that of a loop, and the output of an inner command become "1".
