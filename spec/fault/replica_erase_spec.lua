@@ -142,6 +142,24 @@ describe("an erasure", function ()
     end)
   end
 
+  it("reports the keys that a change of leader has prolonged", function ()
+    begin { key_expire_us = 20 * S, session_expire_us = 1 * S }
+    local erasing = trio.follower
+    made:run(2 * S)
+    made:set_capacity(erasing, 1)
+    append(7)
+    made:run(10 * S) -- the keys' clock will skip this time
+    trio:restart(trio.leader)
+    made:run(3 * S)
+    made:set_capacity(erasing, 2 ^ 40)
+    made:run(3 * S)
+    assert.is_true(erase(7, erasing))
+    local status = ask(erasing, "status")
+    assert.is_true(status.keys > 0)
+    assert.is_true(ask(erasing, "erasure").results_until_us
+      > status.snapshot_time_us)
+  end)
+
   it("is refused by a follower, and with wrong parameters", function ()
     begin()
     local follower = harness.client(made, trio.follower, 3)
