@@ -108,7 +108,9 @@ end
 for _, page in ipairs { "README.md", "docs/internals/contributing.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
-      if block.language == "sh" and not block.text:find "^apt%-get " then
+      -- spec/real/manual/readme_spec.lua runs the block that makes a project.
+      if block.language == "sh" and not block.text:find "^apt%-get "
+         and not block.text:find "^luaraft new " then
         local name = "line " .. block.line .. ": the commands succeed"
         if block.text:find(ROCK, 1, true) or block.text:find "ninja " then
           name = name .. " #all" -- it makes a build of its own
@@ -151,10 +153,23 @@ describe("the README's installation #once", function ()
     assert.same(needed, packages_in "README.md")
   end)
 
-  it("agrees with the manual, but needs no git", function ()
-    local expected = packages_in "docs/install.md"
-    expected.git, expected["lua-busted"] = nil, true
-    assert.same(expected, packages_in "README.md")
+  it("has the libraries of the rockspec and of CMakeLists.txt", function ()
+    local packages = packages_in "README.md"
+    local PACKAGES = { LIBUV = "libuv1-dev", UV = "libuv1-dev",
+      MICROHTTPD = "libmicrohttpd-dev", MSGPACK = "libmsgpack-dev",
+      OPENSSL = "libssl-dev", XXHASH = "libxxhash-dev" }
+    local function check(text, pattern)
+      assert.matches(pattern, text)
+      for library in text:gmatch(pattern) do
+        assert(library == "DEPS" or packages[PACKAGES[library]], library)
+      end
+    end
+    check(read "luaraft-scm-1.rockspec", "(%u+) = {}")
+    check(read "CMakeLists.txt", "\npkg_check_modules %((%u+) REQUIRED")
+  end)
+
+  it("is that of the manual", function ()
+    assert.same(packages_in "README.md", packages_in "docs/install.md")
     assert.matches(read "README.md":match "\n(%S+ luarocks %-%-[^\n]+\n)",
       read "docs/install.md", 1, true)
   end)

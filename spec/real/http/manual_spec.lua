@@ -3,6 +3,7 @@
 -- Runs the commands shown in docs/reference/http.md.
 
 local Cluster = require "spec.real.cluster"
+local page = require "spec.real.page"
 local web = require "spec.real.http.web"
 
 -- This prelude repeats each curl call until it succeeds. A call can fail for
@@ -19,14 +20,6 @@ curl() {
 }
 sleep() { command sleep 0.05; }
 ]]
-
-local function blocks_of(page)
-  local blocks = {}
-  for block in web.read(page):gmatch "\n```sh\n(.-\n)```" do
-    blocks[#blocks + 1] = block
-  end
-  return blocks
-end
 
 -- Runs shell commands in a new directory. @return what they printed
 local function run(commands)
@@ -51,8 +44,8 @@ end
 
 describe("the commands of #once", function ()
   it("docs/reference/http.md print what it says", function ()
-    local commands = table.concat(blocks_of "docs/reference/http.md")
-    local text = run((commands:gsub("127[%d.]+", Cluster.host())))
+    local commands = page.after_start("docs/reference/http.md", "raft.kv")
+    local text = run(commands)
     assert.matches('"result":3}.*"result":4}.*"result":4}.*"result":6}.*'
       .. '"result":true}.*"result":0}.*raft_term', text)
   end)

@@ -24,7 +24,7 @@ describe("the commands of #once", function ()
   it("docs/clients.md succeed", function ()
     local program = web.read "docs/clients.md":match "\n```lua\n(.-)```"
     local code, out = page.run("export no_proxy='*'\n"
-      .. table.concat(page.blocks "docs/clients.md")
+      .. page.after_start("docs/clients.md", "raft.services")
       .. "test -s luaraft_client.py -a -s luaraft_client.mjs\n"
       .. "(cd $CHECKOUT && $LUA -) <<'END'\n" .. program .. "END\n" .. FOLLOW)
     assert.equal(0, code, out)

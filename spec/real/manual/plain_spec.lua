@@ -73,8 +73,8 @@ describe("the manual #once #all", function()
     end)
 
     it("serves the counter", function()
-      local code, out = shell_page.run((shell_page.blocks(GUIDE)[1]
-        :gsub("counter%.lua", folder:write("counter.lua", counter))))
+      local code, out = shell_page.run(
+        shell_page.after_start(GUIDE, folder:write("counter.lua", counter)))
       assert.equal(0, code, out)
       assert.matches("\n5\n5\n$", out)
     end)

@@ -58,13 +58,13 @@ describe("the README's first service #once", function()
     check_session(page:match "Delete the line.*", 1)
   end)
 
-  it("answers alike in a new project", function()
+  it("answers alike in a new project, whose tests pass", function()
     local _, typed, shown = session_in(page)
     folder:write("typed", typed)
-    local code, out, err = folder:shell(page:match "`(luaraft new .-)`"
-      .. " && cd seats && cat ../typed | luaraft dev")
+    folder:write("start", page:match "```sh\n(luaraft new .-)```")
+    local code, out, err = folder:shell "(set -e; . ./start) < typed"
     assert.equal(0, code, out .. err)
-    assert.matches(shown:match "^.*> quit", out)
+    assert.matches(shown:match "^.*> quit" .. ".*\npassed after", out)
   end)
 
   it("refuses a booking without a name, and rolls a failure back", function()

@@ -4,7 +4,6 @@
 -- facts of raft.errors, of the HTTP server and of the service library.
 
 local input = require "raft.support.input"
-local markdown = require "scripts.lib.reference.markdown"
 local raft = require "raft"
 local sections = require "scripts.lib.reference.sections"
 local shell = require "raft.support.shell"
@@ -67,22 +66,17 @@ end
 
 ---@return table<string, string>
 function errors.pages()
-  local statuses, facts, rows = http_statuses(), {}, {}
+  local statuses, facts = http_statuses(), {}
   for code in pairs(service_codes()) do
-    facts[code] = "A refusal by a service. HTTP status "
-      .. statuses.apply_failed .. "."
+    facts[code] = "HTTP status " .. statuses.apply_failed .. "."
   end
   for code, row in pairs(raft.errors) do
     facts[code] = facts_of(row, statuses[code])
-    rows[row.number] = { ("%d"):format(row.number),
-      ("[`%s`](#%s)"):format(code, code) }
   end
   facts[NO_ANSWER] = facts_of { number = raft.errors[NO_ANSWER].number }
   facts.incomplete = "Only an erasure of the history has this code."
   local text = assert(input.read "scripts/lib/reference/texts/errors.md")
-  return { ["docs/reference/errors.md"] = sections.fill(text, facts)
-    .. "\n## Error numbers\n\n"
-    .. markdown.table({ "number", "code" }, rows) }
+  return { ["docs/reference/errors.md"] = sections.fill(text, facts) }
 end
 
 return errors

@@ -67,9 +67,10 @@ describe("the package luaraft-client #once #all", function ()
 
   it("has each of its methods in the manual", function ()
     local types, count = web.read(installed .. "luaraft_client.d.mts"), 0
+    local methods = web.read "docs/clients/methods.md"
     for name in types:gmatch "\n    (%l+)[(<]" do
       if name ~= "constructor" then
-        assert.matches("[`.]" .. name .. "%(", PAGE)
+        assert.matches("[`.]" .. name .. "%(", methods)
         count = count + 1
       end
     end
