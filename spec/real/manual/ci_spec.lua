@@ -51,9 +51,8 @@ print(steps[-1]["with"]["name"])']]
     assert.matches("${{ strategy.job-index }}", name, 1, true)
   end)
 
-  it("runs on real processes, without its expectation", function()
+  it("runs on real processes", function()
     local path = "scenarios/failover.lua"
-    project:write(path, (project:read(path):gsub("  expect = [^\n]*\n", "")))
     local code, out, err = project:shell(
       (guide:match "`(luaraft chaos [^`]*)`":gsub("FILE", path)))
     assert.equal(0, code, out .. err)

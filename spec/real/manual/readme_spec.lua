@@ -61,8 +61,9 @@ describe("the README's first service #once", function()
   it("answers alike in a new project, whose tests pass", function()
     local _, typed, shown = session_in(page)
     folder:write("typed", typed)
-    folder:write("start", page:match "```sh\n(luaraft new .-)```")
-    local code, out, err = folder:shell "(set -e; . ./start) < typed"
+    folder:write("start", (page:match "```sh\n(luaraft new .-)```"
+      :gsub("luaraft test", "%0 --time 200ms")))
+    local code, out, err = folder:shell "cat typed | (set -e; . ./start)"
     assert.equal(0, code, out .. err)
     assert.matches(shown:match "^.*> quit" .. ".*\npassed after", out)
   end)

@@ -5,7 +5,6 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local input = require "raft.support.input"
 local steps = require "spec.services.links.steps"
 local stored = require "spec.fixture.links.stored"
 
@@ -114,10 +113,37 @@ describe("a record under two keys", function()
   end)
 end)
 
-describe("the example in the manual", function()
+describe("a state with a class, a constant and a shared table", function()
   it("comes back as it was", function()
-    local rig = steps.open_file(assert(input.read "docs/services.md")
-      :match "## What a restart keeps.-```lua\n(.-)```")
+    local rig = steps.open_file [[
+local service = require "raft.service"
+local Users = service.new()
+
+local User = {}
+User.__index = User
+function User:top_up(amount) self.credit = self.credit + amount end
+
+local ADMIN = { level = 9 }
+
+function Users:init() self.by_id, self.by_mail = {}, {} end
+
+function Users.command:sign_up(id, mail)
+  local user = setmetatable({ credit = 0, role = ADMIN }, User)
+  self.by_id[id], self.by_mail[mail] = user, user
+end
+
+function Users.command:top_up(id, amount)
+  local user = self.by_id[id] or self:refuse("not_found", "no such user")
+  user:top_up(amount)
+end
+
+function Users.query:find(mail)
+  local user = self.by_mail[mail] or self:refuse("not_found", "no such user")
+  return { credit = user.credit, is_admin = user.role == ADMIN }
+end
+
+return Users
+]]
     rig:run("sign_up", 1, "ann")
     steps.restart(rig)
     assert(steps.upgrade(rig, rig.machine:code(), true))
