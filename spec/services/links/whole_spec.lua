@@ -71,6 +71,8 @@ describe("a restart keeps", function()
       "cache.n = 0.0" },
     { "a key that init has made", "", "cache[self.a] == 1",
       "cache[self.a] = 1" },
+    { "the mark of raft.map on a table of the file", "raft.map(cache)",
+      "getmetatable(cache) == 'raft.map'" },
     { "a variable with the instance", "count = self", "count == self" },
     { "a closure of init, with its variables", "self.next() self.next()",
       "self.next() == 3", "local n = 0 self.next = function() n = n + 1"
