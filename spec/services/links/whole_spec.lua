@@ -73,6 +73,9 @@ describe("a restart keeps", function()
       "cache[self.a] = 1" },
     { "the mark of raft.map on a table of the file", "raft.map(cache)",
       "getmetatable(cache) == 'raft.map'" },
+    { "a closure in the metatable that init has given to a table", "",
+      "cache.x == self",
+      "setmetatable(cache, { __index = function() return self end })" },
     { "a variable with the instance", "count = self", "count == self" },
     { "a closure of init, with its variables", "self.next() self.next()",
       "self.next() == 3", "local n = 0 self.next = function() n = n + 1"
