@@ -150,6 +150,16 @@ describe("a restart keeps", function()
     end
   end)
 
+  it("the variables of a module that is a function, with 'package'", function()
+    local rig = steps.open_files {
+      ids = "local last = 0 return function() last = last + 1 return last end",
+      main = machine [[require "package" local next_id = require "ids"
+        function M:apply() return next_id() end]] }
+    run(rig)
+    steps.restart(rig)
+    assert.equal(2, rig:run())
+  end)
+
   it("the fields of a machine without a snapshot", function()
     local rig = steps.open_file(machine [[
       function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
