@@ -160,6 +160,24 @@ describe("a restart keeps", function()
     assert.equal(2, rig:run())
   end)
 
+  it("the changes of a module that has no file of its own", function()
+    local rig = steps.open [[
+      package.loaded.rows = { n = 0 }
+      function package.preload.ids()
+        local last = 0
+        return function() last = last + 1 return last end
+      end
+      require "ids"
+      function S.command:act()
+        local rows = require "rows"
+        rows.n = rows.n + 1
+        return { rows.n, require "ids"() }
+      end]]
+    run(rig, "act")
+    steps.restart(rig)
+    assert.same({ 2, 2 }, rig:run "act")
+  end)
+
   it("the fields of a machine without a snapshot", function()
     local rig = steps.open_file(machine [[
       function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
