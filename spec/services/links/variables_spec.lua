@@ -229,6 +229,14 @@ describe("an upgrade of a machine without a snapshot", function()
     assert.same({ n = 2, more = 3 }, rig:ask())
   end)
 
+  it("keeps its compact maps if migrate calls restore", function()
+    local fields = "{ map = require('raft.ordered').compact { 7 } }"
+    local rig = open(fields)
+    assert(steps.upgrade(rig, open(fields, [[function M:migrate(image)
+      self:restore(image) self.kind = type(self.map) end]]).machine:code()))
+    assert.same({ map = { 7 }, kind = "userdata" }, rig:ask())
+  end)
+
   it("needs migrate if it adds or removes that method", function()
     for old, new in pairs { [""] = OWN, [OWN] = "" } do
       local rig = open("{}", old)

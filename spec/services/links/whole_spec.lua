@@ -198,6 +198,17 @@ describe("a restart keeps", function()
     assert.equal("table", rig:ask())
   end)
 
+  it("such a machine's compact map that has gained a second path", function()
+    local rig = steps.open_file(machine [[
+      local compact = require("raft.ordered").compact
+      function M.new() return setmetatable({ x = { map = compact {} } }, M) end
+      function M:apply() self.a, self.z = self.x, self.x end
+      function M:query() return type(self.x.map) end]])
+    run(rig)
+    steps.restart(rig)
+    assert.equal("userdata", rig:ask())
+  end)
+
   it("the sandbox's watch over a metatable that a command has made", function()
     local rig = service([[if argument then getmetatable(self.a).__gc = helper
       else setmetatable(self.a, {}) end]], "1")

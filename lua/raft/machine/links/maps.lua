@@ -51,6 +51,34 @@ function maps.unpack_others(instance, expected, host, ends)
   end
 end
 
+-- Returns the compact map at this place. It converts a plain table first.
+local function fit_place(image, keys, host, ends)
+  local holder = image
+  for at = 1, #keys - 1 do
+    holder = type(holder) == "table" and rawget(holder, keys[at])
+  end
+  if type(holder) ~= "table" or ends[holder] then
+    return nil
+  end
+  local value = rawget(holder, keys[#keys])
+  if type(value) == "table" and host.hash_value(value) then
+    value = compact.new(value)
+    rawset(holder, keys[#keys], value)
+  end
+  return compact.is_compact(value) and value or nil
+end
+
+--- Makes a compact map of each plain table at these places of an image.
+---@param image table
+---@param places (string|integer)[][]
+---@param host table
+---@param ends table<table, any> tables in the image that must stay as they are
+function maps.fit_places(image, places, host, ends)
+  for _, keys in ipairs(places) do
+    fit_place(image, keys, host, ends)
+  end
+end
+
 --- Gives an image the compact maps that it would have got from the decoder, if
 --- that had followed the pattern.
 ---@param image table
@@ -63,17 +91,9 @@ function maps.fit(image, pattern, host, ends)
     if type(place.value) == "table" then
       return
     end
-    local holder = walk.follow(image, walk.keys_to(place.parent))
-    if type(holder) ~= "table" or ends[holder] then
-      return
-    end
-    local value = rawget(holder, place.key)
-    if type(value) == "table" and host.hash_value(value) then
-      value = compact.new(value)
-      rawset(holder, place.key, value)
-    end
-    if compact.is_compact(value) then
-      expected[value] = true
+    local map = fit_place(image, walk.keys_to(place), host, ends)
+    if map then
+      expected[map] = true
     end
   end
   if type(pattern) == "table" then
