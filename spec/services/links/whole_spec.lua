@@ -299,6 +299,18 @@ describe("a machine with its own snapshot", function()
   end)
 end)
 
+describe("a call that fails or only reads", function()
+  it("is rolled back if it calls the restore that luaraft supplies", function()
+    local rig = steps.open_file(machine [[
+      function M:apply() self:restore { n = 1 } error "late" end
+      function M:query() self:restore { n = 2 } end]])
+    local hash = rig.machine:digest()
+    assert.matches("late", select(2, rig:run()))
+    rig:ask()
+    assert.equal(hash, rig.machine:digest())
+  end)
+end)
+
 describe("the self of a service's init", function()
   it("is not the instance under older semantics", function()
     local rig = steps.open([[require "raft.atomic"
