@@ -237,6 +237,25 @@ describe("an upgrade of a machine without a snapshot", function()
     assert.same({ map = { 7 }, kind = "userdata" }, rig:ask())
   end)
 
+  it("keeps the metatable that new has made only if it has changed", function()
+    local function open_with(n)
+      return steps.open_file([[local M = {} M.__index = M
+        function M.new()
+          local data = setmetatable({ n = ]] .. n .. [[ }, M)
+          return setmetatable({}, { __index = data, __newindex = data })
+        end
+        function M:apply() self.n = 9 end
+        function M:query() return self.n end return M]])
+    end
+    local rig = open_with(1)
+    steps.restart(rig)
+    assert(steps.upgrade(rig, open_with(2).machine:code()))
+    assert.equal(2, rig:ask())
+    rig:run()
+    assert(steps.upgrade(rig, open_with(3).machine:code()))
+    assert.equal(9, rig:ask())
+  end)
+
   it("needs migrate if it adds or removes that method", function()
     for old, new in pairs { [""] = OWN, [OWN] = "" } do
       local rig = open("{}", old)

@@ -226,6 +226,45 @@ describe("a restart keeps", function()
     assert.equal("changed", rig:run())
   end)
 
+  for name, meta in pairs {
+    closures = [[local n = 0 meta = { __index = {
+      apply = function() n = n + 1 return n end } }]],
+    data = [[local data = setmetatable({ n = 0 }, M)
+      meta = { __index = data, __newindex = data }]],
+    ["a field of its own"] = [[meta = { __index = M }
+      function M.add(self) return ADD(getmetatable(self)) end]],
+  } do
+    it("a metatable with " .. name .. " that new has made", function()
+      local rig = steps.open_file(machine([[
+        function M.new() local meta META return setmetatable({}, meta) end
+        function M:apply() return self:add() end
+        function M:add() return ADD(self) end]]):gsub("META", meta)
+          :gsub("ADD", "(function(t) t.n = (t.n or 0) + 1 return t.n end)"), {})
+      for expected = 1, 3 do
+        assert.equal(expected, rig:run())
+        local hash = rig.machine:digest()
+        steps.restart(rig)
+        assert.equal(hash, rig.machine:digest())
+      end
+    end)
+  end
+
+  it("a metatable that new has made, and that has been away", function()
+    local rig = steps.open_file(machine [[
+      function M.new() return setmetatable({ other = { __index = M } },
+        { __index = M }) end
+      function M:apply()
+        local old = getmetatable(self)
+        setmetatable(self, self.other)
+        self.other, self.same = old, getmetatable(self)
+      end
+      function M:query() return self.same == getmetatable(self) end]])
+    run(rig)
+    run(rig)
+    steps.restart(rig)
+    assert.is_true(rig:ask())
+  end)
+
   it("a machine that is a table of its file", function()
     local rig = steps.open_file(machine [[
       function M.new() return setmetatable(cache, { __index = M }) end
