@@ -203,6 +203,24 @@ describe("an upgrade of a state that is no tree", function()
     assert.same({ "old", "old", true, "userdata", 2 }, rig:ask "ask")
   end)
 
+  it("gives it a copy of a table that is reset", function()
+    for _, oddity in ipairs { "user.me = user", "self.seen = { [user] = 1 }" }
+    do
+      local source = [[local DB = { users = {} }
+        function S:init() self.db = DB end
+        function S.command:add()
+          local user = { n = 1 }
+          DB.users.ann = user ]] .. oddity .. [[ end
+        function S.query:ask()
+          return { self.db.users.ann.n, DB.users.ann == nil }
+        end]]
+      local rig = steps.open(source)
+      rig:run "add"
+      assert(upgrade(rig, source .. " -- an edit", { DB = "reset" }))
+      assert.same({ 1, true }, rig:ask "ask")
+    end
+  end)
+
   it("is refused if migrate keeps a closure", function()
     assert.matches("a function that a call has made at .*:%d+",
       refusal(users(), USERS .. [[function S:migrate(image)
