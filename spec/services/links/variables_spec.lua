@@ -221,6 +221,20 @@ describe("an upgrade of a state that is no tree", function()
     end
   end)
 
+  it("keeps a constant that is a key, although it is edited", function()
+    local source = [[local ADMIN = { level = 9 }
+      function S.command:act() self.role, self.counts = ADMIN, { [ADMIN] = 1 }
+      end
+      function S.query:ask() return { self.counts[ADMIN], self.role.level } end
+    ]]
+    local rig = steps.open(source)
+    rig:run "act"
+    assert.matches("holds ADMIN, which",
+      refusal(rig, (source:gsub("ADMIN", "BOSS"))))
+    assert(upgrade(rig, (source:gsub("9", "8"))))
+    assert.same({ 1, 8 }, rig:ask "ask")
+  end)
+
   it("is refused if migrate keeps a closure", function()
     assert.matches("a function that a call has made at .*:%d+",
       refusal(users(), USERS .. [[function S:migrate(image)
