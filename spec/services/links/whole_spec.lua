@@ -178,6 +178,14 @@ describe("a restart keeps", function()
     assert.same({ 2, 2 }, rig:run "act")
   end)
 
+  it("no field that only a later init makes", function()
+    local rig = service("", "self.late == nil",
+      "self.late, count = count > 0 or nil, 1")
+    local hash = rig.machine:digest()
+    steps.restart(rig)
+    assert.same({ true, hash }, { rig:ask "ask", rig.machine:digest() })
+  end)
+
   it("the fields of a machine without a snapshot", function()
     local rig = steps.open_file(machine [[
       function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
