@@ -116,6 +116,25 @@ describe("the newest semantics #once", function ()
       cluster:log_of(1))
   end)
 
+  it("show the error of that file only in the leader's log", function ()
+    local cluster = Cluster.new { count = 3 }
+    finally(function () cluster:close() end)
+    local machine = workshop.write(workshop.around("",
+      "assert(not pcall(function() return os.clock end), 'too new')"),
+      cluster.dir .. "/machine.lua")
+    cluster:start(1, nil, { machine = machine })
+    cluster:start(2, nil, { machine = machine })
+    local leader = cluster:wait("the error", function ()
+      for id = 1, 2 do
+        if cluster:log_of(id):find "too new" then
+          return id
+        end
+      end
+    end)
+    local status = assert(cluster:status(3 - leader))
+    assert.not_matches("too new", status.machine_version_pending)
+  end)
+
   it("are not needed by a used log whose file fails under them", function ()
     local cluster = Cluster.new { count = 1 }
     finally(function () cluster:close() end)
