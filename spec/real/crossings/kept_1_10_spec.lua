@@ -72,6 +72,18 @@ describe("an upgrade of the built-in services of 1.10.0 #once", function()
       backup = false, force = force }
   end
 
+  it("is not needed to count the runs of each query", function()
+    assert(client:query { "holder", "door" })
+    local ends, is_counted = raft.core.now() + Cluster.WAIT * 1e6, false
+    while not is_counted do
+      assert(raft.core.now() < ends, "expected a count of the query holder")
+      assert(member.node:step "10ms")
+      for _, row in ipairs(member:status().handlers or {}) do
+        is_counted = is_counted or row.kind == "query" and row.name == "holder"
+      end
+    end
+  end)
+
   it("stops for a client that renews its lock with a number", function()
     local token = run("acquire", "door", "ann", "1h")
     assert.is_true(run("renew", "door", token, HOUR))

@@ -5,7 +5,9 @@
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
+local first_library = require "spec.services.first_library"
 local raft = require "raft"
+local request = require "raft.admin.request"
 local web = require "spec.real.http.web"
 
 local core = raft.core
@@ -164,6 +166,24 @@ describe("with TLS, what a machine writes", function()
       assert(clients.read:failed_timers())
     end)
   end
+
+  it("is listed by a service's own query in the library of 1.10", function()
+    local rig = first_library.rig([[
+      function S:migrate() end
+      S.question["timers.failed"] = function() return { timers = {} } end]],
+      nil, "1.10.0")
+    local code = rig.machine:code()
+    rig.machine:close()
+    start(1, [[
+      local M = {}
+      M.__index = M
+      function M.new() return setmetatable({}, M) end
+      function M:apply() end
+      return M]])
+    assert(request.send(raft.admin(cluster:dir_of(1)), "upgrade",
+      { { code = code } }, 60e6))
+    assert(clients.read:failed_timers())
+  end)
 end)
 
 describe("the public part of a status", function()
