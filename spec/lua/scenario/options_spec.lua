@@ -38,7 +38,7 @@ describe("raft.scenario: a mistake in the options #long", function()
     { "FILE:2: raft.scenario: option nemesis: expected an object with the"
       .. " method 'run', got a table without it",
       in_file "workload = { client = print }, nemesis = {}" },
-    { 'FILE:2: options: unknown option "los", did'
+    { 'FILE:2: sim_options: unknown option "los", did'
       .. ' you mean "loss"?',
       in_file "run = print, sim_options = { los = 3 }" },
     { "FILE:1: raft.scenario: expected a table of options, got nothing",
