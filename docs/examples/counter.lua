@@ -28,7 +28,7 @@ end
 local client = raft.client(members)
 print(client:propose { "apples", 3 })                   --> true 3
 print(client:propose { "apples", 4 })                   --> true 7
-print(client:query("apples", { read = "linear" }))      --> true 7
+print(client:query "apples")                            --> true 7
 
 client:close()
 for _, node in ipairs(nodes) do node:close() end
