@@ -48,7 +48,7 @@ local CASES = {
   end },
   -- With 'keep', each set also drops an event, as under a lasting load.
   { name = "set", command = set, fill = fill_keys,
-    options = { keep = { events = 10000 } } },
+    machine_options = { keep = { events = 10000 } } },
   { name = "put", fill = fill_jobs, command = function()
     return { "put", "mail", load.JOB }
   end },
@@ -64,7 +64,8 @@ local function start(dir, case)
   assert(shell.run("mkdir -p -- %s", dir))
   local cluster = Cluster.new { dir = dir, count = 1 }
   local node = assert(raft.node { dir = dir .. "/1",
-    machine = case.machine or "raft.services", options = case.options })
+    machine = case.machine or "raft.services",
+    machine_options = case.machine_options })
   cluster.watcher:close()
   return { case = case, node = node, client = cluster:client("60s"), sent = 0,
     size = 0 }

@@ -96,7 +96,7 @@ describe("luaraft with real members #once", function()
   it("no answer in time: the outcome is unknown, code 3", function()
     local slow = Cluster.new { count = 1,
       member = { machine = "spec/real/machines/held.lua", sandbox = false,
-        options = "/dev/null" } }
+        machine_options = "/dev/null" } }
     finally(function()
       slow:close()
     end)

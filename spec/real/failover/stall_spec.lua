@@ -34,7 +34,7 @@ describe("a leader whose machine is stalled", function ()
       cluster:close()
     end)
     for id = 1, 3 do
-      cluster:start(id, nil, { options = cluster.dir .. "/held" .. id,
+      cluster:start(id, nil, { machine_options = cluster.dir .. "/held" .. id,
         election_timeout = id > 1 and "30s" or election_timeout })
     end
     return cluster:ready()

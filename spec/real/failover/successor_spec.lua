@@ -21,7 +21,7 @@ describe("a member that replays its log #once", function ()
         cluster:close()
       end)
       for id = 1, 3 do
-        cluster:start(id, nil, { options = cluster.dir .. "/absent" })
+        cluster:start(id, nil, { machine_options = cluster.dir .. "/absent" })
       end
       local leader = cluster:ready()
       -- Slow down the follower with the lowest id, which would otherwise be
@@ -31,7 +31,7 @@ describe("a member that replays its log #once", function ()
       cluster:kill(slow)
       cluster:wait_end(slow)
       assert(io.open(held, "w")):close()
-      cluster:start(slow, nil, { options = held })
+      cluster:start(slow, nil, { machine_options = held })
       -- The command "hold" blocks the slow member's machine. Send it again,
       -- because the restarted member skips the first "hold" if a snapshot
       -- covers it.

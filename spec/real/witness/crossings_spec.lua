@@ -34,7 +34,7 @@ describe("real: a witness #long #all", function ()
     trio = Trio.new()
     function trio:server(id)
       self:start(id, nil, { machine = "scripts/machines/sqlite.lua",
-        sandbox = false, options = { path = self:dir_of(id) .. ".db" } })
+        sandbox = false, machine_options = { path = self:dir_of(id) .. ".db" } })
     end
     trio:begin()
     trio:call("propose", { { "CREATE TABLE t (n)" } })
