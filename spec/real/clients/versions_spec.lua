@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs the programs of 1.0.0 for Python and JavaScript, with today's clients
--- and with their own.
+-- and with those of the previous release.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
@@ -59,10 +59,12 @@ for _, language in ipairs(rig.LANGUAGES) do
       check()
     end)
 
-    it("of 1.0.0 works with a new member", function ()
+    it("of the previous release works until the upgrade", function ()
+      local previous = earlier.build(earlier.PREVIOUS)
       local path = "docs/clients/luaraft_client." .. language.ending
+      previous:store_version(cluster, {})
       cluster:start(1)
-      check { web.read(path), web.read(old.root .. "/" .. path) }
+      check { web.read(path), web.read(previous.root .. "/" .. path) }
     end)
   end)
 end

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Clients and services of commit c24d013f work with those of this one.
+-- Today's clients work with the services of commit c24d013f, and those of the
+-- previous release work with a new member until its library is upgraded.
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
@@ -31,9 +32,11 @@ describe("services across versions #full", function()
       Cluster.COMMAND, at)) })
   end
 
-  it("serve old clients with the new library", function()
-    cluster:start(1, nil, SERVICES)
-    use(old.environment)
+  it("serve the previous release's clients until the upgrade", function()
+    local previous = earlier.build(earlier.PREVIOUS)
+    previous:store_version(cluster, SERVICES)
+    cluster:start(1)
+    use(previous.environment)
   end)
 
   it("serve new clients with the old library in the previous release",
