@@ -186,6 +186,15 @@ describe("a restart keeps", function()
     assert.same({ true, hash }, { rig:ask "ask", rig.machine:digest() })
   end)
 
+  it("a refusal that a command has stored", function()
+    local rig = service([[self.a.no = self.a.no or service.refusal "denied"
+      return self.a.no]], "1")
+    for _ = 1, 2 do
+      assert.same({ nil, "denied" }, { rig:run "act" })
+      steps.restart(rig)
+    end
+  end)
+
   it("the fields of a machine without a snapshot", function()
     local rig = steps.open_file(machine [[
       function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
