@@ -195,6 +195,18 @@ describe("a restart keeps", function()
     end
   end)
 
+  it("the tables of functions that a file has added to the library", function()
+    local rig = steps.open [[
+      for _, name in ipairs { "one", "other" } do
+        local own = { n = 0 }
+        service[name] = function() own.n = own.n + 1 return own.n end
+      end
+      function S.command:act() return service.one() end]]
+    run(rig, "act")
+    steps.restart(rig)
+    assert.equal(2, rig:run "act")
+  end)
+
   it("the fields of a machine without a snapshot", function()
     local rig = steps.open_file(machine [[
       function M:apply() self.a, self.b = nil, (self.b or 0) + 1 end
