@@ -235,6 +235,16 @@ describe("an upgrade of a state that is no tree", function()
     assert.same({ 1, 8 }, rig:ask "ask")
   end)
 
+  it("is refused if it resets a table that is a key", function()
+    local source = [[local ADMIN = {}
+      function S.command:act() ADMIN.n, self.counts = 1, { [ADMIN] = 1 } end]]
+    local rig = steps.open(source)
+    rig:run "act"
+    assert.matches("has ADMIN as a key, .* keep that variable$",
+      refusal(rig, source .. " -- an edit", { ADMIN = "reset" }))
+    assert(upgrade(rig, source .. " -- an edit", { ADMIN = "keep" }))
+  end)
+
   it("is refused if migrate keeps a closure", function()
     assert.matches("a function that a call has made at .*:%d+",
       refusal(users(), USERS .. [[function S:migrate(image)
