@@ -34,7 +34,8 @@ describe("real: a witness #long #all", function ()
     trio = Trio.new()
     function trio:server(id)
       self:start(id, nil, { machine = "scripts/machines/sqlite.lua",
-        sandbox = false, machine_options = { path = self:dir_of(id) .. ".db" } })
+        machine_options = { path = self:dir_of(id) .. ".db" },
+        sandbox = false })
     end
     trio:begin()
     trio:call("propose", { { "CREATE TABLE t (n)" } })
