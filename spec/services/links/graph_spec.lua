@@ -50,6 +50,13 @@ describe("the name of a constant under revision 5", function()
       name_of("local T = { [" .. key .. "] = {} }", "T[" .. key .. "]"))
   end)
 
+  it("ignores a user's field query_handlers in an earlier service", function()
+    local edges = { [".question"] = "queries", [".query_handlers"] = "other" }
+    require("raft.machine.legacy.queries").add_old_edge(
+      { ["service.library"] = {} }, edges)
+    assert.equal("queries", edges[".question"])
+  end)
+
   it("is missing for the tables of luaraft", function()
     assert.is_nil(name_of("", 'require "raft.service.topics"'))
     assert.is_nil(name_of("", "math"))

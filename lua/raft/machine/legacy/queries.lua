@@ -25,7 +25,7 @@ end
 ---@param edges table<string, any> its values, by step
 function queries.add_old_edge(t, edges)
   if edges[".query_handlers"] and rawget(t, "service.library") then
-    edges[".question"] = edges[".query_handlers"]
+    edges[".question"] = edges[".question"] or edges[".query_handlers"]
   end
 end
 
