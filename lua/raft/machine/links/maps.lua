@@ -53,7 +53,7 @@ end
 
 -- Returns the compact map at this place. It converts a plain table first.
 local function fit_place(image, keys, host, ends)
-  local holder = image
+  local holder = image ---@type any
   for at = 1, #keys - 1 do
     holder = type(holder) == "table" and rawget(holder, keys[at])
   end
