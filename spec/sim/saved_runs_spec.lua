@@ -51,6 +51,7 @@ local RUNS = {
   { "1.8.0", "far-1-small", "the reads took" },
   { "1.9.0", "joint-1-small", "a leader is back at" },
   { "1.10.0", "results-1-small", "the log has 1208 entries" },
+  { "2.0.0", "terms-1-small", "the lower id has won" },
 }
 
 describe("a run of an earlier release #once", function()
@@ -71,6 +72,7 @@ describe("a run of an earlier release #once", function()
   for _, row in ipairs {
     { "1.8.0", "club-1-small", '"b980"}: it returned false' },
     { "1.9.0", "rooms-1-small", '{"let", "c"}: it returned false' },
+    { "2.0.0", "desks-1-small", '{"lend", "b"}: it returned false' },
   } do
     it("fails where luaraft test has kept it: " .. row[2], function()
       local command = open(row[1], row[2])
