@@ -115,11 +115,16 @@ describe("an old name gives an error that names the new one:", function()
     end
   end)
 
-  it("the profile handovers", function()
-    local text = advice("handovers", "transfers")
-    refuses(text, function() return raft.sim.profiles.handovers end)
-    local _, _, err = command_line.run { "sim", "--profile", "handovers" }
-    assert.matches(text, err, 1, true)
+  it("profiles", function()
+    for old, new in pairs { handovers = "transfers", format_1 = "everything",
+      format_switch = "rolling_update", replays = "everything",
+      resumes = "everything" } do
+      local text = advice(old, new)
+      refuses(text, function() return raft.sim.profiles[old] end)
+      local _, _, err = command_line.run { "sim", "--profile", old }
+      assert.matches(text, err, 1, true)
+      assert.is_table(raft.sim.profiles[new])
+    end
   end)
 
   it("the doors of a driver", function()
