@@ -31,7 +31,7 @@ local raft = {
   { heading = "Modules that a machine may require", text = [[
 - [`raft.service`](service.md) makes a state machine of named handlers.
 - `raft.services` has all
-  [built-in services](docs/services.md#built-in-services).
+  [built-in services](docs/built-in.md).
 - [`raft.arguments`](arguments.md) declares what handlers take.
 - [`raft.callers`](callers.md) controls access to calls and events.
 - [`raft.leases`](leases.md) lets clients hold leases.
@@ -74,7 +74,7 @@ local node = {
   summary = "`raft.init`, `raft.join` and `raft.node` make and run a member.",
   text = [[
 These functions make a member's directory, and run the member inside your own
-program. For an introduction, see docs/clients/hosts.md.]],
+program. For an introduction, see docs/embed.md.]],
   { "node", "node.init", as = "raft.init" },
   { "admin/join", "join.join", as = "raft.join" },
   { "node", "node.start", as = "raft.node" },
