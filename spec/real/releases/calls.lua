@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua write|upgrade MACHINE STATE SEED - runs in the root of a release,
--- with its modules. "write" stores code and a snapshot in the file STATE.
--- "upgrade" continues from there, and prints a line for each call.
+-- calls.lua write|upgrade MACHINE STATE SEED busy|idle - runs in the root of a
+-- release, with its modules. "write" stores code and a snapshot in the file
+-- STATE. "upgrade" continues from there, and prints a line for each call.
+--
+-- With "busy", tasks run across the upgrade. With "idle", they end before it,
+-- and the calls wait for the rebuilds of the indexes.
 --
 -- Releases may size batches differently. So seeded calls change no record that
 -- a task selects, and only the end of a task is printed.
@@ -16,6 +19,7 @@ local json = require "raft.support.json"
 local version = require "raft.upgrade.version"
 
 local mode, machine, path, seed = arg[1], arg[2], arg[3], tonumber(arg[4])
+local is_idle = arg[5] == "idle"
 
 local WORDS = { "Chair", "lamp", "Crème", "STRASSE", "Straße", "Ёлка", "οδός",
   "أحمد", "أثاث", "Երևան", "Ɑ", "ガイド", "登录", "<b>", "v1_2", "" }
@@ -66,6 +70,13 @@ local function must(...)
   assert(not problem, problem)
 end
 
+local function finish_tasks()
+  must "top_up"
+  must "timers.retry"
+  tick(1000)
+  assert(not rig.next_tick, "a task does not end")
+end
+
 local function write()
   local code = assert(version.collect({ machine = machine }, {}))
   rig = Rig.of(assert(core.machine_open({ machine = machine }, code, 1)))
@@ -87,6 +98,9 @@ local function write()
     must("start", task[1], task[2], task[3], task[4])
   end
   tick(4)
+  if is_idle then
+    finish_tasks()
+  end
   local pieces = {}
   assert(rig.machine:snapshot())
   for piece in function() return assert(rig.machine:pull()) end do
@@ -131,9 +145,11 @@ local function upgrade()
   assert(rig.machine:prepare { number = 2, index = rig.index, time = rig.time,
     code = assert(version.collect({ machine = machine }, stored)) })
   assert(rig.machine:switch())
-  assert(rig:ask("is_running", "records.index", "pages"))
   for _, task in ipairs(TASKS) do
-    assert(rig:ask("is_running", "visit", task[1]))
+    assert(rig:ask("is_running", "visit", task[1]) == not is_idle)
+  end
+  if is_idle then
+    finish_tasks()
   end
   call("run", "import", pages(3, 1, PAGES))
   call("run", "start", "late", "own", "red")
@@ -149,10 +165,7 @@ local function upgrade()
       assert(rig:restore(rig))
     end
   end
-  must "top_up"
-  must "timers.retry"
-  tick(1000)
-  assert(not rig.next_tick, "a task does not end")
+  finish_tasks()
   call("ask", "outcome", "late")
   for _, task in ipairs(TASKS) do
     call("ask", "outcome", task[1])
