@@ -9,6 +9,7 @@ local workshop = require "spec.support.workshop"
 
 local PAGES = { "lock", "queue", "store" }
 local REFERENCE = assert(input.read "docs/reference/services.md")
+  .. assert(input.read "docs/reference/monitoring.md")
 
 -- The question "handlers" returns the kind of each handler, in the manual's
 -- words. Those that every service has are listed apart.
@@ -55,16 +56,55 @@ local function sorted_words(text)
   return words
 end
 
--- Lists the sections that describe a call.
-local function sections_of(page)
-  local sections = {}
-  local text = read_page(page):gsub("\n#", "\f#") .. "\f"
-  for name, body in text:gmatch "### ([%l_.]+): [^\n]*\n\n(.-)\f" do
-    local kind, verb, form = body:match '^([%a ]+): `%["(.-)"(.-)%]`\n'
-    assert.equal(name, verb)
-    sections[#sections + 1] = { name = name, kind = kind, body = body,
-      arguments = form:match "^[^{]*", options = form:match "{(.*)}" }
+local function new_section(kind, call, body)
+  local name, form = call:match '^`%["(.-)"(.-)%]`$'
+  return { name = assert(name, call), kind = kind, body = body,
+    arguments = form:match "^[^{]*", options = form:match "{(.*)}" }
+end
+
+-- Adds the calls of tables such as "| command | result |".
+local function add_rows(sections, text)
+  local kind
+  for cell, result in text:gmatch "\n| ([^|]-) | ([^\n]*)" do
+    if cell:find '^`%["' then
+      table.insert(sections, new_section(kind, cell, "Returns " .. result))
+    else
+      kind = cell:gsub("^%l", string.upper)
+    end
   end
+end
+
+-- Adds the calls that a page describes by naming their models, in order.
+local function add_copies(sections, text)
+  local names, models = text:match("### ([%l, ]+): [^\n]*\n\nThese have the"
+    .. " arguments and results of ([^\n]*)")
+  if not names then
+    return
+  end
+  local next_model = models:gmatch "`(.-)`"
+  for name in names:gsub(" and ", ", "):gmatch "%l+" do
+    local model = next_model()
+    for _, section in ipairs(sections) do
+      if section.name == model then
+        table.insert(sections, { name = name, kind = section.kind,
+          body = section.body, arguments = section.arguments })
+      end
+    end
+  end
+end
+
+-- Lists the sections and rows that describe a call.
+local function sections_of(page)
+  local sections, text = {}, read_page(page)
+  local parts = text:gsub("\n#", "\f#") .. "\f"
+  for name, body in parts:gmatch "### ([%l_.]+): [^\n]*\n\n(.-)\f" do
+    local kind, call = body:match "^([%a ]+): (`.-`)\n"
+    local section = new_section(kind, assert(call, name), body)
+    assert.equal(name, section.name)
+    table.insert(sections, section)
+  end
+  add_rows(sections, text)
+  add_copies(sections, text)
   return sections
 end
 
