@@ -1,0 +1,66 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A restart loads the files again, and runs init again. Nothing of that may
+-- show, and neither may what a member has run that the others have not.
+
+local Rig = require "spec.services.rig"
+local steps = require "spec.services.links.steps"
+
+local function service(top, init, act)
+  return Rig.file_of(([[%s
+    function S:init() self.a = {} %s end
+    function S.command:act(n) %s end
+    function S.query:ask() end]]):format(top, init, act))
+end
+
+-- Runs three commands on a member that goes on, on one that restarts after each
+-- and on one that then installs a snapshot. Returns their common results.
+local function results_of(text)
+  local steady, restarted = steps.open_file(text), steps.open_file(text)
+  local installed, results = steps.open_file(text), {}
+  installed:ask "ask"
+  for n = 1, 3 do
+    local answer, message = steady:run("act", n)
+    assert.same({ answer, message }, { restarted:run("act", n) })
+    assert.same({ answer, message }, { installed:run("act", n) })
+    results[n] = answer or message or false
+    assert(installed.machine:restore { (steps.restart(restarted)) })
+    local hash = assert(steady.machine:digest())
+    assert.equal(hash, restarted.machine:digest())
+    assert.equal(hash, installed.machine:digest())
+  end
+  for _, rig in ipairs { steady, restarted, installed } do
+    rig.machine:close()
+  end
+  return results
+end
+
+describe("the init before a restore", function()
+  for _, case in ipairs {
+    { "a variable that the first init has changed", "local is_done",
+      "assert(not is_done) is_done = true", "return is_done and n" },
+    { "a table that the first init has changed", "local seen = { old = 1 }",
+      "assert(seen.old and not seen.new and not getmetatable(seen))"
+        .. " seen.old, seen.new = nil, self setmetatable(seen, {})",
+      "return seen.new == self and n" },
+    { "what a command has changed", "local box, limits = {}, { n = 0 }",
+      "box.n = limits.n + 1", "box, limits.n = nil, nil return n" },
+    { "a compact map", "local map = service.compact { old = 0 } local to = map",
+      "assert(map.old and not map[1]) map[1] = 1 assert(to[1])",
+      "map.old, map[n] = nil, n return to[n]" },
+  } do
+    it("does not see " .. case[1], function()
+      assert.same({ 1, 2, 3 }, results_of(service(case[2], case[3], case[4])))
+    end)
+  end
+
+  it("may return the machine's own table", function()
+    assert.same({ 1, 2, 3 }, results_of [[
+      local M = { n = 0 }
+      M.own = M
+      function M.new() assert(M.own == M and M.n == 0) return M end
+      function M:apply() self.n = self.n + 1 return self.n end
+      function M:query() end
+      return M]])
+  end)
+end)
