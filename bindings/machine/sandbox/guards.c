@@ -117,6 +117,7 @@ static bool is_passing (lua_State *L) {
 }
 
 static void admit_metatable (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, SETTING_MACHINE);
   for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
     if (!push_field (L, 2, REFUSED (i))) {
       continue;
@@ -126,8 +127,7 @@ static void admit_metatable (lua_State *L) {
       ** member's metatable still has the field. */
       lua_pushvalue (L, REFUSED (i));
       if (is_passing (L)) {
-        machine_journal_note_field (L, lua_touserdata (L, SETTING_MACHINE), 2,
-                                    lua_gettop (L));
+        machine_journal_note_field (L, self, 2, lua_gettop (L));
       }
       lua_pushnil (L);
       lua_rawset (L, 2);
@@ -137,12 +137,12 @@ static void admit_metatable (lua_State *L) {
                         lua_tostring (L, REFUSED (i)), REASONS[i]);
     }
   }
-  if (!push_field (L, IN_USE, 2) && !is_passing (L)) {
+  if (!is_passing (L)) { /* links/metatables.lua reads the number */
     lua_pushvalue (L, 2);
-    lua_pushboolean (L, true);
+    lua_pushnumber (L, (lua_Number)self->journal.number);
     lua_rawset (L, IN_USE);
   }
-  machine_touch_metatable (L, lua_touserdata (L, SETTING_MACHINE), 2);
+  machine_touch_metatable (L, self, 2);
 }
 
 /* getmetatable shows the marker of raft.map as its name, which a deep copy

@@ -64,3 +64,42 @@ describe("the init before a restore", function()
       return M]])
   end)
 end)
+
+describe("a field that no metatable may have", function()
+  for _, case in ipairs {
+    { "a table of the file", "", "Class" },
+    { "a table of the state", "self.a.m = {}", "self.a.m" },
+  } do
+    it("may go into a former metatable: " .. case[1], function()
+      local act = ([[
+        if n == 1 then setmetatable({}, META) end
+        if n == 2 then META.__mode = "k" end
+        return META.__mode or n]]):gsub("META", case[3])
+      assert.same({ 1, "k", "k" },
+        results_of(service("local Class = {}", case[2], act)))
+    end)
+  end
+
+  for _, case in ipairs {
+    { "in use", "" },
+    { "in use behind a key", "", "self.a[self.k] = self.o self.o = nil" },
+    { "in use until this command", "self.o = nil" },
+    { "that this command has taken away", "setmetatable(self.o, nil)" },
+    { "that only this command uses", "setmetatable({}, Class)", "self.o = 1" },
+  } do
+    it("may not go into a metatable " .. case[1], function()
+      local results = results_of(service("local Class = {}", "self.k = {}", ([[
+        if n == 1 then self.o = setmetatable({}, Class) %s return n end
+        %s Class.__gc = type]]):format(case[3] or "", case[2])))
+      assert.matches("with __gc", results[2])
+      assert.matches("with __gc", results[3])
+    end)
+  end
+
+  it("may go into the metatable of a value whose key is gone", function()
+    assert.same({ 1, 2, 3 }, results_of(service("local Class = {}", "", [[
+      if n == 1 then self.a[{}] = setmetatable({}, Class) end
+      if n == 2 then Class.__gc = type end
+      return n]])))
+  end)
+end)
