@@ -102,4 +102,21 @@ describe("a field that no metatable may have", function()
       if n == 2 then Class.__gc = type end
       return n]])))
   end)
+
+  it("makes no table weak during a restore", function()
+    local rig = steps.open_file(service("local WEAK = { __mode = 'v' }", "", [[
+      for i = 1, 10000 do self.a[i] = setmetatable({ {} }, WEAK) end
+      self.me = self]]))
+    rig:run "act"
+    local hash = rig.machine:digest()
+    for _ = 1, 3 do
+      assert(rig:restore(rig))
+      assert.equal(hash, rig.machine:digest())
+    end
+  end)
+
+  it("may be removed by a command before it uses the class", function()
+    assert.same({ 1, 2, 3 }, results_of(service("local Class = { __gc = type }",
+      "", "Class.__gc = nil self.a[n] = setmetatable({}, Class) return n")))
+  end)
 end)
