@@ -5,6 +5,7 @@
 
 local Rig = require "spec.services.rig"
 local steps = require "spec.services.links.steps"
+local workshop = require "spec.support.workshop"
 
 local function service(top, init, act)
   return Rig.file_of(([[%s
@@ -118,5 +119,23 @@ describe("a field that no metatable may have", function()
   it("may be removed by a command before it uses the class", function()
     assert.same({ 1, 2, 3 }, results_of(service("local Class = { __gc = type }",
       "", "Class.__gc = nil self.a[n] = setmetatable({}, Class) return n")))
+  end)
+
+  for _, case in ipairs {
+    { "__mode in Class", "Class.zero = setmetatable({}, Class)"
+      .. " Class.__mode = 'k'", "" },
+    { "__gc in a table of init", "",
+      "getmetatable(setmetatable(self.a, {})).__gc = type" },
+  } do
+    it("refuses a file that sets it late: " .. case[1], function()
+      assert.matches("got " .. case[1], (select(2, workshop.open(
+        service("local Class = {} " .. case[2], case[3], "return Class")))))
+    end)
+  end
+
+  it("fails no command if only garbage has had that metatable", function()
+    assert.same({ 1, 2, 3 }, results_of(service("local Class = {}"
+      .. " setmetatable({}, Class) Class.__gc = type", "",
+      "return Class.__gc and n")))
   end)
 end)

@@ -99,7 +99,7 @@ end
 ---@param instance table
 ---@param journal table? its records, and their length 'n'
 ---@param unit integer? whatever this unit has made a metatable stays one
----@return string? field the first refused one of those that stay
+---@return string? first the field and the name of one that stays
 function metatables.drop_former(definitions, instance, journal, unit)
   local host = definitions.loader.host
   local used, first
@@ -109,21 +109,30 @@ function metatables.drop_former(definitions, instance, journal, unit)
       used = used or find_used(definitions, instance, journal or { n = 0 })
       is_used = used[meta]
     end
+    local text = field .. " in "
+      .. (definitions.names[meta] or "a table of init")
     if not is_used then
       host.metatables[meta] = nil
-    elseif not first or field < first then
-      first = field
+    elseif not first or text < first then
+      first = text
     end
   end
   return first
 end
 
 --- Lets the sandbox's search for refused fields pass over former metatables.
+--- Call it after the first init. It refuses files that have set such a field,
+--- which would fail whichever call comes first on each member.
 ---@param definitions raft.machine.Definitions
 ---@param newest { instance: table }
 function metatables.watch(definitions, newest)
   local loader = definitions.loader
   local host, late = loader.host, loader.host.late
+  local first = metatables.drop_former(definitions, newest.instance)
+  if first then
+    error("expected no __close, __gc or __mode in a table that is already a"
+      .. " metatable, got " .. first .. "; remove that field", 0)
+  end
   local function drop_former()
     metatables.drop_former(definitions, newest.instance, loader.inspect_unit())
   end
