@@ -139,3 +139,17 @@ describe("a field that no metatable may have", function()
       "return Class.__gc and n")))
   end)
 end)
+
+describe("next_tick, which members call after different entries,", function()
+  it("does not remove __mode", function()
+    local rig = steps.open_file [[
+      require "raft.ticks"
+      local M, WEAK = {}, { __mode = "k" }
+      function M.new() return setmetatable({}, { __index = M }) end
+      function M:apply() return WEAK.__mode end
+      function M:on_tick() end
+      function M:next_tick() setmetatable({}, WEAK) end
+      return M]]
+    assert.same({ "k", "k" }, { rig:run(), rig:run() })
+  end)
+end)
