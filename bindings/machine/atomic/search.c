@@ -163,6 +163,11 @@ static int search_gmatch (lua_State *L) {
   return 1;
 }
 
+int machine_atomic_is_gmatch (lua_State *L) {
+  lua_pushboolean (L, lua_tocfunction (L, 1) == next_match);
+  return 1;
+}
+
 static bool has_trait (lua_State *L, const char *name) {
   bool has;
   lua_getfield (L, 3, name);

@@ -153,3 +153,37 @@ describe("next_tick, which members call after different entries,", function()
     assert.same({ "k", "k" }, { rig:run(), rig:run() })
   end)
 end)
+
+describe("a position that no snapshot can hold", function()
+  local COUNT = "(function() for i = 1, 9 do coroutine.yield(i) end end)"
+
+  for name, made in pairs {
+    ["a coroutine"] = "coroutine.create" .. COUNT,
+    ["a wrapped coroutine"] = "coroutine.wrap" .. COUNT,
+    ["an iterator of gmatch"] = "('abc'):gmatch '.'",
+  } do
+    for _, case in ipairs {
+      { "in a variable", "local ids = " .. made, "", "ids" },
+      { "in a variable that init sets", "local ids", "ids = " .. made, "ids" },
+      { "in the state", "", "self.a.ids = " .. made, "(instance).a.ids" },
+      { "in a closure of init", "", "local ids = " .. made
+        .. " function self.next() return ids end", "ids" },
+    } do
+      it("refuses the file: " .. name .. " " .. case[1], function()
+        local _, message
+          = workshop.open(service(case[2], case[3], "return ids"))
+        assert.matches("got one in " .. case[4] .. ";", message, 1, true)
+      end)
+    end
+  end
+
+  it("is no matter once the coroutine has ended", function()
+    assert.same({ 1, 2, 3 }, results_of(service("local ids = coroutine.wrap"
+      .. COUNT .. " for _ in ids do end", "", "return ids and n")))
+  end)
+
+  it("is the matter of a machine with its own snapshot", function()
+    assert(workshop.open(service("local ids = coroutine.wrap" .. COUNT
+      .. " function S:snapshot() return {} end", "", "return ids()"))):close()
+  end)
+end)
