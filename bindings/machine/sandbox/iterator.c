@@ -11,6 +11,7 @@
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/compact/value.h"
 #include "bindings/machine/inside.h"
+#include "bindings/machine/links/whole.h"
 #include "bindings/machine/sandbox/keys.h"
 
 #define STEP_TABLE lua_upvalueindex (1)
@@ -103,6 +104,24 @@ static int call_next (lua_State *L) {
   return lua_gettop (L);
 }
 
+/* A call without a table relies on the position, which no snapshot holds. Only
+** an iterator that the files or init have made has a name, and can last. */
+static void check_unnamed (lua_State *L) {
+  lua_Debug running;
+  if (!machine_of (L)->links.keeps_all || lua_tointeger (L, STEP_COUNT) == 0) {
+    return;
+  }
+  machine_whole_push_field (L, "names");
+  (void)lua_getstack (L, 0, &running);
+  (void)lua_getinfo (L, "f", &running);
+  if (binding_raw_get (L, lua_gettop (L) - 1)) {
+    (void)luaL_error (L, "expected the table and the last key as the arguments "
+                         "of an iterator of pairs that outlasts a call, got no "
+                         "table; a restart would reset its position");
+  }
+  lua_pop (L, 2);
+}
+
 static inline int step (lua_State *L, enum step_keys keys) {
   int at = (int)lua_tointeger (L, STEP_DONE);
   bool has_table = lua_rawequal (L, 1, STEP_TABLE);
@@ -113,6 +132,8 @@ static inline int step (lua_State *L, enum step_keys keys) {
   } else if ((lua_istable (L, 1) || machine_compact_test (L, 1) != NULL)
              && obeys_arguments (L)) {
     return call_next (L);
+  } else {
+    check_unnamed (L);
   }
   return advance (L, keys, at, has_table);
 }

@@ -57,7 +57,7 @@ describe("the iterator of pairs", function()
   it("costs the same wherever it stands", function()
     local list = answers("local t = { 1, 2, 3, 4 } local step = pairs(t)"
       .. " t[1], t[3] = nil ", [[
-      for _ = 1, command do step() end
+      for key = 1, command do step(t, key) end
       local before = atomic.steps()
       return { step(t, 2), step(t), atomic.steps() - before }]], { 0, 0, 1, 9 })
     assert.same({ list[1], list[1], list[1], list[1] }, list)

@@ -177,6 +177,14 @@ describe("a position that no snapshot can hold", function()
     end
   end
 
+  it("fails a call that relies on that of an iterator of pairs", function()
+    local results = results_of(service("local t = { 5 } local step = pairs(t)",
+      "", "return n == 1 and step(t) or n == 2 and pairs(t)()"
+        .. " or select(2, pcall(step))"))
+    assert.same({ 1, 1 }, { results[1], results[2] })
+    assert.matches("expected the table", results[3])
+  end)
+
   it("is no matter once the coroutine has ended", function()
     assert.same({ 1, 2, 3 }, results_of(service("local ids = coroutine.wrap"
       .. COUNT .. " for _ in ids do end", "", "return ids and n")))
