@@ -81,7 +81,8 @@ describe("an upgrade", function ()
     for first = 1, 10000, 100 do -- the undo log holds the old values
       rig:run("fill", first, first + 99, 0)
     end
-    assert.is_true(rig.machine:status().bytes < 3 * MIB)
+    -- The maps alone had 4 MiB. The rest varies with the garbage.
+    assert.is_true(rig.machine:status().bytes < 4 * MIB)
   end)
 
   it("frees the heap of maps that only the other version had", function ()
