@@ -133,8 +133,9 @@ function metatables.watch(definitions, newest)
     error("expected no __close, __gc or __mode in a table that is already a"
       .. " metatable, got " .. first .. "; remove that field", 0)
   end
+  local inspect_unit = assert(loader.inspect_unit)
   local function drop_former()
-    metatables.drop_former(definitions, newest.instance, loader.inspect_unit())
+    metatables.drop_former(definitions, newest.instance, inspect_unit())
   end
   function host.late()
     if next(metatables.find_suspects(host)) then
