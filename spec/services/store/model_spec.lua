@@ -7,22 +7,21 @@ local first_failure = require "spec.services.store.model"
 local mistakes = require "spec.services.mistakes"
 
 local IN_STORE = {
-  { "shows the keys of an ended lease", "items",
+  { "shows the keys of an ended lease", "store/items",
     "id and service.map(self, items.ENDED)[id]", "nil", "is wrong" },
-  { "hides keys that are newer than a deletion", "items",
+  { "hides keys that are newer than a deletion", "store/items",
     ", values.sortable(item.revision))", ")", "is wrong" },
-  { "looks at one deleted prefix only", "items",
+  { "looks at one deleted prefix only", "store/items",
     "length = next(lengths, length)", "length = nil", "is wrong" },
-  { "overwrites an ended key without its event", "items",
-    'items.remove(self, key, item, self:token "revisions")\n    return nil',
-    "return item", "wrong cause" },
-  { "removes keys that are newer than a deletion", "removals",
+  { "overwrites an ended key without its event", "store",
+    "if change.has_ended then", "if false then", "wrong cause" },
+  { "removes keys that are newer than a deletion", "store/removals",
     "item.revision < removal.revision)", "true)", "is wrong" },
-  { "names the last cause of an end", "items",
+  { "names the last cause of an end", "store/items",
     "first.revision < deleted.revision", "false", "wrong cause" },
-  { "stops removing after one page", "removals",
+  { "stops removing after one page", "store/removals",
     "    self:after(0, removals.TIMER)\n  else", "  else", "wrong" },
-  { "does not renew", "leases", "  start(self, id, ttl, granted)", "-- ",
+  { "does not renew", "leases", "  start(self, id, us, granted)", "-- ",
     "is wrong" },
   { "lets leases follow the wall clock", "leases", "self:after(ttl,",
     "self:at(self:time(ttl),", "is wrong" },
@@ -31,8 +30,8 @@ local IN_STORE = {
   { "attaches keys to an ended lease", "leases",
     "  if not lease_of(self, id) then\n    self:refuse",
     "  if false then\n    self:refuse", "has joined an ended lease" },
-  { "skips the events between pages of a mirror", "mirror",
-    "if is_behind then", "if is_behind and cursor.is_listed then",
+  { "skips the events between pages of a mirror", "store/mirror",
+    "if position ~= last then", "if position ~= last and cursor.is_listed then",
     "the mirror is wrong" },
 }
 
@@ -51,7 +50,7 @@ describe("the store", function()
 
   for _, row in ipairs(IN_STORE) do
     it("differs from its model if it " .. row[1] .. " #full", function()
-      assert.matches(row[5], mistakes.in_machine("services/store/" .. row[2]
+      assert.matches(row[5], mistakes.in_machine("services/" .. row[2]
         .. ".lua", row[3], row[4], function()
           return first_failure(1, 60) or "none"
         end), 1, true)
