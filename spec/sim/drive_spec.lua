@@ -108,6 +108,20 @@ describe("luaraft sim on a machine #once", function()
     assert.matches([[again: .* %-%-machine%-options '{"other":1}']], out)
   end)
 
+  it("saves a failure with the number of members that it had", function()
+    command:write("count.lua", [[
+      local service = require "raft.service"
+      local S = service.new()
+      function S:init() self.n = 0 end
+      function S.command:add() self.n = self.n + 1 end
+      service.invariant(S, "small", function(self) return self.n < 3 end)
+      return S]])
+    local code, out = command:sim "count.lua --seed 1 --members 5"
+    assert.equal(1, code, out)
+    local _, saved = command:shell "cat count-1-small.lua"
+    assert.matches("\n  members = 5,\n", saved)
+  end)
+
   it("shrinks a failure to steps that pass once it is mended", function()
     command:write("shop.lua", FORGETS_TIMER)
     local code, out = command:sim "shop.lua"
