@@ -5,6 +5,7 @@
 #include "bindings/machine/links/traverse.h"
 
 #include "bindings/machine/call/call.h"
+#include "bindings/machine/common/registry.h"
 #include "bindings/machine/inside.h"
 #include "bindings/machine/memory/collector.h"
 

@@ -10,8 +10,6 @@
 
 struct lua_machine;
 
-#define LINKS_KEY "raft.links" /* the raft.machine.Links, in the registry */
-
 struct links_traversal {
   struct machine_copy *out; /* NULL: the value is only surveyed */
   struct copy_survey *survey;

@@ -7,17 +7,10 @@
 
 #include "bindings/machine/links/whole.h"
 
+#include "bindings/machine/common/registry.h"
 #include "bindings/machine/common/slots.h"
 #include "bindings/machine/encode/format.h"
 #include "bindings/machine/inside.h"
-
-void machine_whole_push_field (lua_State *L, const char *name) {
-  lua_getfield (L, LUA_REGISTRYINDEX, LINKS_KEY);
-  lua_getfield (L, -1, "whole");
-  lua_getfield (L, -1, name);
-  lua_replace (L, -3);
-  lua_pop (L, 1);
-}
 
 /* Pushes a method and its first two arguments: its object and the instance. */
 static void push_method (lua_State *L, const char *name) {

@@ -11,9 +11,6 @@
 
 #include "bindings/machine/links/traverse.h"
 
-/* Pushes a field of the raft.machine.Whole. */
-void machine_whole_push_field (lua_State *L, const char *name);
-
 /* Like machine_links_traverse, for the table that snapshot() has returned. If
 ** that is no tree, or variables have changed, it traverses nodes instead. */
 int machine_whole_traverse (lua_State *L, struct lua_machine *self,
