@@ -156,9 +156,9 @@ describe("luaraft init and serve", function ()
       .. "offset 0 (corrupt)"), "serve raft.kv --dir", dir)
   end)
 
-  it("name the end of a path that is too long for a line", function ()
+  it("name the cause also after a long path", function ()
     local dir = folder .. ("/long"):rep(40)
-    assert.matches("..." .. dir:sub(-100) .. ": expected a directory",
+    assert.matches(dir .. ": expected a directory",
       (select(2, raft.node { dir = dir, machine = "raft.kv" })), 1, true)
   end)
 end)
