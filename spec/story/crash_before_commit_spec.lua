@@ -14,7 +14,7 @@ describe("story: the leader crashes before it can commit #recorded", function()
       cluster:cut(leader, other)
       cluster:cut(other, leader)
     end
-    local call = assert(client:propose({ "set", "x", 2 }, 90 * 1000))
+    local call = assert(client:propose({ "set", "x", 2 }, { timeout = "90ms" }))
     cluster:run_for(100 * 1000)
     cluster:kill(leader)
     cluster:run_for(1500 * 1000)
