@@ -28,7 +28,7 @@ describe("sqlite: real members #long", function ()
   end
 
   local function start(id, more)
-    local options = { options = { path = file_of(id) } }
+    local options = { machine_options = { path = file_of(id) } }
     for key, value in pairs(more or {}) do
       options[key] = value
     end
