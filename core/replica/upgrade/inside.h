@@ -84,6 +84,8 @@ struct upgrade_request {
   struct upgrade_caller caller;
   struct raft_slice code;
   uint64_t hash;
+  uint64_t semantics;
+  bool is_sandboxed;
   uint64_t replaces;                 /* expected current version; 0: any */
   bool closes_first;
   bool may_forward; /* a follower may pass the request on to the leader */

@@ -76,21 +76,32 @@ describe("the newest semantics #once", function ()
     assert.not_matches("semantics", status "--long")
   end)
 
-  it("are not taken away by an upgrade without a warning", function ()
+  it("are not taken away by the upgrade of an older luaraft", function ()
     local cluster = new_cluster { machine = "raft.kv" }
     cluster:start_all()
     local newest = semantics_of(cluster)
     local admin = raft.admin(cluster:dir_of((cluster:ready())))
     local _, now = assert(request.send(admin, "version", {}, 60e6))
     local _, code = assert(raft.core.decode(now.code))
-    code.semantics = 5
-    assert(request.send(admin, "upgrade",
-      { { code = select(2, raft.core.encode(code)) } }, 60e6))
-    for id = 1, 3 do
-      cluster:await_log(id, ("version 2 of the machine lowers the semantics"
-        .. " from %d to 5"):format(newest))
-      assert.not_matches("version 1 of the machine lowers", cluster:log_of(id))
-    end
+    code.semantics = newest - 1
+    local ok, message, why = request.send(admin, "upgrade",
+      { { code = select(2, raft.core.encode(code)) } }, 60e6)
+    assert.same({ nil, "unsupported" }, { ok, why })
+    assert.matches(("expected semantics %d, as the active version has, got %d:"
+      .. " update luaraft"):format(newest, newest - 1), message)
+    assert.equal(newest, semantics_of(cluster))
+  end)
+
+  it("end with an upgrade that leaves the sandbox", function ()
+    local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+    finally(function () cluster:close() end)
+    cluster:start(1)
+    assert.equal(NEWEST, semantics_of(cluster))
+    cluster:kill(1)
+    cluster:start(1, nil, { sandbox = false })
+    assert(raft.admin(cluster:dir_of((cluster:ready())))
+      :upgrade { machine = "raft.kv", sandbox = false, backup = false })
+    assert.is_true(semantics_of(cluster) < NEWEST)
   end)
 
   it("come with a new cluster, although a member is absent", function ()
