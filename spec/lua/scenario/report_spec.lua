@@ -66,6 +66,21 @@ describe("report.text", function()
   end)
 end)
 
+describe("report.text: events of one moment", function()
+  it("keep their order", function()
+    local faults, expected, got = {}, {}, {}
+    for id = 1, 9 do
+      faults[id] = { name = "crash", targets = { id }, from = 1, to = 2 }
+      expected[id] = id
+    end
+    local text = report.text { records = {}, faults = faults }
+    for id in text:gmatch "FAULT crash (%d)" do
+      table.insert(got, tonumber(id))
+    end
+    assert.same(expected, got)
+  end)
+end)
+
 describe("report.text: logs", function()
   it("appear below the note, with a bar after the committed entries", function()
     local run = small_run()
