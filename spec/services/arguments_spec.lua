@@ -72,6 +72,13 @@ describe("an argument", function()
     end
   end)
 
+  it("is refused with the limit if it is too long a duration", function()
+    assert.equal(52124 * 86400 * S, rig:ask("duration", "52124d"))
+    local _, text = rig.machine:query { "duration", "52125d" }
+    assert.matches('expected a duration of at most 142 years, got "52125d"',
+      text, 1, true)
+  end)
+
   it("is warned of if a handler makes a duration of seconds", function()
     for _, ttl in ipairs { 0, 10000, "5ms", "31us" } do
       rig:ask("duration", ttl)
