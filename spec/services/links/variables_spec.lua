@@ -78,6 +78,39 @@ describe("an upgrade", function()
       refusal(steps.open(source), source .. " -- an edit"))
   end)
 
+  for _, case in ipairs {
+    { "a metatable", "setmetatable(t, B)", "getmetatable(t) == B" },
+    { "another constant", "t.role = B", "t.role == B" },
+    { "one table at two places", "t.b = t.a", "t.b == t.a" },
+    { "a place in the state", "self.a = t.a", "self.a == t.a" },
+    { "a place in a variable", "other = t.a", "other == t.a" },
+    { "objects", "self.o = setmetatable({}, t)", "getmetatable(self.o) == t" },
+    { "a place as a key", "self.set = { [t] = true }", "self.set[t]" },
+    { "a place behind a key", "self.k = {} self.set = { [self.k] = t }",
+      "self.set[self.k] == t" },
+  } do
+    it("names a table of init that has only got " .. case[1], function()
+      local source = ([[local A, B, t, other = {}, {}
+        function S:init() t = { role = A, a = {}, b = {} } end
+        function S.command:act() %s end
+        function S.query:ask() return %s end]]):format(case[2], case[3])
+      local rig, edited = steps.open(source), source .. " -- an edit"
+      rig:run "act"
+      assert.matches("changed: [^;]*t;", refusal(rig, edited))
+      assert(upgrade(rig, edited, { ["*"] = "keep" }))
+      assert.is_true(rig:ask "ask")
+    end)
+  end
+
+  it("needs no choice for a table of init that is as it was", function()
+    local source = [[local t
+      function S:init() t = { math.max } t.me = t end
+      function S.command:act() self.set = { [{}] = t } end]]
+    local rig = steps.open(source)
+    rig:run "act" -- a restart would drop that place, which nothing can reach
+    assert(upgrade(rig, source .. " -- an edit"))
+  end)
+
   it("keeps and resets them as chosen, for good", function()
     local rig = shop("order", "fill")
     assert(upgrade(rig, EDITED, { last_id = "keep", ["*"] = "reset" }))
