@@ -66,6 +66,16 @@ describe("the init before a restore", function()
   end)
 end)
 
+describe("the value of a key that a file has dropped", function()
+  for _, key in ipairs { "{}", "function() end" } do
+    it("is no change of a variable: " .. key, function()
+      assert.same({ 1, 2, 3 }, results_of(service("local private = "
+        .. "setmetatable({}, { __mode = 'k' }) private[" .. key .. "] = {}", "",
+        "return private and n")))
+    end)
+  end
+end)
+
 describe("a field that no metatable may have", function()
   for _, case in ipairs {
     { "a table of the file", "", "Class" },
