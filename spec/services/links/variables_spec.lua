@@ -111,6 +111,26 @@ describe("an upgrade", function()
     assert(upgrade(rig, source .. " -- an edit"))
   end)
 
+  it("keeps a compact map that the state and a variable share", function()
+    local source = [[local users
+      function S.command:act() users.ann = 1 end
+      function S.query:ask() return { self.users == users, self.users.ann } end
+    ]]
+    local SHARE = " users = service.compact() self.users = users end "
+    for old, added in pairs {
+      [source .. "function S:init()" .. SHARE .. "function S.command:make() end"
+      ] = " function S:migrate(image) self:restore(image) end",
+      [source .. "function S.command:make()" .. SHARE]
+        = ' require "raft.compact_migrate"',
+    } do
+      local rig = steps.open(old)
+      rig:run "make"
+      assert(upgrade(rig, old .. added, { users = "keep" }))
+      rig:run "act"
+      assert.same({ true, 1 }, rig:ask "ask")
+    end
+  end)
+
   it("keeps and resets them as chosen, for good", function()
     local rig = shop("order", "fill")
     assert(upgrade(rig, EDITED, { last_id = "keep", ["*"] = "reset" }))

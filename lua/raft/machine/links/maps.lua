@@ -33,15 +33,25 @@ end
 ---@param expected table<userdata, true> the maps at the places of init
 ---@param host table
 ---@param ends table<table, any>? as for walk.tables
-function maps.unpack_others(instance, expected, host, ends)
+---@param variables raft.machine.Changes? they may share a map with the state
+function maps.unpack_others(instance, expected, host, ends, variables)
   local places = {}
+  local is_done = setmetatable({ [instance] = true }, { __index = ends })
   host.call_unlimited(walk.tables, instance, function(place, first)
+    if variables then
+      is_done[place.value] = true
+    end
     if first then
       places[place.value] = nil -- a snapshot marks a shared map as compact
     elseif type(place.value) == "userdata" and not expected[place.value] then
       places[place.value] = place
     end
   end, ends)
+  if variables then
+    host.call_unlimited(walk.tables, variables, function(place)
+      places[place.value] = nil
+    end, is_done)
+  end
   for map, place in next, places do
     local plain = {}
     for key, value in compact.next, map do
@@ -85,7 +95,8 @@ end
 ---@param pattern any
 ---@param host table
 ---@param ends table<table, any> tables in the image that must stay as they are
-function maps.fit(image, pattern, host, ends)
+---@param variables raft.machine.Changes? those that have come with the image
+function maps.fit(image, pattern, host, ends, variables)
   local expected = {}
   local function fit(place)
     if type(place.value) == "table" then
@@ -99,7 +110,7 @@ function maps.fit(image, pattern, host, ends)
   if type(pattern) == "table" then
     walk.tables(pattern, fit)
   end
-  maps.unpack_others(image, expected, host, ends)
+  maps.unpack_others(image, expected, host, ends, variables)
 end
 
 return maps
