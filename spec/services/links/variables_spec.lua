@@ -168,6 +168,22 @@ describe("an upgrade", function()
     end
   end)
 
+  it("keeps a constant with a compact map or a table of init", function()
+    local source = [[local DB = { map = service.compact() }
+      function S:init() DB.limits, self.db = { n = 1 }, DB end
+      function S.command:act() self.limits = DB.limits end
+      function S.query:ask() return { self.db == DB, self.db.limits.n } end]]
+    local rig = steps.open(source)
+    assert(upgrade(rig, source .. " -- an edit"))
+    assert.same({ true, 1 }, rig:ask "ask")
+    rig:run "act"
+    assert(upgrade(rig, source, { DB = "reset" }))
+    assert.same({ false, 1 }, rig:ask "ask")
+    rig = steps.open(source)
+    assert(upgrade(rig, (source:gsub("n = 1", "n = 2"))))
+    assert.same({ false, 1 }, rig:ask "ask")
+  end)
+
   it("shows the kept variables to migrate", function()
     local rig = shop "order"
     assert(upgrade(rig, SHOP .. [[function S:migrate(image)
