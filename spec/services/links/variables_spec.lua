@@ -321,6 +321,70 @@ describe("an upgrade of a state that is no tree", function()
   end)
 end)
 
+describe("an upgrade that gives an alias another meaning", function()
+  local function after(top, act, edit, variables)
+    local source = ([[%s
+      function S.command:act() %s end
+      function S.query:ask() return self.o.name() end]]):format(top, act)
+    local rig = steps.open(source)
+    rig:run "act"
+    for old, new in pairs(edit) do
+      source = source:gsub(old, new)
+    end
+    local hash, message = upgrade(rig, source, variables)
+    return hash and rig:ask "ask" or message
+  end
+
+  local CLASSES = [[local function class(name)
+      return { __index = { name = function() return name end } }
+    end
+    local by = { basic = class "basic" } local Plain = by.basic
+    local DEFAULT = by.basic ]]
+  local ADDED = { ["DEFAULT = by.basic"]
+    = "_ by.gold = class 'gold' local DEFAULT = by.gold" }
+
+  it("is refused if it cannot tell which class the objects have", function()
+    for _, class in ipairs { "Plain", "by.basic" } do
+      assert.matches("DEFAULT could be DEFAULT or .*; rename", after(CLASSES,
+        "self.o = setmetatable({}, " .. class .. " or DEFAULT)", ADDED))
+    end
+  end)
+
+  it("keeps the class once the alias has another name", function()
+    assert.equal("basic", after(CLASSES,
+      "self.o = setmetatable({}, Plain or DEFAULT)",
+      { ["DEFAULT = by.basic"] = "FIRST = class 'gold'",
+        ["or DEFAULT"] = "or FIRST" }))
+  end)
+
+  it("keeps a base class that gets a class below it", function()
+    for _, class in ipairs { "Plain", "by.basic" } do
+      assert.equal("basic", after(CLASSES .. "local Sub = { base = Plain }",
+        "self.o = setmetatable({}, " .. class .. " or by and Sub)",
+        { ["local Sub = { base = Plain }"] = "by.middle = class 'middle'"
+          .. " by.middle.base = Plain local Sub = { base = by.middle }" }))
+    end
+  end)
+
+  it("is refused if it cannot tell which table is kept", function()
+    assert.matches("admin could be admin or users.ann",
+      after("local users = { ann = {} } local admin = users.ann",
+        "users.ann.n = admin and 1",
+        { ["local admin = users.ann"]
+          = "users.bob = {} local admin = users.bob" }, { admin = "keep" }))
+  end)
+
+  it("keeps a function by its other names", function()
+    for old, new in pairs { ["= by.fifo"] = "= by.lifo", DEFAULT = "FIRST" } do
+      assert.equal("fifo", after([[local by = {
+          fifo = function() return "fifo" end,
+          lifo = function() return "lifo" end }
+        local DEFAULT = by.fifo]], "self.o = { name = (by.fifo or DEFAULT) }",
+        { [old] = new }))
+    end
+  end)
+end)
+
 describe("an upgrade of a machine without a snapshot", function()
   local OWN = [[function M:snapshot() return { n = self.n } end
     function M:restore(image) self.n = image.n end ]]

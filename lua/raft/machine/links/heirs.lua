@@ -26,6 +26,8 @@ local HEIRS_MAX = 4 -- for each node, so that the search stays linear
 ---@class raft.machine.Heir
 ---@field name string
 ---@field rank integer a lower one is more likely to be the old constant
+---@field length integer of its pair
+---@field has_new_name boolean? a key or a variable that the old code lacks
 
 local function add_pair(search, old, new, parent)
   local found = search.by_old[old] or {}
@@ -100,8 +102,35 @@ local function is_stray(search, pair)
   return #search.by_old[first.old] == 1 and first.length < pair.length
 end
 
---- Returns the heirs by the name of each old constant. Within a rank, an heir
---- with a shorter path comes first.
+-- Returns the new nodes that have gained a name, other than as an upvalue.
+local function find_new_names(search, old, new)
+  local has_new_name = {}
+  local function compare(old_edges, new_edges)
+    for step, node in next, new_edges or {} do
+      if not (old_edges and old_edges[step] or match(step, "^:")
+              or match(step, "^%[%d+%]$")) then
+        has_new_name[node] = true
+      end
+    end
+  end
+  compare(old.roots, new.roots)
+  for _, pair in ipairs(search.queue) do
+    if #search.by_old[pair.old] == 1 then
+      compare(old.edges[pair.old], new.edges[pair.new])
+    end
+  end
+  return has_new_name
+end
+
+local function names_of(pair, old, new)
+  if old.functions and new.functions and old.functions[pair.old] then
+    return old.functions[pair.old], new.functions[pair.new]
+  end
+  return old.names[pair.old], new.names[pair.new]
+end
+
+--- Returns the heirs by the name of each old constant, and from revision 9 on
+--- of each function. Within a rank, an heir with a shorter path comes first.
 ---@param old raft.machine.Graph
 ---@param new raft.machine.Graph
 ---@return table<string, raft.machine.Heir[]>
@@ -120,18 +149,49 @@ function heirs.find(old, new)
       is_claimed[pair.new] = true
     end
   end
+  local has_new_name = find_new_names(search, old, new)
   for _, pair in ipairs(search.queue) do
-    local name, heir = old.names[pair.old], new.names[pair.new]
+    local name, heir = names_of(pair, old, new)
     if name and heir and not pair.is_stray then
       local rank = pair.is_listed and 1 or 0
       if is_claimed[pair.new] then
         rank = rank + 2
       end
       found[name] = found[name] or {}
-      table.insert(found[name], { name = heir, rank = rank })
+      table.insert(found[name], { name = heir, rank = rank,
+        length = pair.length, has_new_name = has_new_name[pair.new] })
     end
   end
   return found
+end
+
+-- A longer path suggests an alias, and a new name something new.
+local function is_more_likely(heir, other)
+  if heir.rank ~= other.rank then
+    return heir.rank < other.rank
+  elseif heir.has_new_name == other.has_new_name then
+    return heir.length < other.length
+  end
+  return not heir.has_new_name and heir.length <= other.length
+end
+
+--- Chooses among the heirs of one constant or function, whatever they hold.
+---@param list raft.machine.Heir[]
+---@return raft.machine.Heir? best
+---@return raft.machine.Heir? rival one that may be as likely
+function heirs.choose(list)
+  local best = list[1]
+  for _, heir in ipairs(list) do
+    if is_more_likely(heir, best) then
+      best = heir
+    end
+  end
+  for _, heir in ipairs(list) do
+    if heir ~= best and not is_more_likely(best, heir) then
+      return best, heir
+    end
+  end
+  return best, nil
 end
 
 return heirs
