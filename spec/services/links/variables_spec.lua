@@ -149,6 +149,33 @@ describe("an upgrade", function()
       refusal(shop "order", EDITED, { lastid = "keep", ["*"] = "reset" }))
   end)
 
+  it("keeps a variable that gains or loses a namesake", function()
+    local one = [[local function counter()
+        local n = 0
+        return function() n = n + 1 return n end
+      end
+      local next_id = counter()
+      function S.command:order() return next_id() end ]]
+    local two = one .. [[local next_no = counter()
+      function S.query:no() return next_no() end]]
+    local rig = steps.open(one)
+    rig:run "order"
+    for at, source in ipairs { two, one } do
+      assert(upgrade(rig, source, { n = "keep" }))
+      assert.equal(at + 1, rig:run "order")
+    end
+  end)
+
+  it("is refused if two kept variables would become one", function()
+    local source = [[local n = 0 function S.command:a() n = n + 1 end
+      local n = 0 function S.command:b() n = n + 1 end]]
+    local rig = steps.open(source)
+    rig:run "a"
+    rig:run "b"
+    assert.matches("lacks the variable n@", refusal(rig,
+      source:gsub("\n *local n = 0", ""), { n = "keep" }))
+  end)
+
   it("is refused if the new code cannot take a kept variable", function()
     local keep = { last_id = "keep" }
     assert.matches("lacks the variable last_id",
