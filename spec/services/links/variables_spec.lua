@@ -331,6 +331,16 @@ describe("an upgrade of a state that is no tree", function()
     assert.same({ 1, 8 }, rig:ask "ask")
   end)
 
+  it("is refused if even migrate would lose the value of a key", function()
+    local source = [[local ADMIN = {}
+      function S.command:act() self.counts = { [ADMIN] = 1 } end
+      function S:migrate(image) self:restore(image) end]]
+    local rig = steps.open(source)
+    rig:run "act"
+    assert.matches("has ADMIN as a key, .* keep that name until",
+      refusal(rig, (source:gsub("ADMIN", "BOSS"))))
+  end)
+
   it("is refused if it resets a table that is a key", function()
     local source = [[local ADMIN = {}
       function S.command:act() ADMIN.n, self.counts = 1, { [ADMIN] = 1 } end]]
