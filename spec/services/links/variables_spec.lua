@@ -341,6 +341,16 @@ describe("an upgrade of a state that is no tree", function()
       refusal(rig, (source:gsub("ADMIN", "BOSS"))))
   end)
 
+  it("keeps a class without functions that is an __index", function()
+    local source = [[local Dog = {}
+      function S.command:act() self.o = setmetatable({}, { __index = Dog }) end
+      function S.query:ask() return self.o:speak() end ]]
+    local rig = steps.open(source)
+    rig:run "act"
+    assert(upgrade(rig, source .. "function Dog:speak() return 'new' end"))
+    assert.equal("new", rig:ask "ask")
+  end)
+
   it("is refused if it resets a table that is a key", function()
     local source = [[local ADMIN = {}
       function S.command:act() ADMIN.n, self.counts = 1, { [ADMIN] = 1 } end]]
