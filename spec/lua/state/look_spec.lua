@@ -349,7 +349,9 @@ describe("a large value #slow", function ()
   end)
 
   it("needs no memory for a second copy", function ()
-    fill("nil", 8 * 2 ^ 20)
+    -- The machine needs 6 MB, and a copy would add 4. Lua 5.1 leaves up to 2.5
+    -- MB of garbage, since it does not collect when an allocation fails.
+    fill("nil", 9 * 2 ^ 20)
     local first = version.decode(ask("notes", { records = true }).bytes)
     local lines = printed(first, text.print_lines)
     assert.equal(4000, select(2, lines:gsub('{"group":%d,"id":%d+,"text":"x+'
