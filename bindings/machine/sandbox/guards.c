@@ -108,10 +108,10 @@ static bool push_field (lua_State *L, int table, int name) {
 
 /* A query runs on one member, so raft.atomic rolls back what it does to a
 ** metatable. Without a rollback the query's table may last, and must not become
-** weak. From revision 9 on, next_tick counts as a query. */
+** weak. From revision 9 on, next_tick and digest count as queries. */
 static bool is_passing (lua_State *L) {
   const struct lua_machine *self = lua_touserdata (L, SETTING_MACHINE);
-  if (self->units.is_in_next_tick) {
+  if (self->units.is_passing) {
     return self->semantics >= SINCE_WHOLE_STATE && self->journal.units > 0;
   }
   return lua_tointeger (L, REVISION) >= SINCE_QUERY_KEEPS_MODE

@@ -164,6 +164,67 @@ describe("next_tick, which members call after different entries,", function()
   end)
 end)
 
+describe("digest, which members call at different times,", function()
+  local function open(rest, given)
+    return steps.open_file([[
+      local M, WEAK, memo, calls = {}, { __mode = "k" }, {}, 0
+      local function square(n)
+        memo[n], calls = memo[n] or n * n, calls + 1
+        return memo[n]
+      end
+      function M.new() return setmetatable({ n = 3 }, { __index = M }) end
+      function M:apply() return { calls, next(memo) or false, WEAK.__mode } end
+      function M:digest()
+        self.last = setmetatable({ square(self.n) }, WEAK) ]] .. rest .. [[
+      end
+      return M]], given)
+  end
+
+  for name, rest in pairs {
+    returns = "return self.last ",
+    fails = "error 'no' ",
+    ["returns no value"] = "return { coroutine.create(square) } ",
+    ["runs out of memory"] = "for n = 1, 1e9 do square(n) end ",
+  } do
+    it("leaves nothing if it " .. name, function()
+      local rig = open(rest, { memory = 8 * 1024 * 1024 })
+      local image = steps.save(rig)
+      assert.equal(name == "returns", rig.machine:digest() ~= nil)
+      assert.equal(image, (steps.save(rig)))
+      assert.same({ 0, false, "k" }, rig:run())
+    end)
+  end
+
+  it("is hashed before its writes are rolled back", function()
+    local written, made = open "return memo ", open "return { [3] = 9 } "
+    assert.equal(made.machine:digest(), written.machine:digest())
+    assert.equal(select(2, steps.save(made)), (select(2, steps.save(written))))
+  end)
+
+  it("has no step limit", function()
+    assert(steps.open([[require("raft.atomic").limit(100)
+      function S:digest() for _ = 1, 1000 do end return 1 end]]).machine
+      :digest())
+  end)
+
+  it("leaves nothing in an upgrade from a snapshot in pieces", function()
+    local rig = open [[return 1 end
+      function M:restore() end
+      function M:snapshot() return function() end ]]
+    assert(rig.machine:prepare { code = rig.machine:code(), number = 2,
+      index = 1, time = rig.time })
+    assert.same({ 0, false, "k" }, rig:run())
+  end)
+
+  it("keeps its writes under semantics 8", function()
+    local rig = steps.open([[require "raft.atomic" local calls = 0
+      function S:digest() calls = calls + 1 return 1 end
+      function S.command:act() return calls end]], { semantics = 8 })
+    assert(rig.machine:digest())
+    assert.equal(1, rig:run "act")
+  end)
+end)
+
 describe("a position that no snapshot can hold", function()
   local COUNT = "(function() for i = 1, 9 do coroutine.yield(i) end end)"
 
