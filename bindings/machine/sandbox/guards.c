@@ -108,7 +108,8 @@ static bool push_field (lua_State *L, int table, int name) {
 
 /* A query runs on one member, so raft.atomic rolls back what it does to a
 ** metatable. Without a rollback the query's table may last, and must not become
-** weak. From revision 9 on, next_tick and digest count as queries. */
+** weak. From revision 9 on, the same holds for next_tick, digest, gauges and
+** invariants. */
 static bool is_passing (lua_State *L) {
   const struct lua_machine *self = lua_touserdata (L, SETTING_MACHINE);
   if (self->units.is_passing) {

@@ -225,6 +225,25 @@ describe("digest, which members call at different times,", function()
   end)
 end)
 
+describe("a gauge or an invariant, which only some members call,", function()
+  local SOURCE = [[local WEAK = { __mode = "k" }
+    local function count() return #setmetatable({}, WEAK) end
+    function S.command:act() return WEAK.__mode end ]]
+
+  it("does not remove __mode for a member's status", function()
+    local rig = steps.open(SOURCE .. "service.gauge(S, 'keys', count)")
+    assert(rig.machine:usage())
+    assert.equal("k", rig:run "act")
+  end)
+
+  it("does not remove __mode in a test", function()
+    local rig = steps.open(SOURCE
+      .. "service.invariant(S, 'empty', function() return count() == 0 end)")
+    rig.machine:watch()
+    assert.same({ "k", "k" }, { rig:run "act", (rig:run "act") })
+  end)
+end)
+
 describe("a position that no snapshot can hold", function()
   local COUNT = "(function() for i = 1, 9 do coroutine.yield(i) end end)"
 
