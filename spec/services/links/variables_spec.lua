@@ -111,6 +111,24 @@ describe("an upgrade", function()
     assert(upgrade(rig, source .. " -- an edit"))
   end)
 
+  it("hashes the tables of init only once, if they are now linked", function()
+    -- The modules need the Lua state of a machine.
+    local _, nodes = workshop.try([[
+      local defined = require("raft.machine.links.definitions").new {
+        origin = { name = "" }, sources = {}, host = { map = function()
+          return setmetatable({}, {}) end },
+        sandbox = { content = {}, globals = _G } }
+      local rooms, count = {}, 0
+      for i = 1, 100 do rooms[i] = {} end
+      defined.tables.rooms = { table = rooms }
+      local found = require("raft.machine.links.variables").new(defined, {
+        host = { are_alike = rawequal }, is_identical = rawequal,
+        hash = function(list) count = count + #list return #list end }, {})
+      for i, room in ipairs(rooms) do room.next = rooms[i % #rooms + 1] end
+      return found:changes_by_commands {} and count]], { sandbox = false })
+    assert.is_true(nodes < 1000)
+  end)
+
   it("keeps a compact map that the state and a variable share", function()
     local source = [[local users
       function S.command:act() users.ann = 1 end
