@@ -431,6 +431,13 @@ describe("an upgrade that gives an alias another meaning", function()
     end
   end)
 
+  it("keeps a base class that loses a class below it", function()
+    assert.equal("basic", after(CLASSES
+      .. "local Sub = { base = { base = Plain } }",
+      "self.o = setmetatable({}, Plain or Sub)",
+      { ["{ base = Plain }"] = "Plain" }))
+  end)
+
   it("is refused if it cannot tell which table is kept", function()
     assert.matches("admin could be admin or users.ann",
       after("local users = { ann = {} } local admin = users.ann",
@@ -446,6 +453,19 @@ describe("an upgrade that gives an alias another meaning", function()
           lifo = function() return "lifo" end }
         local DEFAULT = by.fifo]], "self.o = { name = (by.fifo or DEFAULT) }",
         { [old] = new }))
+    end
+  end)
+
+  it("is refused if only an alias is left of a function or a class", function()
+    for made, act in pairs {
+      ["function() return '%s' end"] = "self.o = { name = by.old }",
+      ["{ __index = { name = function() return '%s' end } }"]
+        = "self.o = setmetatable({}, by.old)",
+    } do
+      local top = "local by = { new = " .. made:format "new" .. " }\nby.old = "
+        .. made:format "old" .. " by.standard = by.old\n"
+      assert.matches("by.old%S* has lost a name, and would become by.new",
+        after(top, act, { ["\nby.old = [^\n]*"] = " by.standard = by.new" }))
     end
   end)
 end)

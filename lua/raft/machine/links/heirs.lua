@@ -28,6 +28,8 @@ local HEIRS_MAX = 4 -- for each node, so that the search stays linear
 ---@field rank integer a lower one is more likely to be the old constant
 ---@field length integer of its pair
 ---@field has_new_name boolean? a key or a variable that the old code lacks
+---@field is_taken boolean? the old node has lost a name, and this is the only
+--- heir of another one
 
 local function add_pair(search, old, new, parent)
   local found = search.by_old[old] or {}
@@ -55,7 +57,8 @@ local function follow(search, old_edges, new_edges, parent)
     if old and new and (search.follows_lists or not is_position) then
       add_pair(search, old, new, parent)
     elseif old and not new and not is_position and not match(step, "^:") then
-      search.has_lost_name[old] = true
+      search.lost_from[old] = search.lost_from[old] or {}
+      table.insert(search.lost_from[old], parent)
     end
   end
 end
@@ -94,7 +97,7 @@ end
 -- that now leads to another node's heir.
 local function is_stray(search, pair)
   local first = search.by_new[pair.new]
-  if not (search.has_lost_name[pair.old] or pair.parent.is_stray) then
+  if not (search.lost_from[pair.old] or pair.parent.is_stray) then
     return false
   elseif pair.is_listed ~= first.is_listed then
     return true
@@ -122,6 +125,21 @@ local function find_new_names(search, old, new)
   return has_new_name
 end
 
+-- A name does not count as lost if its holder seems removed, as is a class
+-- between two others.
+local function is_taken(search, claims, pair)
+  local own_claims = #search.by_old[pair.old] == 1 and 1 or 0
+  if (claims[pair.new] or 0) <= own_claims then
+    return false
+  end
+  for _, holder in ipairs(search.lost_from[pair.old] or {}) do
+    if not holder.is_stray and (claims[holder.new] or 0) <= 1 then
+      return true
+    end
+  end
+  return false
+end
+
 local function names_of(pair, old, new)
   if old.functions and new.functions and old.functions[pair.old] then
     return old.functions[pair.old], new.functions[pair.new]
@@ -135,18 +153,18 @@ end
 ---@param new raft.machine.Graph
 ---@return table<string, raft.machine.Heir[]>
 function heirs.find(old, new)
-  local search = { by_old = {}, by_new = {}, queue = {}, has_lost_name = {},
-    follows_lists = false }
+  local search = { by_old = {}, by_new = {}, queue = {}, follows_lists = false,
+    lost_from = {} } -- by old node: the pairs that have lost their edge to it
   find_pairs(search, old, new)
 
   -- An alias such as DEFAULT may now lead to the only heir of another node.
-  local is_claimed, found = {}, {}
+  local claims, found = {}, {}
   for _, pair in ipairs(search.queue) do
     if old.names[pair.old] then -- the number of functions may differ on Lua 5.3
       pair.is_stray = is_stray(search, pair)
     end
     if #search.by_old[pair.old] == 1 and not pair.is_stray then
-      is_claimed[pair.new] = true
+      claims[pair.new] = (claims[pair.new] or 0) + 1
     end
   end
   local has_new_name = find_new_names(search, old, new)
@@ -154,12 +172,13 @@ function heirs.find(old, new)
     local name, heir = names_of(pair, old, new)
     if name and heir and not pair.is_stray then
       local rank = pair.is_listed and 1 or 0
-      if is_claimed[pair.new] then
+      if claims[pair.new] then
         rank = rank + 2
       end
       found[name] = found[name] or {}
       table.insert(found[name], { name = heir, rank = rank,
-        length = pair.length, has_new_name = has_new_name[pair.new] })
+        length = pair.length, has_new_name = has_new_name[pair.new],
+        is_taken = is_taken(search, claims, pair) })
     end
   end
   return found
