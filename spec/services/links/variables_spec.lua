@@ -468,6 +468,15 @@ describe("an upgrade that gives an alias another meaning", function()
         after(top, act, { ["\nby.old = [^\n]*"] = " by.standard = by.new" }))
     end
   end)
+
+  it("keeps a function that init has made by its other names", function()
+    assert.equal("fifo", after([[function S:init()
+        self.by = { fifo = function() return "fifo" end,
+          lifo = function() return "lifo" end }
+        self.default = self.by.fifo
+      end]], "self.o = { name = self.by.fifo }",
+      { ["default = self.by.fifo"] = "default = self.by.lifo" }))
+  end)
 end)
 
 describe("an upgrade of a machine without a snapshot", function()
