@@ -190,7 +190,7 @@ describe("an upgrade", function()
     local rig = steps.open(source)
     rig:run "a"
     rig:run "b"
-    assert.matches("lacks the variable n@", refusal(rig,
+    assert.matches("n@.* and n@.* would become one", refusal(rig,
       source:gsub("\n *local n = 0", ""), { n = "keep" }))
   end)
 
@@ -476,6 +476,16 @@ describe("an upgrade that gives an alias another meaning", function()
         self.default = self.by.fifo
       end]], "self.o = { name = self.by.fifo }",
       { ["default = self.by.fifo"] = "default = self.by.lifo" }))
+  end)
+
+  it("keeps a variable with the function that uses it", function()
+    assert.equal("a 1", after([[local function counter(name)
+        local n = 0
+        return function(add) n = n + (add or 0) return name .. " " .. n end
+      end
+      local by = { a = counter "a", b = counter "b" } local DEFAULT = by.a]],
+      "self.o = { name = by.a or DEFAULT } by.a(1)",
+      { ["DEFAULT = by.a"] = "DEFAULT = by.b" }, { n = "keep" }))
   end)
 end)
 
