@@ -184,6 +184,27 @@ describe("an upgrade", function()
     end
   end)
 
+  it("is refused if a namesake could go to another task", function()
+    local function tasks(...)
+      local source = 'local records = require "raft.records"'
+        .. ' records.define(S, "r") function S.command:start(kind)'
+        .. ' self.r:put { id = 1 } records.start(self, kind, nil, self.r) end'
+      for _, kind in ipairs { ... } do
+        source = source .. ("\ndo local n = 0 records.task(S, %q,"
+          .. " function() n = n + 1 end) end"):format(kind)
+      end
+      return source
+    end
+    for _, old in ipairs { tasks "b", tasks("b", "c") } do
+      local rig = steps.open(old)
+      rig:run("start", "b")
+      rig:pass(1000000)
+      assert.matches("%(held%)1.* only by the position of a task",
+        refusal(rig, tasks("a", "b", "c"), { n = "keep" }))
+      assert(upgrade(rig, old .. " -- an edit", { n = "keep" }))
+    end
+  end)
+
   it("is refused if two kept variables would become one", function()
     local source = [[local n = 0 function S.command:a() n = n + 1 end
       local n = 0 function S.command:b() n = n + 1 end]]
