@@ -556,6 +556,62 @@ describe("an upgrade of a machine without a snapshot", function()
     assert.equal(9, rig:ask())
   end)
 
+  for kind, text in pairs {
+    closures = [[local function new()
+        local M = { n = 0 } METHODS return M
+      end
+      return { new = new }]],
+    ["its own table"] = [[local M = { n = 0 } METHODS
+      function M.new() return M end return M]],
+  } do
+    local function after(old, new)
+      local APPLY = "function M:apply() self.n = self.n + 1 end "
+      local rig = steps.open_file((text:gsub("METHODS", APPLY .. old)))
+      rig:run()
+      steps.restart(rig)
+      local path = workshop.write((text:gsub("METHODS", APPLY .. new)))
+      local code = assert(version.collect({ machine = path,
+        variables = { ["*"] = "keep" } }, { code = rig.machine:code() }))
+      os.remove(path)
+      local hash, message = steps.upgrade(rig, code, true)
+      return hash and rig:ask() or message
+    end
+    local QUERY = "function M:query() return self.n end "
+
+    it("may remove a method of a machine that is " .. kind, function()
+      assert.equal(1, after(QUERY .. "function M:migrate() end", QUERY))
+    end)
+
+    it("may replace a method of a machine that is " .. kind, function()
+      assert.equal(1, after("local function old() return 'old' end"
+        .. " function M:other() old() end M.query = old", "local function old()"
+        .. " end function M:other() old() end " .. QUERY))
+    end)
+
+    it("keeps a stored function of a machine that is " .. kind, function()
+      assert.matches("holds .*old%(%), which", after(QUERY .. [[
+        function M:old() end function M:apply() self.f = self.old end]], QUERY))
+    end)
+  end
+
+  it("keeps a function that new has only chosen", function()
+    for _, pair in ipairs { { "M.by = BY", "{ f = M.by.X }" },
+      { "", "(function(by) return { by = by, f = by.X } end) BY" } } do
+      local function open_with(key)
+        local function filled(text)
+          return (text:gsub("X", key):gsub("BY", [[{
+            a = function() return "a" end, b = function() return "b" end }]]))
+        end
+        return open(filled(pair[2]), filled(pair[1])
+          .. " M.__index = { apply = type, query = function(self)"
+          .. " return self.f() end } ")
+      end
+      local rig = open_with "a"
+      assert(steps.upgrade(rig, open_with("b").machine:code()))
+      assert.equal("a", rig:ask())
+    end
+  end)
+
   it("needs migrate if it adds or removes that method", function()
     for old, new in pairs { [""] = OWN, [OWN] = "" } do
       local rig = open("{}", old)
