@@ -205,6 +205,15 @@ describe("an upgrade", function()
     end
   end)
 
+  it("is refused if a kept variable would become two", function()
+    local source = [[local n = 0 function S.command:a() n = n + 1 end
+      %s function S.command:b() n = n + 1 end]]
+    local rig = steps.open(source:format "")
+    rig:run "a"
+    assert.matches("lacks the variable n;",
+      refusal(rig, source:format "local n = 0", { n = "keep" }))
+  end)
+
   it("is refused if two kept variables would become one", function()
     local source = [[local n = 0 function S.command:a() n = n + 1 end
       local n = 0 function S.command:b() n = n + 1 end]]
@@ -248,6 +257,15 @@ describe("an upgrade", function()
     rig = steps.open(source)
     assert(upgrade(rig, (source:gsub("n = 1", "n = 2"))))
     assert.same({ false, 1 }, rig:ask "ask")
+  end)
+
+  it("copies a constant that now holds another, equal constant", function()
+    local source = [[local A, B = {}, {} local USER = { role = %s }
+      function S:init() self.user = USER end
+      function S.query:ask() return B and self.user.role == A end]]
+    local rig = steps.open(source:format "A")
+    assert(upgrade(rig, source:format "B"))
+    assert.is_true(rig:ask "ask")
   end)
 
   it("shows the kept variables to migrate", function()
@@ -450,6 +468,12 @@ describe("an upgrade that gives an alias another meaning", function()
         { ["local Sub = { base = Plain }"] = "by.middle = class 'middle'"
           .. " by.middle.base = Plain local Sub = { base = by.middle }" }))
     end
+  end)
+
+  it("keeps a base class that gets a class without a name below it", function()
+    assert.equal("basic", after(CLASSES .. "local Sub = { base = Plain }",
+      "self.o = setmetatable({}, Plain or Sub)",
+      { ["{ base = Plain }"] = "{ base = class 'middle' }" }))
   end)
 
   it("keeps a base class that loses a class below it", function()
