@@ -65,7 +65,10 @@ describe("coverage in a command #slow", function()
     scenario("two.lua", "client:propose(2)")
     command:sim "one.lua two.lua --seeds 1..3 --jobs 2 --lcov a"
     command:sim "one.lua two.lua --seeds 1..3 --lcov b"
-    has(command:read "a", "DA:4,6\nDA:5,3\nDA:6,3\nDA:7,3\n")
+    -- LuaJIT counts a line again after a call, such as that of a write barrier.
+    local writes = rawget(_G, "jit") and 6 or 3
+    has(command:read "a",
+      ("DA:4,6\nDA:5,%d\nDA:6,3\nDA:7,%d\n"):format(writes, writes))
     assert.equal(command:read "a", command:read "b")
   end)
 

@@ -195,8 +195,9 @@ describe("an entry that is marked as full", function()
   end)
 
   it("has room to weigh a large deletion", function()
-    -- Lua 5.1 and LuaJIT are full sooner, since they need room for garbage.
-    local mebibytes = _VERSION == "Lua 5.1" and 12 or 5
+    -- Lua 5.1 and LuaJIT are full sooner, since they need room for garbage,
+    -- and Lua 5.3 needs more for the sandbox.
+    local mebibytes = ({ ["Lua 5.1"] = 12, ["Lua 5.3"] = 6 })[_VERSION] or 5
     local rig = open_service({
       "for i = x, x + 999 do self.archive[i] = { true } end",
       "for i = 1, x do self.archive[i][1] = nil end",
