@@ -102,7 +102,12 @@ local function find(watcher, instance, constants, loader)
   local search = { found = {}, queue = {}, count = 0, next = watcher.host.next,
     is_full = watcher.host.is_atomic,
     files = loader and files_of_modules(loader) or {},
-    seen = { [instance] = true, [watcher.library or instance] = true } }
+    seen = { [instance] = true } }
+  if watcher.library then
+    -- A built-in service that is the main file reaches the library's variables.
+    search.seen[watcher.library] = true
+    search.seen[watcher.library.running] = true
+  end
   for _, value in search.next, instance do
     if type(value) == "table" and not constants[value] then
       search.seen[value] = true
@@ -148,9 +153,28 @@ local function change_of(watcher, variable)
   return false
 end
 
-local function path_in_state(instance, value)
-  return walk.tables(instance, function(place)
-    return rawequal(place.value, value) and walk.path(walk.keys_to(place))
+-- Returns the tables that a variable has got, each with its key there. The
+-- change that was found first depends on the order of next, so all count.
+local function new_tables(variable, value, key)
+  local keys = {}
+  if type(value) == "table" then
+    keys[value] = key or false
+  end
+  if variable.copy and key ~= nil then
+    for _, other in ipairs(walk.keys(variable.value)) do
+      local item = rawget(variable.value, other)
+      if type(item) == "table" and not rawequal(item, variable.copy[other]) then
+        keys[item] = other
+      end
+    end
+  end
+  return keys
+end
+
+-- Returns the first place of the state that has one of these tables.
+local function place_in_state(instance, tables, constants)
+  return next(tables) and walk.tables(instance, function(place)
+    return tables[place.value] ~= nil and not constants[place.value] and place
   end)
 end
 
@@ -167,14 +191,17 @@ local function warn(watcher, kind, name, variable, text)
 end
 
 local function report(watcher, instance, variable, value, key, constants)
-  local name = variable.name
+  local name, keys = variable.name, new_tables(variable, value, key)
+  local place = watcher.class and place_in_state(instance, keys, constants)
+  if place then
+    key = keys[place.value]
+  end
   if type(key) == "string" or type(key) == "number" then
     name = name .. walk.step(key)
   end
-  local path = watcher.class and type(value) == "table"
-    and not constants[value] and path_in_state(instance, value)
-  if path then
-    warn(watcher, "variable", name, variable, "holds " .. path)
+  if place then
+    warn(watcher, "variable", name, variable,
+      "holds " .. walk.path(walk.keys_to(place)))
   elseif watcher.class and type(variable.value) == "number" then
     warn(watcher, "variable", name, variable, "has changed")
   elseif watcher.host.is_atomic then
