@@ -99,8 +99,10 @@ local function generate(seed)
         (pick(dice, COMMENTS):gsub("@other", other)))
     end)
   end
-  changed[pick(dice, FOLDERS) .. "data.lua"] =
-    pick(dice, DATA):gsub("@other", other)
+  local folder, data = pick(dice, FOLDERS), pick(dice, DATA)
+  -- A path in scenarios/ makes a machine tested, since helpers may hold it.
+  changed[folder .. "data.lua"] =
+    data:gsub("@other", folder == "scenarios/" and "none.lua" or other)
   return plain, changed, tests
 end
 
