@@ -227,8 +227,9 @@ describe("the methods of the search #once", function ()
   end
 
   it("install and build only what they need", function ()
-    assert.equal("quick build_lua_54", (preparation { time = 300 }))
-    assert.equal("quick build_bugs", (preparation { time = 3600, bug = "x" }))
+    assert.equal("setup quick build_lua_54", (preparation { time = 300 }))
+    assert.equal("setup quick build_bugs",
+      (preparation { time = 3600, bug = "x" }))
     assert.equal("build_fuzz",
       (preparation { time = 1, method = { "fuzz" }, no_setup = true }))
     assert.same(methods.ALL, methods.chosen { time = 3600 })

@@ -7,12 +7,12 @@ local shell = require "raft.support.shell"
 
 local prepare = {}
 
-local function setup(group)
-  return { group, shell.line("scripts/setup %s", group), is_setup = true }
+local function step(...)
+  return shell.line("scripts/lib/suite/steps %s", { ... })
 end
 
-local function step(name)
-  return shell.line("scripts/lib/suite/steps %s", name)
+local function setup(group)
+  return { group, step("setup", group), is_setup = true }
 end
 
 local STEPS = {
