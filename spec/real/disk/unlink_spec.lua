@@ -31,7 +31,12 @@ describe("removed segments are freed #once", function ()
     for _ = 1, count do
       assert(client:propose { "set", 1, ("x"):rep(600000) })
     end
-    assert(raft.admin(cluster:dir_of(1)):snapshot())
+    -- If its disk is full, the member may be taking a snapshot of its own.
+    cluster:wait("a snapshot", function ()
+      local ok, message, code = raft.admin(cluster:dir_of(1)):snapshot()
+      assert(ok or code == "busy", message)
+      return ok
+    end)
   end
 
   -- Waits for 'count' pauses, and returns them in milliseconds.
