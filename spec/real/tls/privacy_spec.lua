@@ -53,10 +53,10 @@ return M
 describe("with TLS, what a machine writes", function()
   local cluster, tls, clients
 
-  local function start(count, source)
+  local function start(count, source, sandbox)
     cluster, clients = Cluster.new { count = count, tls = true,
       steady = true }, {}
-    tls = cluster.member.tls
+    tls, cluster.member.sandbox = cluster.member.tls, sandbox
     cluster.member.machine = web.write(cluster.dir .. "/machine.lua", source)
     cluster.member.http_token_file = web.write(tls .. "/token", TOKEN)
     for _, role in ipairs { "read", "write", "admin" } do
@@ -174,12 +174,13 @@ describe("with TLS, what a machine writes", function()
       nil, "1.10.0")
     local code = rig.machine:code()
     rig.machine:close()
+    -- In the sandbox, this version's semantics would be too new to go back.
     start(1, [[
       local M = {}
       M.__index = M
       function M.new() return setmetatable({}, M) end
       function M:apply() end
-      return M]])
+      return M]], false)
     assert(request.send(raft.admin(cluster:dir_of(1)), "upgrade",
       { { code = code } }, 60e6))
     assert(clients.read:failed_timers())
