@@ -470,11 +470,55 @@ describe("an upgrade that gives an alias another meaning", function()
     end
   end)
 
-  it("keeps a base class that gets a class without a name below it", function()
-    assert.equal("basic", after(CLASSES .. "local Sub = { base = Plain }",
-      "self.o = setmetatable({}, Plain or Sub)",
-      { ["{ base = Plain }"] = "{ base = class 'middle' }" }))
+  it("is refused if only a shorter path speaks for a class", function()
+    for _, gold in ipairs { "class 'gold'",
+      "setmetatable(class 'gold', { __index = by.basic })" } do
+      assert.matches("DEFAULT could be DEFAULT or by.basic in this code",
+        after(CLASSES, "self.o = setmetatable({}, by.basic or DEFAULT)",
+          { ["DEFAULT = by.basic"] = "DEFAULT = " .. gold }))
+    end
   end)
+
+  it("is refused if only a shorter path speaks for a part of one", function()
+    assert.matches("could be DEFAULT.__index.name%(%) or by.basic.__index.name",
+      after(CLASSES, "self.o = { name = (by.basic or DEFAULT).__index.name }",
+        { ["DEFAULT = by.basic"] = "DEFAULT = class 'gold'" }))
+  end)
+
+  it("keeps a function once its replacement has a name of its own", function()
+    local top = [[local function plain() return "plain" end
+      local by = { a = plain }]]
+    local act = "self.o = { name = by.a or plain }"
+    local other = "function() return 'other' end"
+    assert.matches("plain%(%) could be plain%(%) or by.a%(%)",
+      after(top, act, { ["{ a = plain }"] = "{ a = " .. other .. " }" }))
+    assert.equal("plain", after(top, act,
+      { ["{ a = plain }"] = "{ b = " .. other .. " } by.a = by.b" }))
+  end)
+
+  it("keeps a base class that a new one inherits from in its way", function()
+    assert.equal("basic", after(CLASSES .. "local Sub = { base = Plain }",
+      "self.o = setmetatable({}, Plain or Sub)", { ["{ base = Plain }"]
+        = "{ base = setmetatable(class 'middle', { __index = Plain }) }" }))
+  end)
+
+  for name, link in require("raft.ordered").pairs {
+    ["a field"] = "made.base = base",
+    ["a metatable"] = "setmetatable(made, base)",
+    ["an __index"] = "setmetatable(made, { __index = base })",
+  } do
+    it("keeps a base class above nameless new ones, through " .. name,
+      function()
+        local top = CLASSES .. "local function derive(base)"
+          .. " local made = class 'derived' " .. link .. " return made end"
+          .. " local Sub = derive(Plain)"
+        for _, act in ipairs { "self.o = setmetatable({}, Plain or Sub)",
+          "self.o = { name = (Plain or Sub).__index.name }" } do
+          assert.equal("basic", after(top, act,
+            { ["derive%(Plain%)"] = "derive(derive(derive(Plain)))" }))
+        end
+      end)
+  end
 
   it("keeps a base class that loses a class below it", function()
     assert.equal("basic", after(CLASSES

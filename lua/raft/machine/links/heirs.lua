@@ -13,25 +13,30 @@ local heirs = {}
 
 local ipairs, next, match = ipairs, next, string.match
 
-local HEIRS_MAX = 4 -- for each node, so that the search stays linear
+-- For each node, so that the search stays linear.
+local HEIRS_MAX, BASES_MAX = 4, 64
 
----@class raft.machine.Pair two nodes to which one path leads
+---@class raft.machine.Evidence how likely a new node is to be an old one
+---@field length integer of the shortest path that leads to both
+---@field rank integer? a lower one is more likely
+---@field has_new_name boolean? a key or a variable that the old code lacks
+---@field is_derived boolean? it inherits from the heir with the shortest path,
+--- or is a part of something that is less likely than another heir
+
+---@class raft.machine.Pair: raft.machine.Evidence
 ---@field old integer
 ---@field new integer
----@field length integer of the shortest such path
----@field is_listed boolean each such path has a position in a list
+---@field step string the last one of the shortest path
 ---@field parent raft.machine.Pair|{ length: integer }
+---@field is_listed boolean each path to both has a position in a list
 ---@field is_stray boolean?
 
----@class raft.machine.Heir
+---@class raft.machine.Heir: raft.machine.Evidence
 ---@field name string
----@field rank integer a lower one is more likely to be the old constant
----@field length integer of its pair
----@field has_new_name boolean? a key or a variable that the old code lacks
 ---@field is_taken boolean? the old node has lost a name, and this is the only
 --- heir of another one
 
-local function add_pair(search, old, new, parent)
+local function add_pair(search, old, new, parent, step)
   local found = search.by_old[old] or {}
   search.by_old[old] = found
   for _, pair in ipairs(found) do
@@ -41,7 +46,7 @@ local function add_pair(search, old, new, parent)
   end
   if #found < HEIRS_MAX then
     local pair = { old = old, new = new, length = parent.length + 1,
-      is_listed = search.follows_lists, parent = parent }
+      step = step, is_listed = search.follows_lists, parent = parent }
     found[#found + 1], search.queue[#search.queue + 1] = pair, pair
     search.by_new[new] = search.by_new[new] or pair
   end
@@ -55,7 +60,7 @@ local function follow(search, old_edges, new_edges, parent)
     local old, new = old_edges[step], new_edges[step]
     local is_position = match(step, "^%[%d+%]$")
     if old and new and (search.follows_lists or not is_position) then
-      add_pair(search, old, new, parent)
+      add_pair(search, old, new, parent, step)
     elseif old and not new and not is_position and not match(step, "^:") then
       search.lost_from[old] = search.lost_from[old] or {}
       table.insert(search.lost_from[old], parent)
@@ -140,6 +145,41 @@ local function is_taken(search, claims, pair)
   return false
 end
 
+-- A new name suggests something new. A shorter path alone proves nothing, since
+-- it may be an alias with a new meaning.
+local function is_more_likely(heir, other)
+  if heir.rank ~= other.rank then
+    return heir.rank < other.rank
+  elseif heir.has_new_name == other.has_new_name then
+    return heir.length < other.length and other.is_derived
+  end
+  return not heir.has_new_name and heir.length <= other.length
+end
+
+local function has_lost(search, pair)
+  for _, other in ipairs(search.by_old[pair.old] or {}) do
+    if not other.is_stray and is_more_likely(other, pair) then
+      return true
+    end
+  end
+  return false
+end
+
+-- Returns whether the new node is a class that has been put between 'base' and
+-- its subclass. The pair's step is then the key that leads to a base class.
+local function is_between(pair, base, edges)
+  local queue, is_met = { pair.new }, {}
+  for _, node in ipairs(queue) do -- the queue grows meanwhile
+    for _, step in ipairs { pair.step, "(metatable)", ".__index" } do
+      local target = edges[node] and edges[node][step]
+      if target and not is_met[target] and #queue < BASES_MAX then
+        queue[#queue + 1], is_met[target] = target, true
+      end
+    end
+  end
+  return is_met[base]
+end
+
 local function names_of(pair, old, new)
   if old.functions and new.functions and old.functions[pair.old] then
     return old.functions[pair.old], new.functions[pair.new]
@@ -169,29 +209,25 @@ function heirs.find(old, new)
   end
   local has_new_name = find_new_names(search, old, new)
   for _, pair in ipairs(search.queue) do
+    pair.rank = (pair.is_listed and 1 or 0) + (claims[pair.new] and 2 or 0)
+    pair.has_new_name = has_new_name[pair.new]
+  end
+  for _, pair in ipairs(search.queue) do -- a parent comes before its children
+    local first = search.by_old[pair.old][1]
+    if pair ~= first then
+      pair.is_derived = has_lost(search, pair.parent)
+        or is_between(pair, first.new, new.edges)
+    end
     local name, heir = names_of(pair, old, new)
     if name and heir and not pair.is_stray then
-      local rank = pair.is_listed and 1 or 0
-      if claims[pair.new] then
-        rank = rank + 2
-      end
       found[name] = found[name] or {}
-      table.insert(found[name], { name = heir, rank = rank,
-        length = pair.length, has_new_name = has_new_name[pair.new],
+      table.insert(found[name], { name = heir, rank = pair.rank,
+        length = pair.length, has_new_name = pair.has_new_name,
+        is_derived = pair.is_derived,
         is_taken = is_taken(search, claims, pair) })
     end
   end
   return found
-end
-
--- A longer path suggests an alias, and a new name something new.
-local function is_more_likely(heir, other)
-  if heir.rank ~= other.rank then
-    return heir.rank < other.rank
-  elseif heir.has_new_name == other.has_new_name then
-    return heir.length < other.length
-  end
-  return not heir.has_new_name and heir.length <= other.length
 end
 
 --- Chooses among the heirs of one constant or function, whatever they hold.
