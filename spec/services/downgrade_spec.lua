@@ -65,7 +65,7 @@ describe("a lower version", function()
       with("b", file(2, 'records.start(self, "t", nil, self.ads)'))))
   end)
 
-  it("lets migrate fill absent fields of records, and no more", function()
+  it("lets migrate fill absent fields of records, and no more #slow", function()
     local ADS = 'require("raft.records").define(S, "ads", {}) '
     local function after(step)
       return repeated(ADS .. file(1), ADS .. file(2,

@@ -96,7 +96,7 @@ describe("states in the simulator", function()
 end)
 
 describe("states in lint", function()
-  it("differ in the answers of a restored machine", function()
+  it("differ in the answers of a restored machine #slow", function()
     local finding = lint.run { machine = FOLDER .. "forgets2.lua",
       commands = 20 }.finding
     assert.matches("^a restored machine answers the query .* differently;"

@@ -133,7 +133,7 @@ describe("raft.services without rollback", function()
     return codes
   end
 
-  it("equals its twin with the default limits", function()
+  it("equals its twin with the default limits #slow", function()
     local codes = compare(1)
     assert(codes.ok and codes.invalid and codes.full and codes.not_ready)
   end)

@@ -251,7 +251,7 @@ describe("a member", function()
     Cluster.sh("rm -r " .. dir)
   end)
 
-  it("has a trouble while a restore would change its state", function()
+  it("has a trouble while a restore would change its state #slow", function()
     serve(service(OBJECT, "function S.command:clear() self.a = {} end"))
     local text = CHANGE .. UNNAMED .. "; name it with service.class"
     assert.same({ name = "restore_changes_state", severity = "warning",
@@ -260,14 +260,14 @@ describe("a member", function()
     trouble_after("clear", false)
   end)
 
-  it("tests a machine's own restore, even without a fork", function()
+  it("tests a machine's own restore, even without a fork #slow", function()
     serve((machine('local r = {} self.a["\\27"], self.b.y = r, r')
       :gsub("return M$", "function M:digest() return self.a end %0")))
     assert.matches('state.a["?"] and state.b.y are one table',
       trouble_after("act", true).text, 1, true)
   end)
 
-  it("warns in a dry run that the upgrade splits a shared table", function()
+  it("warns in a dry run of a shared table that is split #slow", function()
     -- A child process takes the snapshot of so large a state.
     serve(machine(SHARE .. ' self.a.text = ("x"):rep(2e6)'))
     assert.equal(CHANGE .. SPLIT, trouble_after("act", true).text)
