@@ -578,6 +578,92 @@ describe("an upgrade that gives an alias another meaning", function()
   end)
 end)
 
+describe("an upgrade of a hierarchy of classes", function()
+  -- Returns the name that a stored object has afterwards, or the refusal.
+  local function after(old, class, new, new_class)
+    local source = [[local function class(name, base)
+        local made = setmetatable({ name = name }, base)
+        made.__index = made
+        return made
+      end %s
+      function S.command:act() self.o = setmetatable({}, %s) end
+      function S.query:ask() return self.o.name end]]
+    local rig = steps.open(source:format(old, class))
+    rig:run "act"
+    local hash, message = upgrade(rig, source:format(new, new_class or class))
+    return hash and rig:ask "ask" or message
+  end
+
+  local DOG = " local Dog = class('dog', Animal)"
+  local PET = " local Pet = class('pet', Animal) local Dog = class('dog', Pet)"
+
+  it("keeps a class that loses the one below it", function()
+    for _, base in ipairs { "class 'root'", "class('entity', class 'root')" } do
+      local top = "local Animal = class('animal', " .. base .. ")"
+      assert.equal("animal", after(top .. PET, "Animal or Dog", top .. DOG))
+    end
+  end)
+
+  it("is refused if it removes the class of an object", function()
+    local top = "local Animal = class('animal', class 'root')"
+    assert.matches("objects of the class Pet, which this code lacks",
+      after(top .. PET, "Pet or Dog or Animal", top .. DOG, "Dog or Animal"))
+  end)
+
+  it("may rename a class, or add one below it, but not both", function()
+    local top, both = "local Animal = class 'animal'", "Animal or Dog"
+    local function renamed(text)
+      return (text:gsub("Animal", "Beast"))
+    end
+    assert.equal("animal", after(top .. DOG, both, top .. PET))
+    assert.equal("animal",
+      after(top .. DOG, both, renamed(top .. DOG), renamed(both)))
+    assert.matches("Animal would become Dog%(metatable%), but Beast has its",
+      after(top .. DOG, both, renamed(top .. PET), renamed(both)))
+  end)
+
+  it("may change a class whose base has its old fields", function()
+    local old = "local Animal = class 'dog'" .. DOG
+    assert.equal("hound",
+      after(old, "Dog or Animal", old .. " Dog.name = 'hound'"))
+  end)
+
+  it("is refused if an alias gets a subclass that calls its base", function()
+    local top = [[local Basic = class 'tier' local by = { basic = Basic }
+      function Basic:price() return 1 end ]]
+    assert.matches("DEFAULT could be DEFAULT or Basic",
+      after(top .. "local DEFAULT = Basic", "by.basic or DEFAULT", top
+        .. [[local DEFAULT = class('tier', Basic)
+          function DEFAULT:price() return 2 * Basic.price(self) end]]))
+  end)
+
+  it("is refused if another heir has the fields of the class", function()
+    local old = "local L = { %s } local DEFAULT = L[1]"
+    local new = "local L = { %s, %s } local DEFAULT = L[2]"
+    for _, made in ipairs { "class 'N'", "{ __index = class 'N' }",
+      "{ N = function() end }" } do
+      local basic, gold = made:gsub("N", "basic"), made:gsub("N", "gold")
+      assert.matches("would become DEFAULT, but L%[1%] has its fields",
+        after(old:format(basic), "L[1] or DEFAULT", new:format(basic, gold)))
+    end
+  end)
+
+  it("is refused if that is true of the class that holds it", function()
+    local top = "local function tier(name) local made = class(name)"
+      .. " made.part = {} return made end local L = { tier 'basic' } "
+    assert.matches("DEFAULT.part would become DEFAULT.part, but L%[1%] has",
+      after(top .. "local DEFAULT = L[1]", "(L[1] or DEFAULT).part",
+        top .. "L[2] = tier 'gold' local DEFAULT = L[2]"))
+  end)
+
+  it("keeps a base that a moved alias also leads to", function()
+    local top = [[local root = class 'root'
+      local by = { a = class('a', root), b = class('b', root) } ]]
+    assert.equal("root", after(top .. "local DEFAULT = by.a",
+      "getmetatable(by.a or DEFAULT)", top .. "local DEFAULT = by.b"))
+  end)
+end)
+
 describe("an upgrade of a machine without a snapshot", function()
   local OWN = [[function M:snapshot() return { n = self.n } end
     function M:restore(image) self.n = image.n end ]]

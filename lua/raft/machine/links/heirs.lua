@@ -22,6 +22,10 @@ local HEIRS_MAX, BASES_MAX = 4, 64
 ---@field has_new_name boolean? a key or a variable that the old code lacks
 ---@field is_derived boolean? it inherits from the heir with the shortest path,
 --- or is a part of something that is less likely than another heir
+---@field is_base boolean? the heir with the shortest path inherits from it. A
+--- call such as Base.price(self) is then enough to give it a new name
+---@field lookalike string? another new class has the old fields of this node,
+--- or of the class that it is a part of
 
 ---@class raft.machine.Pair: raft.machine.Evidence
 ---@field old integer
@@ -36,7 +40,41 @@ local HEIRS_MAX, BASES_MAX = 4, 64
 ---@field is_taken boolean? the old node has lost a name, and this is the only
 --- heir of another one
 
+-- Returns a class with those that it inherits from, as a list and as a set.
+-- 'key' is the step that has led to the class, and so may lead on to its base.
+local function lineage(edges, class, key)
+  local queue, is_met = { class }, { [class] = true }
+  for _, node in ipairs(queue) do -- the queue grows meanwhile
+    for _, step in ipairs { key, "(metatable)", ".__index" } do
+      local target = edges[node] and edges[node][step]
+      if target and not is_met[target] and #queue < BASES_MAX then
+        queue[#queue + 1], is_met[target] = target, true
+      end
+    end
+  end
+  return queue, is_met
+end
+
+local function inherits(edges, class, base, key)
+  local _, is_met = lineage(edges, class, key)
+  return is_met[base]
+end
+
+-- Returns whether a path now skips the old class, and leads to the heir of its
+-- base. From there on, it would pair each class with the one above it.
+local function is_skipped(search, old, new, parent, step)
+  local first = search.by_new[new]
+  return search.old_edges and first and first.old ~= old
+    and first.length <= parent.length and search.by_old[first.old][1] == first
+    and inherits(search.old_edges, old, first.old, step)
+end
+
 local function add_pair(search, old, new, parent, step)
+  if search.skipped[old] == new or is_skipped(search, old, new, parent, step)
+  then
+    search.skipped[old] = new -- for the class helper's other paths to it
+    return
+  end
   local found = search.by_old[old] or {}
   search.by_old[old] = found
   for _, pair in ipairs(found) do
@@ -154,6 +192,7 @@ local function is_more_likely(heir, other)
     return heir.length < other.length and other.is_derived
   end
   return not heir.has_new_name and heir.length <= other.length
+    and not other.is_base
 end
 
 local function has_lost(search, pair)
@@ -165,19 +204,41 @@ local function has_lost(search, pair)
   return false
 end
 
--- Returns whether the new node is a class that has been put between 'base' and
--- its subclass. The pair's step is then the key that leads to a base class.
-local function is_between(pair, base, edges)
-  local queue, is_met = { pair.new }, {}
-  for _, node in ipairs(queue) do -- the queue grows meanwhile
-    for _, step in ipairs { pair.step, "(metatable)", ".__index" } do
-      local target = edges[node] and edges[node][step]
-      if target and not is_met[target] and #queue < BASES_MAX then
-        queue[#queue + 1], is_met[target] = target, true
-      end
+-- Paths can mislead, so no class gives way to one with other fields while
+-- another heir has its own. After a rename, a base of the heir may have them.
+local function find_lookalike(search, pair, old, new)
+  local fields = old.fields and new.fields and old.fields[pair.old]
+  if not fields or fields == new.fields[pair.new] then
+    return nil
+  end
+  local others = {}
+  if search.lost_from[pair.old] then
+    others = lineage(new.edges, pair.new, pair.step)
+  end
+  for _, other in ipairs(search.by_old[pair.old]) do
+    others[#others + 1] = other.new
+  end
+  for _, node in ipairs(others) do
+    if new.fields[node] == fields then
+      return new.names[node]
     end
   end
-  return is_met[base]
+  return nil
+end
+
+-- The pair's parent must have been weighed.
+local function weigh(search, pair, old, new)
+  local first = search.by_old[pair.old][1]
+  local is_part_of_loser = has_lost(search, pair.parent)
+  if pair ~= first then
+    pair.is_derived = is_part_of_loser
+      or inherits(new.edges, pair.new, first.new, pair.step)
+    pair.is_base = inherits(new.edges, first.new, pair.new, pair.step)
+  end
+  pair.lookalike = find_lookalike(search, pair, old, new)
+  if not (pair.lookalike or is_part_of_loser) then
+    pair.lookalike = pair.parent.lookalike
+  end
 end
 
 local function names_of(pair, old, new)
@@ -194,7 +255,11 @@ end
 ---@return table<string, raft.machine.Heir[]>
 function heirs.find(old, new)
   local search = { by_old = {}, by_new = {}, queue = {}, follows_lists = false,
+    skipped = {}, -- by old node: the heir of its base
     lost_from = {} } -- by old node: the pairs that have lost their edge to it
+  if new.functions then -- from revision 9 on
+    search.old_edges = old.edges
+  end
   find_pairs(search, old, new)
 
   -- An alias such as DEFAULT may now lead to the only heir of another node.
@@ -213,18 +278,14 @@ function heirs.find(old, new)
     pair.has_new_name = has_new_name[pair.new]
   end
   for _, pair in ipairs(search.queue) do -- a parent comes before its children
-    local first = search.by_old[pair.old][1]
-    if pair ~= first then
-      pair.is_derived = has_lost(search, pair.parent)
-        or is_between(pair, first.new, new.edges)
-    end
+    weigh(search, pair, old, new)
     local name, heir = names_of(pair, old, new)
     if name and heir and not pair.is_stray then
       found[name] = found[name] or {}
       table.insert(found[name], { name = heir, rank = pair.rank,
         length = pair.length, has_new_name = pair.has_new_name,
-        is_derived = pair.is_derived,
-        is_taken = is_taken(search, claims, pair) })
+        is_derived = pair.is_derived, is_base = pair.is_base,
+        lookalike = pair.lookalike, is_taken = is_taken(search, claims, pair) })
     end
   end
   return found
