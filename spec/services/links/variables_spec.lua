@@ -610,6 +610,53 @@ describe("an upgrade of a hierarchy of classes", function()
       after(top .. PET, "Pet or Dog or Animal", top .. DOG, "Dog or Animal"))
   end)
 
+  it("sees that a class is removed while its base gains one", function()
+    local top = "local Animal = class('animal', "
+    assert.equal("animal", after(top .. "class 'root')" .. PET,
+      "Animal or Dog", top .. "class('root', class 'new'))" .. DOG))
+  end)
+
+  it("keeps a class whose helper has two paths to each base", function()
+    local top = [[local function class(name, super)
+        return { super = super, meta = { __index = { name = name } },
+          static = { find = function(key) return super[key] end } }
+      end
+      local Animal = class('animal', class 'root')]]
+    assert.equal("animal",
+      after(top .. PET, "(Animal or Dog).meta", top .. DOG))
+  end)
+
+  it("lets a class become an alias of its base", function()
+    local top = "local Animal = class 'animal'"
+    assert.equal("animal",
+      after(top .. PET, "Pet or Animal", top .. " local Pet = Animal"))
+  end)
+
+  it("keeps a class when an alias of its base moves to it", function()
+    local top = [[local by = { basic = class 'basic' }
+      by.gold = class('gold', by.basic) by.top = class('top', by.gold) ]]
+    local old = top .. "local LOW, HIGH = by.basic, by.gold"
+    local new = top .. "local LOW, HIGH = by.gold, by.top"
+    assert.equal("gold", after(old, "by.gold or LOW or HIGH", new))
+    assert.equal("gold",
+      after(old, "by.gold or LOW or HIGH", new .. " by.gold.price = 2"))
+  end)
+
+  it("keeps it too if it has the same fields as its base", function()
+    local top = [[local by = { a = class 'tier' }
+      by.b = class('tier', by.a) ]]
+    assert.equal("tier", after(top .. "local LOW = by.a", "by.b or LOW",
+      top .. "local LOW = by.b"))
+  end)
+
+  it("keeps it too if it loses a base, and the alias is a field", function()
+    local top = "local Basic = class 'basic' local by = { low = Basic } "
+    local gold = "by.more = { gold = class('gold', %s) } "
+    assert.equal("gold", after(top .. gold:format "class('silver', Basic)",
+      "by.more.gold or Basic",
+      top .. gold:format "Basic" .. "by.low = by.more.gold"))
+  end)
+
   it("may rename a class, or add one below it, but not both", function()
     local top, both = "local Animal = class 'animal'", "Animal or Dog"
     local function renamed(text)

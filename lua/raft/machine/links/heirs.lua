@@ -63,10 +63,22 @@ end
 -- Returns whether a path now skips the old class, and leads to the heir of its
 -- base. From there on, it would pair each class with the one above it.
 local function is_skipped(search, old, new, parent, step)
-  local first = search.by_new[new]
-  return search.old_edges and first and first.old ~= old
-    and first.length <= parent.length and search.by_old[first.old][1] == first
-    and inherits(search.old_edges, old, first.old, step)
+  local first, before, after = search.by_new[new], search.old, search.new
+  if not (after.functions and first) -- graphs have functions from revision 9 on
+     or first.old == old or first.length > parent.length
+     or search.by_old[first.old][1] ~= first then
+    return false
+  end
+  local bases, is_base = lineage(before.edges, old, step)
+  if not is_base[first.old] then
+    return false
+  elseif #lineage(after.edges, new, step) < #bases then
+    return true
+  end
+  -- Either an alias of the base has moved to this class, or the class is gone
+  -- and its base has gained a base.
+  return before.fields and after.fields[new] == before.fields[first.old]
+    and after.fields[new] ~= before.fields[old]
 end
 
 local function add_pair(search, old, new, parent, step)
@@ -254,12 +266,10 @@ end
 ---@param new raft.machine.Graph
 ---@return table<string, raft.machine.Heir[]>
 function heirs.find(old, new)
-  local search = { by_old = {}, by_new = {}, queue = {}, follows_lists = false,
+  local search = { old = old, new = new, by_old = {}, by_new = {}, queue = {},
+    follows_lists = false,
     skipped = {}, -- by old node: the heir of its base
     lost_from = {} } -- by old node: the pairs that have lost their edge to it
-  if new.functions then -- from revision 9 on
-    search.old_edges = old.edges
-  end
   find_pairs(search, old, new)
 
   -- An alias such as DEFAULT may now lead to the only heir of another node.
