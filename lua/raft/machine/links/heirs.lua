@@ -14,7 +14,7 @@ local heirs = {}
 local ipairs, next, match = ipairs, next, string.match
 
 -- For each node, so that the search stays linear.
-local HEIRS_MAX, BASES_MAX = 4, 64
+local HEIRS_MAX, BASES_MAX = 4, 32
 
 ---@class raft.machine.Evidence how likely a new node is to be an old one
 ---@field length integer of the shortest path that leads to both
@@ -44,8 +44,9 @@ local HEIRS_MAX, BASES_MAX = 4, 64
 -- 'key' is the step that has led to the class, and so may lead on to its base.
 local function lineage(edges, class, key)
   local queue, is_met = { class }, { [class] = true }
+  local steps = { key, "(metatable)", ".__index" }
   for _, node in ipairs(queue) do -- the queue grows meanwhile
-    for _, step in ipairs { key, "(metatable)", ".__index" } do
+    for _, step in ipairs(steps) do
       local target = edges[node] and edges[node][step]
       if target and not is_met[target] and #queue < BASES_MAX then
         queue[#queue + 1], is_met[target] = target, true
