@@ -21,7 +21,6 @@ cluster.KEY_BYTES = 8000
 ---@field lease_us integer 0: no lease reads
 ---@field balancer integer the simulator's option of that name
 ---@field preferred integer? the member with the highest priority
----@field second integer? the next one, if it is above the default
 ---@field swap_after_us integer? if set, the leader gives seats to spares
 ---@field patience_us integer the deadline of each call
 ---@field grace_us integer how long a recovery or a catch-up may take
@@ -54,9 +53,6 @@ function cluster.draw(pick)
   drawn.balancer = pick { 0, 0, 1, 2 }
   if pick(3) == 3 then -- as the simulator's option 'priorities' ranks them
     drawn.preferred = drawn.members >= 5 and 5 or 2
-    if drawn.members >= 5 then
-      drawn.second = 2
-    end
   end
   drawn.slowest_sync_ms = pick { 800, 800, 2000 }
   if not drawn.preferred then

@@ -143,18 +143,15 @@ end
 --- A transfer to a preferred member with a very slow disk may end before its
 --- election, which then deposes the leader and fails. A third term follows if
 --- the winner has a low priority. One comes first if the preferred member has
---- led until a sync stalled. The next in rank does the same if it is as slow.
+--- led until a sync stalled. All this can happen twice while the judge watches,
+--- since a new leader tries again sooner, or tries another slow member.
 ---@param run lasting.Run
 ---@param terms integer how many have begun while the judge watched
 ---@return boolean
 function excuses.preferred_campaigns_too_late(run, terms)
-  local preferred, second = run.cluster.preferred, run.cluster.second
-  if not (preferred and excuses.is_too_slow_to_take_over(run, preferred)) then
-    return false
-  elseif second and excuses.is_too_slow_to_take_over(run, second) then
-    return terms <= 6
-  end
-  return terms <= 3
+  local preferred = run.cluster.preferred
+  return preferred ~= nil and terms <= 6
+    and excuses.is_too_slow_to_take_over(run, preferred)
 end
 
 --- A witness has no machine. So it leads only until a server has caught up, and
