@@ -157,7 +157,8 @@ local function report_in(project)
     ran[path] = true
   end
   assert.same(ran, specs, err)
-  assert.equal(#result.untested, tonumber(err:match "(%d+) not tested\n$" or 0))
+  assert.equal(#result.untested,
+    tonumber(err:match "; (%d+) not tested[^\n]*\n$" or 0), err)
   return report
 end
 
