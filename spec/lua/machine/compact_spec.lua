@@ -139,9 +139,11 @@ describe("a compact map", function()
   end)
 
   it("is collected long before that limit", function()
+    machine:close()
+    machine = assert(workshop.open(MACHINE, { memory = 16 * 2 ^ 20 }))
     assert.is_nil(run [[local x = ("x"):rep(1e5)
-      for _ = 1, 60 do ordered.compact().x = x end]])
-    assert.is_true(machine:status().peak < 3 * 2 ^ 20)
+      for _ = 1, 240 do ordered.compact().x = x end]])
+    assert.is_true(machine:status().peak < 8 * 2 ^ 20)
   end)
 
   it("is collected in time even if it stays empty", function()
