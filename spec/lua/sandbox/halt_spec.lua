@@ -198,7 +198,7 @@ describe("sandbox: an error that only resembles exhaustion #slow", function()
     "return string.format('%' .. command) + {}",
   }
 
-  for _, semantics in ipairs { 1, 4, 8, 9 } do
+  for _, semantics in ipairs { 1, 4, 8, 9, 10 } do
     it("is a result on any way, under semantics " .. semantics, function()
       local lines = { "local function raise() error(command, 0) end" }
       for at, way in ipairs(WAYS) do

@@ -11,28 +11,10 @@ local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
-local LUA = rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d"
-
 describe("the sandbox", function()
   for number = 1, semantics.NEWEST do
     it("has the recorded results of semantics " .. number, function()
-      local recorded = {}
-      local function read(name)
-        for line in io.lines("spec/fixture/semantics/" .. name .. ".txt") do
-          recorded[line:match "^(.-) => "] = line
-        end
-      end
-      for step = 1, number do
-        if step ~= 8 then -- which has the results of 7
-          read(("%d/%s"):format(step, LUA))
-        end
-      end
-      if LUA == "jit" and rawget(_G, "jit").arch == "arm64" then
-        read "1/jit-arm64" -- see docs/install.md
-        if number >= 4 then
-          read "4/jit-arm64"
-        end
-      end
+      local recorded = calls.recorded(number)
       local lines = calls.run(core, number)
       assert.is_true(#lines > 500)
       for _, line in ipairs(lines) do

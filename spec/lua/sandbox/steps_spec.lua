@@ -65,7 +65,7 @@ local function most_for(body, fails, message)
   return fits
 end
 
-for semantics = 5, 9 do
+for semantics = 5, 10 do
   describe("raft.atomic under semantics " .. semantics, function()
     local changed = semantics >= 9 and added_in_9.changed
       or semantics >= 8 and added_in_8.changed

@@ -8,6 +8,7 @@ local ledger = require "spec.real.upgrade.ledger"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 
+local NEWEST = require("raft.machine.semantics").NEWEST
 local HOLD = { hold_features = true }
 
 local function new_cluster(given)
@@ -27,14 +28,15 @@ describe("--hold-features #once", function ()
     local _, out = cluster:luaraft("status --to %s", cluster.addresses[1])
     assert.matches("features: held by member 2", out)
     local given = { machine = ledger.write(cluster, 3), add_rollback = true }
-    assert.matches("needs semantics 9, .* 8: .*%-%-hold%-features",
+    assert.matches("needs semantics " .. NEWEST
+      .. ", .* 8: .*%-%-hold%-features",
       (select(2, ledger.upgrade(cluster, given))))
     cluster:kill(2)
     cluster:start(2)
     cluster:wait("the upgrade", function ()
       return ledger.upgrade(cluster, given)
     end)
-    assert.equal(9, select(2, cluster:ready()).machine_semantics)
+    assert.equal(NEWEST, select(2, cluster:ready()).machine_semantics)
   end)
 
   it("keeps a new cluster from starting, which says why", function ()
@@ -54,7 +56,7 @@ describe("--hold-features #once", function ()
     await_refusal "other options"
     cluster:kill(2)
     cluster:start(2, nil, { machine = "raft.kv", hold_features = true })
-    await_refusal "member 2 holds back semantics 9"
+    await_refusal("member 2 holds back semantics " .. NEWEST)
     client:close()
   end)
 

@@ -9,6 +9,7 @@ local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
+local NEWEST = require("raft.machine.semantics").NEWEST
 local LOCKOUT = [[local service = require "raft.service"
 local S = service.new()
 function S:init() self.wrong = 0 end
@@ -147,7 +148,7 @@ describe("members of the previous release #full #once", function ()
     cluster:kill(1)
     cluster:start(1, nil,
       { machine = path, upgrade = true, awaits_upgrade = true })
-    cluster:await_log(1, "cannot propose it: .*needs semantics 9")
+    cluster:await_log(1, "cannot propose it: .*needs semantics " .. NEWEST)
     cluster:ready()
     assert.matches("runs an older luaraft", (select(2,
       ledger.upgrade(cluster, { machine = path, add_rollback = true }))))
@@ -164,7 +165,8 @@ describe("members of the previous release #full #once", function ()
     cluster:wait("a refusal", function ()
       local ok, message = client:propose({ "set", "a", 1 }, { timeout = "1s" })
       assert.is_nil(ok)
-      return message:find "member 2 runs an older luaraft, without semantics 9"
+      return message:find("member 2 runs an older luaraft, without semantics "
+        .. NEWEST)
     end)
   end)
 end)

@@ -6,6 +6,7 @@ local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local raft = require "raft"
 
+local NEWEST = require("raft.machine.semantics").NEWEST
 local SHOP = select(2, Cluster.sh "pwd"):match "[^\n]+"
   .. "/spec/fixture/services/93dc9ac4/shop.lua"
 
@@ -90,7 +91,7 @@ describe("a cluster of the previous release #full #once", function()
     replace_all(function(id)
       cluster:start(id, nil, { hold_features = true })
     end)
-    assert.matches("needs semantics 9", (select(2, upgrade())))
+    assert.matches("needs semantics " .. NEWEST, (select(2, upgrade())))
     local code, printed = Cluster.sh(("%s upgrade %s --dir %s --set-options %s")
       :format(old.command, SHOP, cluster:dir_of(cluster:leader()),
         [['{"currency":"EUR"}']]))
