@@ -13,7 +13,7 @@
 #include "bindings/compat.h"
 
 /* hide_line (error) -> the error, without such a position at its beginning. It
-** changes nothing unless revision_7.lua has asked for that. */
+** changes nothing unless the sandbox has asked for that. */
 int machine_hide_line (lua_State *L);
 
 #endif

@@ -21,9 +21,14 @@ local gsub, rep = string.gsub, string.rep
 local CHUNK_NAMES = {
   ["raft.machine.error_text"] = "raft/machine_error.lua",
   ["raft.machine.guard"] = "raft/sandbox_guard.lua",
+  ["raft.machine.legacy.revision_4"] = "raft/machine/revision_4.lua",
+  ["raft.machine.legacy.revision_6"] = "raft/machine/revision_6.lua",
+  ["raft.machine.legacy.revision_7"] = "raft/machine/revision_7.lua",
+  ["raft.machine.legacy.sandbox"] = "raft/sandbox.lua",
   ["raft.machine.nondeterminism"] = "raft/unsteady.lua",
   ["raft.machine.patterns"] = "raft/sandbox_pattern.lua",
-  ["raft.machine.sandbox"] = "raft/sandbox.lua",
+  ["raft.machine.sandbox.package"] = "raft/machine/revision_6/package.lua",
+  ["raft.machine.sandbox.time"] = "raft/machine/revision_6/time.lua",
   ["raft.machine.text"] = "raft/sandbox_text.lua",
 }
 

@@ -14,9 +14,9 @@ local FROZEN = {
   ["machine/legacy/kv_1"] = "1c99d866ef199b36",
   ["machine/legacy/kv_2"] = "b7de5ed0a9fca352",
   ["machine/legacy/kv_3"] = "bfc840178a0b52bd",
+  ["machine/legacy/sandbox"] = "537e595ed3e46944",
   ["machine/patterns"] = "405ffa39fdeaee22",
-  ["machine/revision_6/time"] = "8abc2f6420b8cd2e",
-  ["machine/sandbox"] = "537e595ed3e46944",
+  ["machine/sandbox/time"] = "8abc2f6420b8cd2e",
   ["machine/text"] = "897cab270aeeeb44",
   ["ordered"] = "73cdc5741f45afb9",
 }

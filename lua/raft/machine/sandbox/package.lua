@@ -6,13 +6,41 @@
 -- sandbox. So that global exists only for a machine that cannot be loaded
 -- without it, or that requires "package".
 
-local read_only = require("raft.machine.revision_4").read_only
+local read_only = require("raft.machine.sandbox.parts").read_only
 
 local package = {}
 
 local STANDARD = { _G = true, bit = true, bit32 = true, coroutine = true,
   debug = true, io = true, math = true, os = true, package = true,
   string = true, table = true, utf8 = true }
+
+--- Makes a sandbox note that a file has read the absent global 'package'. Lua's
+--- own error would speak only of a nil value.
+---@param made raft.machine.Sandbox
+function package.note_package(made)
+  setmetatable(made.globals, { __index = function(_, name)
+    if name == "package" then
+      made.hint = "package is not in the sandbox, and a library can neither use"
+        .. " it nor set globals"
+    end
+  end })
+end
+
+--- Adds the same for the 'loadstring' of Lua 5.1, which comes with 'package'.
+---@param made raft.machine.Sandbox
+function package.note_loadstring(made)
+  if _VERSION ~= "Lua 5.1" then
+    return
+  end
+  local meta = getmetatable(made.globals)
+  local note_package = meta.__index
+  function meta.__index(globals, name)
+    if name == "loadstring" then
+      made.hint = "loadstring is not in the sandbox: use load"
+    end
+    return note_package(globals, name)
+  end
+end
 
 -- Returns a view of 'content' that a file may change while it is being loaded.
 local function settable(loader, name, content)
