@@ -3,8 +3,8 @@
 -- What upgrades say when 'version' goes down, and up again.
 
 local Rig = require "spec.services.rig"
-local emptied = require "raft.upgrade.emptied"
-local settings = require "raft.upgrade.settings"
+local notices = require("raft.upgrade.findings").notices
+local try = require "spec.services.try_upgrade"
 
 local PLAIN = "function S:init() self.map = service.compact { price = 12 } end "
 local UP = "self.map.price = self.map.price * 100"
@@ -18,17 +18,14 @@ local function file(number, after, before)
     :format(source, before or "", after)
 end
 
--- Upgrades to each source in turn, and returns the findings of the last.
+-- Upgrades to each source in turn, and returns the report of the last.
 local function findings(first, ...)
-  local rig, found = Rig.new(first), {}
-  local codes, fields = { new = rig.machine:code() }, {}
-  for _, source in ipairs { ... } do
+  local rig, sources = Rig.new(first), { ... }
+  for i = 1, #sources - 1 do
     assert(rig:restore(rig))
-    fields.old = emptied.fields(rig.machine)
-    codes = { old = codes.new, new = rig:upgrade(source) }
+    rig:upgrade(sources[i])
   end
-  fields.new = emptied.fields(rig.machine)
-  settings.note(found, {}, codes, fields)
+  local _, found = try(rig, sources[#sources])
   rig.machine:close()
   return found
 end
@@ -40,15 +37,16 @@ end
 describe("a lower version", function()
   it("gets a remark, and no warning", function()
     local found = findings(file(3), file(2))
-    assert.same({}, settings.warnings(found))
-    assert.matches("down from 3 to 2", settings.remarks(found)[1])
-    assert.same({}, findings(file(1), file(nil)))
-    assert.same({}, findings(file '"b"', file(1, UP)))
+    local warnings, remarks = notices(found)
+    assert.same({ {}, {} }, { warnings, found.objections })
+    assert.matches("down from 3 to 2", remarks[1])
+    assert.is_nil(findings(file(1), file(nil)).lowered_version)
+    assert.is_nil(findings(file '"b"', file(1, UP)).lowered_version)
   end)
 
-  it("makes a later migrate that changes data a warning", function()
+  it("refuses a later migrate that changes data", function()
     assert.matches("version 2 has already converted",
-      settings.warnings(findings(file(2), file(nil), file(2, UP)))[1])
+      findings(file(2), file(nil), file(2, UP)).objections[1].text)
     assert.equal(2, repeated(file(2), file(1), file(3, "", "image.x = 1")))
     assert.equal(3, repeated(file(3), file(2, ""), file(1), file(2),
       file(3, UP)))

@@ -4,11 +4,10 @@
 
 local Rig = require "spec.services.rig"
 local census = require "raft.upgrade.census"
-local emptied = require "raft.upgrade.emptied"
 local first_library = require "spec.services.first_library"
 local player = require "raft.upgrade.player"
-local settings = require "raft.upgrade.settings"
 local trial = require "raft.upgrade.trial"
+local try = require "spec.services.try_upgrade"
 local version = require "raft.upgrade.version"
 
 local BASE = [[
@@ -33,19 +32,14 @@ local function filled(rig)
   return rig
 end
 
--- Returns the findings with the state at hand and without it, and the counts.
+-- Returns the report of a dry run, the names of its objections, and its counts.
 local function upgrade(rig, source, options)
-  local codes = { old = rig.machine:code() }
-  local fields, with, without = { old = emptied.fields(rig.machine) }, {}, {}
-  codes.new = rig:upgrade(source, options, 5)
-  fields.new = emptied.fields(rig.machine)
-  settings.note(with, {}, codes, fields)
-  settings.note(without, {}, codes)
-  return with, without, census.counts(fields)
+  local names, report = try(rig, source, { machine_options = options })
+  return report, names, report.counts
 end
 
 describe("the counts of a dry run", function()
-  it("show what migrate changes, without a warning", function()
+  it("show what migrate changes", function()
     local source = BASE .. [[require("raft.records").define(S, "orders")
       function S:init()
         self.list, self.none = { 1, 2 }, require("raft").null
@@ -55,7 +49,7 @@ describe("the counts of a dry run", function()
     local found, _, counts = upgrade(filled(Rig.new(source)), source .. migrate
       [[self.orders:delete(1) self.list[3] = 3 self:cancel("sweep", 1)
         service.drop_topic(self, "b")]], { keep = { events = 3 } })
-    assert.same({}, found)
+    assert.is_nil(found.dropped_events)
     assert.equal([[
 before and after: records 2 -> 1, events 4 -> 3, timers 1 -> 0, waiters 1 -> 1
   records of the collection orders: 2 -> 1
@@ -74,13 +68,14 @@ before and after: records 2 -> 1, events 4 -> 3, timers 1 -> 0, waiters 1 -> 1
     end)
   end
 
-  it("warn of the events that each lower limit drops", function()
+  it("name the events that each lower limit drops", function()
     for _, keep in ipairs { { events = 2 }, { bytes = 200 }, { total = 300 } }
     do
       local found = upgrade(filled(Rig.new(BASE)), BASE, { keep = keep })
       assert.same({ { name = "a", before = 3, after = 2 } },
         found.dropped_events)
-      assert.matches("events: 1 of 3 in a%.", settings.warnings(found)[1])
+      assert.matches("of a from 3 to 2, because of the new limits",
+        found.objections[1].text)
     end
   end)
 
@@ -92,7 +87,7 @@ before and after: records 2 -> 1, events 4 -> 3, timers 1 -> 0, waiters 1 -> 1
     local found, _, counts = upgrade(rig, BASE, { keep = { events = 1 } })
     assert.equal(23, #counts.events.differences)
     assert.matches("events of 3 more topics differ", census.text(counts))
-    assert.matches("some in 3 more topics", settings.warnings(found)[1])
+    assert.equal(1, #found.objections)
   end)
 end)
 
@@ -100,27 +95,26 @@ describe("a timer of the new init", function()
   local SET = 'self:after("1s", "sweep")'
   local INIT = BASE .. "function S:init() " .. SET .. " end"
 
-  it("gets a warning, also beside other timers of its kind", function()
+  it("is refused, also beside other timers of its kind", function()
     for _, rig in ipairs { Rig.new(BASE), filled(Rig.new(BASE)) } do
-      local with, without = upgrade(rig, INIT)
-      assert.same({ dropped_timers = { "sweep" } }, with)
-      assert.same(with, without)
-      assert.matches("sweep%. Set them in migrate", settings.warnings(with)[1])
+      local found, names = upgrade(rig, INIT)
+      assert.same({ { "sweep" }, "timer:sweep" },
+        { found.dropped_timers, names })
     end
   end)
 
   it("runs if migrate sets it too", function()
     local rig = Rig.new(BASE)
-    local with, without = upgrade(rig, INIT .. migrate(SET))
-    assert.same({ {}, {} }, { with, without })
+    assert.equal("", (try(rig, INIT .. migrate(SET))))
+    rig:upgrade(INIT .. migrate(SET))
     rig:pass(1000000)
     assert.is_true(rig:ask("get", "swept"))
   end)
 
-  it("gets no warning if the old init has set it, and it has run", function()
+  it("passes if the old init has set it, and it has run", function()
     local rig = Rig.new(INIT)
     rig:pass(1000000)
-    assert.same({}, (upgrade(rig, INIT)))
+    assert.equal("", (try(rig, INIT)))
   end)
 end)
 
@@ -139,18 +133,16 @@ describe("a collection that the new version changes", function()
       { "", [[schema = { mail = require("raft.arguments").string(),
         n = require("raft.arguments").optional(
           require("raft.arguments").integer(), 1) }]] } } do
-      local with, without = upgrade(Rig.new(defined(pair[1])), defined(pair[2]))
-      assert.same({ {}, {} }, { with, without })
+      local found, names = upgrade(Rig.new(defined(pair[1])), defined(pair[2]))
+      assert.same({ "" }, { names, found.kept_fields })
     end
   end)
 
   it("is named if only the new init puts a record", function()
-    local with, without = upgrade(Rig.new(defined ""), defined(INDEX, PUT))
-    assert.same({ kept_fields = { "issues" } }, with)
-    assert.same(with, without)
-    with, without = upgrade(Rig.new(defined ""),
-      defined(INDEX, PUT) .. migrate(PUT))
-    assert.same({ {}, {} }, { with, without })
+    assert.same({ "issues" },
+      upgrade(Rig.new(defined ""), defined(INDEX, PUT)).kept_fields)
+    assert.is_nil(upgrade(Rig.new(defined ""),
+      defined(INDEX, PUT) .. migrate(PUT)).kept_fields)
   end)
 end)
 

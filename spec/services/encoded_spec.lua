@@ -4,10 +4,10 @@
 
 local Rig = require "spec.services.rig"
 local census = require "raft.upgrade.census"
+local conversion = require "raft.upgrade.conversion"
 local core = require "raft.core"
-local emptied = require "raft.upgrade.emptied"
 local encoded = require "raft.upgrade.encoded"
-local settings = require "raft.upgrade.settings"
+local try = require "spec.services.try_upgrade"
 local version = require "raft.upgrade.version"
 
 local LARGE_BYTES = encoded.LARGE_BYTES
@@ -74,16 +74,15 @@ describe("the findings on a large state", function()
 
   -- Returns the findings, the counts, and the bytes that they have allocated.
   local function examine(count, timers)
-    local rig, found = Rig.new(SOURCE:format "admin = 1"), {}
+    local rig = Rig.new(SOURCE:format "admin = 1")
+    local found = { objections = {}, untried = {} }
     rig:run("fill", count)
     rig:run("later", timers)
-    local codes = { old = rig.machine:code() }
-    local fields = { old = emptied.fields(rig.machine) }
-    codes.new = rig:upgrade(SOURCE:format "admin = 2, root = 1" .. MIGRATE)
-    fields.new = emptied.fields(rig.machine, fields.old)
+    local old = conversion.read(rig.machine, rig.machine:code(), rig.time)
+    local code = rig:upgrade(SOURCE:format "admin = 2, root = 1" .. MIGRATE)
     collectgarbage "stop"
     local before = collectgarbage "count"
-    settings.note(found, {}, codes, fields)
+    local fields = conversion.compare(found, old, rig.machine, code)
     local counts = census.counts(fields)
     local bytes = 1024 * (collectgarbage "count" - before)
     collectgarbage "restart"
@@ -92,19 +91,16 @@ describe("the findings on a large state", function()
 
   it("are those of a small one", function()
     local found, counts = examine(6000, 3000)
-    assert.same({ kept_fields = { "users.admin" } }, found)
+    assert.same({ "users.admin" }, found.kept_fields)
+    assert.matches('from 6000 to 5999.*"id":1[,}]', found.objections[1].text)
     assert.matches("records 6000 %-> 5999, .* timers 3000 %-> 2999.*"
       .. "users: 6001 %-> 6002", census.text(counts))
   end)
 
   it("include the timers of an init that sets thousands", function()
     local source = "function S.timer:sweep() end function S:init() %s end"
-    local rig, found = Rig.new(source:format ""), {}
-    local codes = { old = rig.machine:code() }
-    codes.new = rig:upgrade(
-      source:format 'for id = 1, 3000 do self:after("1h", "sweep", id) end')
-    settings.note(found, {}, codes)
-    assert.same({ dropped_timers = { "sweep" } }, found)
+    assert.equal("timer:sweep", (try(Rig.new(source:format ""),
+      source:format 'for id = 1, 3000 do self:after("1h", "sweep", id) end')))
   end)
 
   it("make no table for a record #long", function()

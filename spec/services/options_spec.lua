@@ -5,8 +5,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local emptied = require "raft.upgrade.emptied"
-local settings = require "raft.upgrade.settings"
+local try = require "spec.services.try_upgrade"
 local version = require "raft.upgrade.version"
 
 describe("service.option", function()
@@ -43,7 +42,7 @@ describe("service.option", function()
   it("works in init, and keeps an empty map a map", function()
     local rig = Rig.new("function S:init() self.all = service.option(self) end",
       { map = core.map {} })
-    assert.equal("\129\163map\128", emptied.fields(rig.machine).all)
+    assert.equal("\129\163map\128", rig.machine:fields().all)
   end)
 end)
 
@@ -54,61 +53,51 @@ describe("an upgrade", function()
   end
   function S.command:add() self.count = self.count + 1 end]]
 
-  -- Returns what is noted with the state at hand, and without it.
+  local function notes_of(report)
+    return { kept_fields = report.kept_fields, left_fields = report.left_fields,
+      dropped_options = report.dropped_options }
+  end
+
   local function noted(old_options, options, source)
     local rig = Rig.new(INIT, old_options)
     rig:run "add"
-    local codes, fields = { old = rig.machine:code() }, {}
-    fields.old = emptied.fields(rig.machine)
-    codes.new = rig:upgrade(source or INIT, options)
-    fields.new = emptied.fields(rig.machine)
-    local with, without = {}, {}
-    settings.note(with, { machine_options = options }, codes, fields)
-    settings.note(without, { machine_options = options }, codes)
-    return with, without
+    return notes_of(select(2, try(rig, source or INIT,
+      { machine_options = options })))
   end
 
   it("names the fields that init would make differently", function()
     local expected = { kept_fields = { "rules.most", "ttl" } }
-    assert.same({ expected, expected }, { noted({ ttl = 1 }, { ttl = 2,
-      most = 3 }) })
+    assert.same(expected, noted({ ttl = 1 }, { ttl = 2, most = 3 }))
     assert.same({ "rules.least" }, noted({}, {},
       (INIT:gsub("least = 1", "least = 2"))).kept_fields)
   end)
 
   it("names no field that it adds, or that the code has given up", function()
-    assert.same({ {}, {} }, { noted({}, { ttl = 2 }) })
-    assert.same({ {}, {} }, { noted({ ttl = 1 }, { ttl = 1 },
-      (INIT:gsub("options.ttl", "nil"))) })
+    assert.same({}, noted({}, { ttl = 2 }))
+    assert.same({}, noted({ ttl = 1 }, { ttl = 1 },
+      (INIT:gsub("options.ttl", "nil"))))
   end)
 
   it("names a renamed field, unless migrate moves its data", function()
     local renamed = INIT:gsub("self.count", "self.total")
     local with = noted({}, {}, renamed)
     assert.same({ left_fields = { "count" } }, with)
-    assert.matches("in their place: count%. ", settings.warnings(with)[1])
     assert.same({}, (noted({}, {}, renamed .. [[;
       function S:migrate(image)
         self:restore(image)
-        self.total = image.count
+        self.total = self.count or self.total
       end]])))
   end)
 
   it("names the field that an undo of a renaming leaves", function()
     local rig = Rig.new(INIT, {})
     rig:run "add"
-    local codes = { old = rig:upgrade((INIT:gsub("f.count", "f.total")), {}) }
+    rig:upgrade((INIT:gsub("f.count", "f.total")), {})
     rig:run "add"
-    local fields, result = { old = emptied.fields(rig.machine) }, {}
-    codes.new = rig:upgrade(INIT, {})
-    fields.new = emptied.fields(rig.machine)
-    settings.note(result, {}, codes, fields)
-    assert.same({ "total" }, result.left_fields)
+    assert.equal("unused:total", (try(rig, INIT)))
   end)
 
-  it("names no field that has no successor, or no data", function()
-    assert.same({}, (noted({}, {},
-      (INIT:gsub("ttl, self.count = options.ttl, 0", "ttl = options.ttl")))))
+  it("names no field that has no data", function()
     assert.same({}, (noted({}, {}, (INIT:gsub("self.rules", "self.laws")))))
   end)
 

@@ -14,6 +14,9 @@
 #include "bindings/value/value.h"
 #include "sim/trace/difference.h"
 
+/* The values of a compact map have their own levels, below the map's. */
+#define SCALARS_DEPTH_MAX (2 * WIRE_VALUE_DEPTH)
+
 /* Pushes the string for 'value'. Its key is on top of the stack. */
 static void push_bytes (lua_State *L, struct wire_view value, int like) {
   if (lua_istable (L, like)) {
@@ -101,6 +104,27 @@ static struct wire_cursor check_cursor (lua_State *L) {
   return cursor;
 }
 
+static lua_Integer count_scalars (lua_State *L, struct wire_cursor *cursor,
+                                  unsigned depth) {
+  struct wire_value head = { .type = WIRE_NIL };
+  lua_Integer count = 0;
+  luaL_argcheck (L, depth <= SCALARS_DEPTH_MAX
+                      && wire_cursor_next (cursor, &head) == RAFT_OK,
+                 1, "expected an encoded value");
+  if (head.type != WIRE_MAP && head.type != WIRE_ARRAY) {
+    return head.type != WIRE_NIL;
+  } else if (head.count == 0) {
+    return depth > 0;
+  }
+  for (uint32_t i = 0; i < head.count; i++) {
+    if (head.type == WIRE_MAP) {
+      (void)wire_cursor_skip (cursor); /* after a bad key, the value fails */
+    }
+    count += count_scalars (L, cursor, depth + 1);
+  }
+  return count;
+}
+
 int machine_fields_head (lua_State *L) {
   struct wire_cursor cursor = check_cursor (L);
   struct wire_value head;
@@ -119,6 +143,12 @@ int machine_fields_skip (lua_State *L) {
   luaL_argcheck (L, wire_cursor_skip (&cursor) == RAFT_OK, 1,
                  "expected an encoded value");
   lua_pushinteger (L, (lua_Integer)cursor.at + 1);
+  return 1;
+}
+
+int machine_fields_scalars (lua_State *L) {
+  struct wire_cursor cursor = check_cursor (L);
+  lua_pushinteger (L, count_scalars (L, &cursor, 0));
   return 1;
 }
 

@@ -34,6 +34,7 @@ function dry_run.run(member, given)
     return nil, refusal, refusal_code
   end
   given.may_leave_sandbox = version.decode(now.code).sandbox == false
+  given.earlier = now.earlier
   if now.number == 0 then
     given.first = { number = 1, index = 0, code = now.code,
       limits = now.limits }

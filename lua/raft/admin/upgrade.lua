@@ -7,7 +7,6 @@ local dry_run = require "raft.admin.dry_run"
 local gate = require "raft.upgrade.gate"
 local keep = require "raft.upgrade.keep"
 local request = require "raft.admin.request"
-local settings = require "raft.upgrade.settings"
 local version = require "raft.upgrade.version"
 
 local upgrade = {}
@@ -19,16 +18,15 @@ local NOT_SAVED = "nothing was upgraded, because the state could not be saved"
 -- All requests of a backup go to one member, even if the leader changes.
 ---@param member raft.Admin
 ---@param copy raft.upgrade.Keep
----@param now raft.upgrade.InForce
----@param code string
+---@param is_lasting boolean
 ---@return true?
 ---@return string? message
 ---@return string? error_code
-local function save(member, copy, now, code)
+local function save(member, copy, is_lasting)
   if member.dir then
     return copy:save(function(...)
       return request.at(member.dir, nil, ...)
-    end, now, code)
+    end, is_lasting)
   end
   local made, message, why = request.find(member)
   if not made then
@@ -37,7 +35,7 @@ local function save(member, copy, now, code)
   local ok
   ok, message, why = copy:save(function(...)
     return made:ask(...)
-  end, now, code)
+  end, is_lasting)
   made:close()
   return ok, message, why
 end
@@ -57,20 +55,18 @@ function upgrade.run(member, given)
   local function rehearse(brief)
     return dry_run.run(member, brief)
   end
-  local codes, warnings
+  local found
   local function before(now, code)
-    codes = { old = now.code, new = code }
-    if not given.force then
-      local message, why, detail
-      warnings, message, why, detail = gate.pass(rehearse, given, now, code)
-      if not warnings then
-        return nil, message, why, detail
-      end
+    local pass, message, why, detail = gate.pass(rehearse, given, now, code)
+    if not pass then
+      return nil, message, why, detail
     end
+    found = pass.result
     if given.backup == false then
       return true
     end
-    local ok, message, why = save(member, copy, now, code)
+    local ok
+    ok, message, why = save(member, copy, pass.keeps_backup)
     if not ok then
       return nil, NOT_SAVED:format(message), why
     end
@@ -79,12 +75,8 @@ function upgrade.run(member, given)
   given.forward = member.dir ~= nil
   local ok, result, code, detail = version.upgrade(ask, given, before)
   copy:finish(ok, result, code)
-  if ok and result.changed and codes then
-    if warnings and warnings[1] then
-      result.trial_warnings = warnings
-    end
-    settings.note(result, given, codes, copy.fields)
-    copy:note_shared(result, codes)
+  for key, value in pairs(ok and result.changed and found or {}) do
+    result[key] = value
   end
   return ok, result, code, detail
 end

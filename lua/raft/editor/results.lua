@@ -104,8 +104,9 @@
 ---@field hash string the hash of that version
 ---@field index integer the log index of that version
 ---@field changed boolean false: this code was already active
----@field trial_warnings string[]? what the trial on a copy has found, or why
---- it could not be made
+---@field trial_warnings string[]? the findings of the trial that refuse
+--- nothing, and what it has not tried
+---@field objections raft.upgrade.Objection[]? the findings that were accepted
 ---@field backup string? the file with the state before the upgrade
 ---@field backup_index integer? the last entry that the backup covers
 ---@field backup_error string? why the upgrade went on without a backup
@@ -123,7 +124,6 @@
 ---@field left_fields string[]? as in a raft.upgrade.Report
 ---@field lowered_version table? as in a raft.upgrade.Report
 ---@field repeated_migration number? as in a raft.upgrade.Report
----@field unexamined string? why the state was not checked for lost data
 ---@field shared_differences string[]? as in a raft.upgrade.Report
 ---@field shared_unchecked string? as in a raft.upgrade.Report
 

@@ -49,7 +49,6 @@ background.UNFINISHED = { visits = "after ten visits for each record",
 ---@field problem string? why the tasks could not be read
 ---@field seconds number the CPU time so far
 ---@field bytes integer how much the service has grown meanwhile
----@field after_tasks fun()?
 local Background = {}
 Background.__index = Background
 
@@ -90,13 +89,11 @@ end
 
 ---@param machine raft.core.Machine has the converted state
 ---@param given table as for rehearsal.run
----@param after_tasks fun()? is called if the first jobs all finish
 ---@return raft.upgrade.Background
-function background.new(machine, given, after_tasks)
+function background.new(machine, given)
   local self = setmetatable({ machine = machine, given = given, jobs = {},
     by_name = {}, visits = {}, tasks = {}, has_run = {}, seconds = 0,
-    had_failed = {}, failures = {}, bytes = 0, after_tasks = after_tasks },
-    Background)
+    had_failed = {}, failures = {}, bytes = 0 }, Background)
   for _, task in ipairs(read(self).tasks) do
     self.tasks[id_of(task)] = task
     if task.error then
@@ -186,9 +183,10 @@ local function survey(self)
       if task.error and not job.error then
         job.error, job.record = task.error, task.record
       elseif not task.error and not job.outcome then
-        if not rebuild then
-          count_visits(self, job, task, before)
+        if rebuild then -- a round in which it waits is not held against it
+          self.visits[job].most = self.visits[job].most + 1
         end
+        count_visits(self, job, task, before)
         running[job] = not job.outcome or nil
       end
     end
@@ -251,14 +249,7 @@ function Background:finish(tick)
   end
   for _, job in ipairs(self.jobs) do
     job.outcome = outcome_of(self, job, running, stop)
-    if job.outcome ~= "finished" then
-      self.after_tasks = nil
-    end
   end
-  if has_run and self.after_tasks then
-    self.after_tasks()
-  end
-  self.after_tasks = nil
   if has_run and stop ~= "halted" then
     self.bytes = self.bytes + (self.machine:usage() or 0) - (bytes or 0)
   end

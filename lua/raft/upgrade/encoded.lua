@@ -28,6 +28,12 @@ local function span_of(value)
   return getmetatable(value) == View and rawget(value, SPAN)
 end
 
+---@return raft.upgrade.Span
+local function encode(value)
+  local _, bytes = assert(core.encode(value))
+  return { bytes = bytes, first = 1, last = #bytes }
+end
+
 local function read(bytes, first, last)
   if last - first >= encoded.LARGE_BYTES and core.machine_head(bytes, first)
   then
@@ -106,10 +112,17 @@ end
 ---@return fun(): any, any
 ---@return table? t for that iterator
 function encoded.pairs(t)
-  local span = span_of(t)
-  if not span then
-    return pairs(t)
+  if span_of(t) then
+    return encoded.sorted_pairs(t)
   end
+  return pairs(t)
+end
+
+--- Like encoded.pairs, but always in the order of the keys.
+---@param t table
+---@return fun(): any, any
+function encoded.sorted_pairs(t)
+  local span = span_of(t) or encode(t)
   local step = places(span)
   return function()
     local key, first, last = step()
@@ -139,10 +152,31 @@ function encoded.count(value)
   return type(value) == "table" and ordered.count(value) or 0
 end
 
----@return raft.upgrade.Span
-local function encode(value)
-  local _, bytes = assert(core.encode(value))
-  return { bytes = bytes, first = 1, last = #bytes }
+--- Returns the encoding of a value.
+---@param value any
+---@return string
+function encoded.bytes(value)
+  local span = span_of(value) or encode(value)
+  return span.bytes:sub(span.first, span.last)
+end
+
+--- Counts the scalars in a value, as core.machine_scalars does.
+---@param value any
+---@return integer
+function encoded.scalars(value)
+  local span = span_of(value) or encode(value)
+  return core.machine_scalars(span.bytes, span.first)
+end
+
+--- Describes the first difference between two encodings of a field.
+---@param name string
+---@param one string? nil: the field is missing
+---@param other string?
+---@return string?
+function encoded.difference(name, one, other)
+  local head = "\129" .. encode(name).bytes -- of a map with this one field
+  return core.machine_difference(head .. (one or "\192"),
+    head .. (other or "\192"))
 end
 
 --- Returns whether two values have the same encoding.

@@ -1,43 +1,74 @@
 -- SPDX-License-Identifier: MIT
 --
 -- gate.lua - decides from a brief rehearsal whether a real upgrade goes on.
---
--- A conversion that fails on the copy is left to the leader, which tries it too
--- before it pauses writes, and then refuses the upgrade. Only the leader can
--- tell: a copy has a limit on instructions, and lacks the code of a repair.
+-- Every path to such an upgrade passes here, except that of luaraft dev.
 
+local findings = require "raft.upgrade.findings"
 local objections = require "raft.upgrade.objections"
+local settings = require "raft.upgrade.settings"
 local tables = require "raft.support.tables"
 local version = require "raft.upgrade.version"
 
 local gate = {}
 
-local function untried(reason)
-  return { "the new code was not tried on a copy first, so invariants, the form"
-    .. " of commands and changed indexes are unchecked: " .. reason }
+-- A busy member may remove an entry while its log is read.
+local ATTEMPTS = 3
+local NOT_TRIED = "nothing changed, version %.0f stays: the trial on a copy of"
+  .. " the state has failed: %s\nIf only the copy fails, as after a repair,"
+  .. " luaraft upgrade --force skips all checks"
+
+--- What the result of an upgrade takes over from its trial.
+local KEYS = { "objections", "emptied", "losses", "module_doubles",
+  "dropped_options", "dropped_events", "dropped_timers", "kept_fields",
+  "left_fields", "lowered_version", "repeated_migration", "shared_differences",
+  "shared_unchecked" }
+
+---@class raft.upgrade.Pass
+---@field result table keys for the result of the upgrade
+---@field keeps_backup boolean
+
+local function try(rehearse, given)
+  local brief = tables.copy(given)
+  brief.is_brief = true
+  brief.limit_conversion = given.timeout or version.TIMEOUT_US
+  local ok, report, code
+  for _ = 1, ATTEMPTS do
+    ok, report, code = rehearse(brief)
+    if code ~= "busy" then
+      break
+    end
+  end
+  return ok, report, code
 end
 
----@param report raft.upgrade.Report
----@return string[]
-local function warnings_of(report)
-  local texts = {}
-  if report.differing > 0 then
-    texts[1] = ("%d of the latest %d commands would have got another answer,"
-      .. " %d of them an error in place of a result"):format(report.differing,
-      report.commands, report.failing)
+-- Returns the report about the two texts alone.
+local function without_trial(given, codes, number)
+  local report = { version = number, objections = {}, untried = {} }
+  settings.compare_codes(report, given, codes)
+  objections.add_rollback(report, codes)
+  findings.judge(report, given, true)
+  if not given.force then
+    report.untried[1] = { kind = "checks", text = "anything, since without the"
+      .. " sandbox a copy could change real files" }
   end
-  for _, name in ipairs(report.broken_before or {}) do
-    texts[#texts + 1] = ('the state breaks the invariant "%s", as it did before'
-      .. " the upgrade"):format(name)
+  return report
+end
+
+local function result_of(report)
+  local result = {}
+  for _, key in ipairs(KEYS) do
+    result[key] = report[key]
   end
-  for _, name in ipairs(report.unchecked_invariants or {}) do
-    texts[#texts + 1] = ('the invariant "%s" was not checked, since it exceeds'
-      .. " a limit or needs a closed index"):format(name)
+  if not (result.losses or {})[1] then
+    result.losses = nil
   end
-  for _, one in ipairs(report.untried or {}) do
-    texts[#texts + 1] = "not tried on the copy: " .. one.text
+  local warnings, remarks = findings.notices(report)
+  for _, one in ipairs(report.untried) do
+    remarks[#remarks + 1] = "not tried on the copy: " .. one.text
   end
-  return texts
+  tables.append(warnings, remarks)
+  result.trial_warnings = warnings[1] and warnings
+  return result
 end
 
 --- Tries the new code on a copy of the state.
@@ -45,29 +76,38 @@ end
 ---@param given table the options of admin:upgrade, or of raft.node
 ---@param now raft.upgrade.InForce
 ---@param code string
----@return string[]? warnings nil: the upgrade must stop
+---@return raft.upgrade.Pass? pass nil: the upgrade must stop
 ---@return string? message
 ---@return string? error_code
 ---@return { objections: raft.upgrade.Objection[] }? detail
 function gate.pass(rehearse, given, now, code)
-  if not (version.decode(now.code).sandbox and version.decode(code).sandbox)
+  local number = math.max(now.number, 1)
+  local report
+  if given.force
+     or not (version.decode(now.code).sandbox and version.decode(code).sandbox)
   then
-    return untried "without the sandbox, a copy could change real files"
+    report = without_trial(given, { old = now.code, new = code }, number)
+  else
+    local ok, why
+    ok, report, why = try(rehearse, given)
+    if not ok then
+      return nil, NOT_TRIED:format(number, report),
+        why == "busy" and why or "machine"
+    end
   end
-  local brief = tables.copy(given)
-  brief.is_brief = true
-  brief.limit_conversion = given.timeout or version.TIMEOUT_US
-  local ok, report = rehearse(brief)
-  if not ok then
-    return untried(report)
+  local text = findings.refusal(report)
+  if not text then
+    return { result = result_of(report),
+      keeps_backup = given.force or findings.keeps_backup(report) }
   end
-  local text = objections.text(report, given.rebuild_indexes)
-  if text then
-    return nil, ("nothing changed, version %.0f stays: on a copy of the state,"
-      .. "\n%s"):format(report.version, text), "machine",
-      { objections = report.objections }
+  local why = "machine"
+  for _, one in ipairs(report.objections) do
+    if one.kind == "rollback" and not one.is_accepted then
+      why = "invalid"
+    end
   end
-  return warnings_of(report)
+  return nil, ("nothing changed, version %.0f stays, because of these findings:"
+    .. "\n%s"):format(number, text), why, { objections = report.objections }
 end
 
 return gate

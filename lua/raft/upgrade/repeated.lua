@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- repeated.lua - finds a migration that converts data a second time, after a
--- lower version (service/downgrade.lua). To fill absent fields of existing
--- records is harmless: the lower version has written those records.
+-- repeated.lua - finds a migrate that converts data a second time: at the next
+-- upgrade, or after a lower version (service/downgrade.lua).
 
 local background = require "raft.upgrade.background"
 local census = require "raft.upgrade.census"
 local encoded = require "raft.upgrade.encoded"
+local findings = require "raft.upgrade.findings"
+local ordered = require "raft.ordered"
 local private = require "raft.machine.private"
 
 local repeated = {}
@@ -35,6 +36,7 @@ local function keeps_records(old_bytes, new_bytes)
 end
 
 -- Returns whether a service's data differs only by filled fields of records.
+-- That is harmless, since the lower version has written those records.
 local function only_fills(old, new)
   local before, own = census.library_of(old), census.library_of(new)
   if not (new and before and own) then
@@ -59,47 +61,58 @@ local function only_fills(old, new)
   return true
 end
 
---- Returns whether tasks have only filled fields. An event or a timer of theirs
---- would take effect a second time.
----@param old table<string, string> a result of emptied.fields
----@param converted raft.service.State? from before the tasks ran
----@param now table<string, string>?
----@return boolean
-function repeated.is_harmless(old, converted, now)
-  local own = census.library_of(now)
-  if not (converted and own) then
-    return false
-  end
-  for topic, counter in encoded.pairs(own.topics.counters) do
-    if not topic:find "%.mirror$"
-       and not encoded.is_same(counter, converted.topics.counters[topic]) then
-      return false
-    end
-  end
-  return not next(census.added_timers(own, converted)) and only_fills(old, now)
-end
-
-local function has_new_task(old, new)
-  for place, timer in encoded.pairs(new.timers.due) do
-    if timer.task and timer[1] ~= background.REBUILD
-       and not old.timers.due[place] then
-      return true
-    end
-  end
-  return false
-end
-
---- A task counts as a change, until a dry run has seen what it does.
+-- Returns the kind of a task that a conversion has started. No trial runs it,
+-- so it counts as a change.
 ---@param state raft.upgrade.Fields
----@return number? version whose data migrate has changed
-function repeated.find(state)
+---@return string?
+local function new_task(state)
+  local old, new = census.library_of(state.old), census.library_of(state.new)
+  for place, timer in encoded.pairs(old and new and new.timers.due or {}) do
+    if timer.task and timer[1] ~= background.REBUILD
+       and not assert(old).timers.due[place] then
+      return timer[1]
+    end
+  end
+  return nil
+end
+
+--- Describes the first change that a conversion has made to the user's data.
+---@param state { old: table, new: table }
+---@return string?
+function repeated.change_of(state)
+  local old, new = census.data(state.old), census.data(state.new)
+  for _, data in ipairs { old, new } do
+    for name in ordered.pairs(data) do
+      local before, after = old[name], new[name]
+      local records = before ~= after and census.collection_of(before)
+      local new_records = records and census.collection_of(after)
+      if new_records and not encoded.is_same(records.rows, new_records.rows)
+      then
+        return "it changes the records of " .. name
+      elseif before ~= after and not new_records then
+        return "afterwards " .. encoded.difference(name, after, before)
+      end
+    end
+  end
+  local task = new_task(state)
+  return task and "it starts the task " .. task
+end
+
+--- Objects if a service's migrate changes data that a higher version has
+--- converted already.
+---@param report raft.upgrade.Report
+---@param state raft.upgrade.Fields
+function repeated.object_after_going_back(report, state)
   local old, new = census.library_of(state.old), census.library_of(state.new)
   if old and new
      and (new.repeated_migrations or 0) > (old.repeated_migrations or 0)
-     and (has_new_task(old, new) or not only_fills(state.old, state.new)) then
-    return old.highest_version
+     and (new_task(state) or not only_fills(state.old, state.new)) then
+    report.repeated_migration = old.highest_version
+    findings.object(report, "repeat", nil, "version %.14g has already converted"
+      .. " the data, and going back has not converted it back, but migrate"
+      .. " would run again: %s", old.highest_version,
+      repeated.change_of(state) or "it changes the state")
   end
-  return nil
 end
 
 return repeated

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- trial.lua - tries recent commands and the pending timers on the present
--- state, after its conversion. A replay cannot find a forgotten migrate: there
--- the new code makes the records that it then reads.
+-- trial.lua - what a dry run tries on the converted present state, beyond the
+-- checks of every upgrade: timers, tasks, and invariants after recent commands.
 --
--- For the same reason each command gets the state afresh. If that would take
--- too long, the commands with one name share a state, or else all do.
+-- A command may make the record that would let another one pass, so each gets
+-- the state afresh. If that would take too long, the commands with one name
+-- share a state, or else all do.
 --
 -- All invariants are checked on the converted state, at the end of a group of
 -- commands, and after the timers. In between, costly ones are mostly skipped.
@@ -13,11 +13,11 @@
 
 local background = require "raft.upgrade.background"
 local core = require "raft.core"
+local findings = require "raft.upgrade.findings"
 local ordered = require "raft.ordered"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
-local private = require "raft.machine.private"
-local version = require "raft.upgrade.version"
+local recent = require "raft.upgrade.recent"
 
 local trial = {}
 
@@ -45,13 +45,14 @@ trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
 ---@field count integer how often it was raised
 ---@field index integer? the latest entry whose command raises this error
 ---@field command any that command
+---@field name string? not public: that of the objection to the same command
 
 ---@class raft.upgrade.Trial
 ---@field machine raft.core.Machine
 ---@field pieces string[]? a snapshot of the state; nil: the machine takes none
 ---@field index integer of the last entry
 ---@field time integer
----@field counts table<string, integer> of the machine's notes, by key
+---@field errors_since fun(): table[] see recent.errors_of
 ---@field is_halted boolean?
 ---@field has_skipped boolean? there was no time for a forced check
 ---@field is_old boolean? it runs the old code, whose invariants do not matter
@@ -59,31 +60,15 @@ trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
 ---@field untried raft.upgrade.Untried[]
 ---@field on_entry fun() reports the progress
 
----@param command raft.upgrade.Command
----@return string
-local function name_of(command)
-  local list = private.command_of(version.decode(command.bytes))
-  return type(list[1]) == "string" and list[1] or ""
-end
-
--- Groups the commands that share a state. The newest come first, since a
--- command more often makes a record for later ones than for earlier ones.
+-- Groups the commands that share a state.
 ---@param commands raft.upgrade.Command[]
 ---@param pieces string[]?
 ---@return raft.upgrade.Command[][]
 local function groups_of(commands, pieces)
-  local alone, by_name, all, of_name, bytes = {}, {}, {}, {}, 0
-  for i = #commands, 1, -1 do
-    local command = commands[i]
-    if command.bytes then
-      local name = name_of(command)
-      if not of_name[name] then
-        of_name[name] = {}
-        by_name[#by_name + 1] = of_name[name]
-      end
-      table.insert(of_name[name], command)
-      alone[#alone + 1], all[#all + 1] = { command }, command
-    end
+  local by_name, all = recent.by_name(commands)
+  local alone, bytes = {}, 0
+  for i, command in ipairs(all) do
+    alone[i] = { command }
   end
   for _, piece in ipairs(pieces or {}) do
     bytes = bytes + #piece
@@ -111,8 +96,8 @@ local function begin(one, pieces, commands, on_progress)
   end
   one.machine:watch()
   return { machine = one.machine, pieces = pieces, index = one.index + 2,
-    time = math.max(time, core.wall()), counts = {}, forced = 0,
-    on_entry = on_entry, untried = {} }
+    time = math.max(time, core.wall()), forced = 0, untried = {},
+    on_entry = on_entry, errors_since = recent.errors_of(one.machine) }
 end
 
 ---@param self raft.upgrade.Trial
@@ -172,15 +157,7 @@ local function apply(self, entry, invariants)
     return { { key = "halt", count = 1,
       text = "the machine stops: " .. message } }
   end
-  local errors = {}
-  for _, note in ipairs(self.machine:notes()) do
-    local before = self.counts[note.key] or 0
-    if note.kind == "error" and note.count > before then
-      self.counts[note.key], note.count = note.count, note.count - before
-      errors[#errors + 1] = note
-    end
-  end
-  return errors, (results --[[@as table]]).next_tick
+  return self.errors_since(), (results --[[@as table]]).next_tick
 end
 
 ---@param self raft.upgrade.Trial
@@ -203,9 +180,10 @@ local function try_commands(self, groups, on_error, after_group)
       reset(self, "none")
     end
     for at, command in ipairs(group) do
-      local checks_all = at == #group and not is_checked[name_of(command)]
+      local name = recent.name_of(command.bytes)
+      local checks_all = at == #group and not is_checked[name]
       if checks_all then
-        is_checked[name_of(command)] = true
+        is_checked[name] = true
       end
       self.on_entry()
       for _, note in ipairs((apply(self, { bytes = command.bytes,
@@ -309,6 +287,7 @@ local function warnings_of(errors, is_expected)
           file = note.file and printable.line(note.file), line = note.line,
           traceback = note.traceback and printable.text(note.traceback),
           index = command and command.index,
+          name = command and findings.name("error", recent.subject_of(command)),
           command = command and select(2, core.decode(command.bytes)) }
         list[#list + 1] = by_key[note.key]
       end
@@ -347,7 +326,7 @@ function trial.run(new, pieces, commands, open_old, given, report)
   new.machine:check_invariants "paced"
   new.machine:examine()
   given.on_step "trying the commands on the converted state"
-  local work, started = background.new(new.machine, given, new.after_tasks), {}
+  local work, started = background.new(new.machine, given), {}
   try_commands(self, groups, note_error, function()
     work:add_started(started)
   end)

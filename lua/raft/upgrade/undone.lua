@@ -17,7 +17,7 @@ local undone = {}
 ---@field indexes integer[] the indexes of those entries
 ---@field command any the command of the first entry, unless that is a tick
 
---- Watches a replay with the new code, if that has raft.atomic, and fills
+--- Watches a replay with the new code. If that has raft.atomic, fills
 --- report.undone. Even with the same limit, a call may no longer fit: the new
 --- code, library or revision of the sandbox may take more steps.
 ---@param report raft.upgrade.Report
@@ -27,14 +27,15 @@ local undone = {}
 --- entry, with the answers of both versions
 function undone.follow(report, codes, machine)
   local was_atomic = version.decode(codes.old).atomic ~= nil
-  if not version.decode(codes.new).atomic then
+  local is_atomic = version.decode(codes.new).atomic ~= nil
+  machine:watch(was_atomic or not is_atomic)
+  machine:check_invariants "none"
+  if not is_atomic then
     return function() end
   end
   local by_key, counts = {}, {}
   local is_listed = { cut = true, runaway = true, undone = not was_atomic }
   report.undone = {}
-  machine:watch(was_atomic)
-  machine:check_invariants "none"
 
   local function add(note, count, entry)
     local one = by_key[note.key]

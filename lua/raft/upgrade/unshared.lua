@@ -8,10 +8,8 @@
 -- only one of its keys. So nothing here fails an upgrade or a strict dry run.
 
 local bare = require "raft.machine.bare"
-local core = require "raft.core"
-local emptied = require "raft.upgrade.emptied"
+local encoded = require "raft.upgrade.encoded"
 local player = require "raft.upgrade.player"
-local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
 local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
@@ -65,10 +63,7 @@ local function differences(real, apart)
     if real[name] == apart[name] then
       return nil
     end
-    local function only(fields) -- an encoded map of this one field
-      return "\129" .. version.encode(name) .. (fields[name] or "\192")
-    end
-    return core.machine_difference(only(real), only(apart))
+    return encoded.difference(name, real[name], apart[name])
   end
   local texts, is_seen = {}, { [private.FIELD] = true }
   for _, fields in ipairs { real, apart } do
@@ -92,23 +87,24 @@ local function compare(load, code, real)
     number = one.stored.number + 1, index = entry.index, time = entry.time,
     closes_first = true }
   local apart = ok and one.machine:switch()
-    and emptied.fields(one.machine, real.new)
+    and one.machine:fields(real.new)
   one.machine:close()
   return differences(real.new,
     player.need(apart, message or "the result cannot be read"))
 end
 
---- Adds 'shared_differences' or 'shared_unchecked' to the result of an upgrade
---- or a dry run, if there is something to say.
+--- Adds 'shared_differences' or 'shared_unchecked' to a report, if there is
+--- something to say.
 ---@param result table
 ---@param codes { old: string, new: string }
----@param real raft.upgrade.Fields? of the real conversion; nil: not at hand
+---@param real raft.upgrade.Fields? of the first conversion; nil: the state is
+--- too large for another
 ---@param load fun(): raft.upgrade.Player returns the state before it
 function unshared.note(result, codes, real, load)
   if not is_at_risk(codes) then
     return
   elseif not (real and real.old and real.new) then
-    result.shared_unchecked = "the state is too large, or has no backup"
+    result.shared_unchecked = "the state is too large; a dry run checks it"
     return
   end
   local ok, found = pcall(compare, load, codes.new, real)
@@ -121,21 +117,6 @@ function unshared.note(result, codes, real, load)
     result.shared_unchecked = found
   else
     error(found, 0) -- Ctrl-C
-  end
-end
-
---- Returns the sentence for what unshared.note has added, if anything.
----@param result table
----@return string?
-function unshared.text(result)
-  if result.shared_differences then
-    return ("shared tables change the result of the conversion: %s. The second"
-      .. " value is what a copy at each place gives. Check that migrate"
-      .. " converts each shared table only once"):format(
-      printable.line(table.concat(result.shared_differences, "; ")))
-  elseif result.shared_unchecked then
-    return ("it was not checked that migrate converts each shared table only"
-      .. " once (%s)"):format(printable.line(result.shared_unchecked))
   end
 end
 

@@ -18,8 +18,6 @@ local log_record = require "raft.support.member.log_record"
 local outdated = require "raft.upgrade.outdated"
 local rehearsal = require "raft.upgrade.rehearsal"
 local served = require "raft.upgrade.served"
-local settings = require "raft.upgrade.settings"
-local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
 
 local watch = {}
@@ -40,7 +38,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 ---@field seen table? the status at the previous step
 ---@field code string? the encoded code to propose
 ---@field replaces raft.upgrade.InForce? the version that 'code' replaces
----@field warnings string[]? of the trial of 'code'
+---@field pass raft.upgrade.Pass? of the trial of 'code'
 ---@field warn_at number? when to warn that the log has no version
 ---@field is_holding boolean? the member still refuses its clients
 ---@field holds_until number?
@@ -75,13 +73,14 @@ end
 ---@return string? message
 local function try_on_copy(self, code, now)
   local given = self.given
-  local warnings, message = gate.pass(function(brief)
+  local pass, message = gate.pass(function(brief)
     return rehearsal.run(given.dir, brief)
   end, { machine = given.machine, machine_options = given.machine_options,
     sandbox = given.sandbox, variables = given.variables,
-    rebuild_indexes = given.rebuild_indexes,
+    rebuild_indexes = given.rebuild_indexes, accept = given.accept,
+    add_rollback = given.add_rollback, earlier = now.earlier,
     memory = self.seen.machine_bytes_limit }, now, code)
-  self.warnings = warnings
+  self.pass = pass
   return message and message:gsub("\n *", " ")
 end
 
@@ -111,7 +110,7 @@ local function compare(self, ask, now)
   if was and not (given.upgrade and served.has_held(given, now)) then
     text = ("%s; it was version %.0f, to go back"):format(text, was)
   elseif given.upgrade then
-    local obstacle = version.obstacle(code, given, now)
+    local obstacle = version.check_members(given.machine, code, now.semantics)
       or try_on_copy(self, code, now)
     if obstacle then
       return ("%s; this member cannot propose it: %s"):format(text, obstacle)
@@ -181,31 +180,21 @@ end
 local function propose(self, ask, status)
   local given = self.given
   local copy = keep.new { dir = given.dir, frees_at_once = true }
-  copy:save(ask, self.replaces, self.code)
-  local ok, result, code = version.propose(ask, self.code,
-    self.replaces.number, { forward = true })
+  local ok, result, code = copy:save(ask, self.pass.keeps_backup)
+  if ok then
+    ok, result, code = version.propose(ask, self.code, self.replaces.number,
+      { forward = true })
+  else
+    result = "nothing was upgraded, because the state could not be saved"
+      .. " first: " .. result
+  end
   copy:finish(ok, result, code)
   if ok then
     served.note(given, result)
-    local codes = { old = self.replaces.code, new = self.code }
-    settings.note(result, given, codes, copy.fields)
-    if result.changed then
-      copy:note_shared(result, codes)
-    end
-    for _, text in ipairs(self.warnings) do
+    for _, text in ipairs(self.pass.result.trial_warnings or {}) do
       report(self, status, text)
     end
-    report(self, status, unshared.text(result))
     report(self, status, keep.warning(result))
-    for _, text in ipairs(keep.loss_texts(result)) do
-      report(self, status, text)
-    end
-    for _, text in ipairs(settings.warnings(result)) do
-      report(self, status, text)
-    end
-    for _, text in ipairs(settings.remarks(result)) do
-      report(self, status, text)
-    end
   elseif IS_TEMPORARY[code] then
     self.due = core.now() + LONGEST_PAUSE_US
     return false

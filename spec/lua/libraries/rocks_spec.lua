@@ -134,7 +134,9 @@ describe("lua_modules", function()
     local given, result = { machine = main(nil, "machines/main.lua") }, {}
     project:put("src/lib.lua", "return 'edited'")
     local code = version.collect(given, {})
-    settings.note(result, given, { old = code, new = code })
+    settings.compare_codes(result, given, { old = code, new = code })
+    result.trial_warnings
+      = select(2, require("raft.upgrade.findings").notices(result))
     local printed = ""
     local function print(text) printed = printed .. text end
     upgrading.warn({ err = print }, result)

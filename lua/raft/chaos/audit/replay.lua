@@ -4,6 +4,7 @@
 -- It follows the run, to read each entry before a snapshot removes it.
 
 local Questions = require "raft.chaos.audit.questions"
+local conversion = require "raft.upgrade.conversion"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local inspect = require "raft.inspect"
@@ -83,12 +84,15 @@ local function apply(self, entry)
   local playing, report = self.player, self.report
   playing.machine:watch() -- the player may have opened another one
   self.questions:ask(playing, entry.time)
-  local compare = playing.proposed and player.is_switch(entry)
-    and remarks.before(playing.machine, playing.stored and playing.stored.code)
+  local before = playing.proposed and player.is_switch(entry) and playing.stored
+    and conversion.read(playing.machine, playing.stored.code,
+      playing.proposed.time)
   report.time = entry.time
   local result = playing:apply(entry)
-  if compare then
-    warnings.merge(self.earlier_notes, compare(playing.stored.code))
+  if before then
+    local found, code = { objections = {}, untried = {} }, playing.stored.code
+    conversion.compare(found, before, playing.machine, code)
+    warnings.merge(self.earlier_notes, remarks.of(found, code))
   end
   report.entries = report.entries + 1
   if result and entry.kind == "command" then

@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
 -- shape.lua - finds what a state loses on its way to another Lua state, apart
--- from values: tables that are the same one, metatables and constants.
+-- from values: tables that are the same one, metatables, functions and
+-- constants.
 --
 -- The shape of the old state is a list of facts, with one sample for each group
 -- of similar places. The new state is then searched at these places. If it has
 -- nothing alike there, restore() or migrate() has moved things, and the fact
--- counts as kept.
+-- counts as kept, unless the state has fewer objects or functions than before.
 
 local walk = require "raft.machine.links.walk"
 
@@ -18,12 +19,25 @@ local format = string.format
 
 local FACTS_MAX = 100
 local DEPTH_MAX = 64 -- the paths within a long linked list would take hours
+local MOVED = {
+  class = "%s has a metatable, and loses it or is removed",
+  ["function"] = "%s is a function, and becomes nil or is removed",
+}
 
 ---@class raft.machine.Fact
 ---@field keys (string|integer)[] the place
 ---@field first (string|integer)[]? an earlier place of the same table
----@field constant string? the name of the table; with neither: a metatable
+---@field constant string? the name of the table
+---@field kind "split"|"constant"|"class"|"function" what its loss is called
+---@field is_saved boolean? a restart keeps it, so it is no part of a cache
 ---@field count integer the places of its group
+
+---@class raft.machine.Loss
+---@field kind string? that of its fact
+---@field field string|integer|nil that leads to it, unless it is a split
+---@field constant string? that of its fact
+---@field text string
+---@field count integer
 
 --- Returns whether a value has a metatable that the machine has set.
 ---@param value any
@@ -48,26 +62,50 @@ end
 ---@param constants table<table, string>
 ---@return raft.machine.Fact[]
 function shape.of(state, constants)
-  local facts, groups = {}, {}
+  local links, facts, groups = registry["raft.links"], {}, {}
+  local whole = links.whole and links.whole.keeps_all and links.whole or nil
   local function add(group, fact)
     if groups[group] then
       groups[group].count = groups[group].count + 1
     elseif #facts < FACTS_MAX then
       facts[#facts + 1], groups[group], fact.count = fact, fact, 1
+      fact.is_saved = whole ~= nil or links.is_standard
     end
   end
+  local function add_functions(place)
+    for _, key in ipairs(walk.keys(place.value)) do
+      local name = whole.names[rawget(place.value, key)]
+      if name and type(rawget(place.value, key)) == "function"
+         and (place.parent or not (whole.methods[key] or whole.supplied[key]))
+      then
+        local keys = walk.keys_to { parent = place, key = key }
+        add(group_of(keys) .. name, { keys = keys, kind = "function" })
+      end
+    end
+  end
+  if whole then
+    add_functions { value = state }
+  end
   walk.tables(state, function(place, first)
-    local name = constants[place.value]
+    local value, name = place.value, constants[place.value]
     if place.depth > DEPTH_MAX then
       return true
     elseif name and not constants[place.parent.value] then
-      add(name, { keys = walk.keys_to(place), constant = name })
+      add(name, { keys = walk.keys_to(place), constant = name,
+        kind = "constant" })
     elseif first then
       local keys, others = walk.keys_to(place), walk.keys_to(first)
-      add(group_of(keys) .. group_of(others), { keys = keys, first = others })
-    elseif shape.has_metatable(place.value) then
-      local keys = walk.keys_to(place)
-      add(group_of(keys), { keys = keys })
+      add(group_of(keys) .. group_of(others),
+        { keys = keys, first = others, kind = "split" })
+    elseif not name and type(value) == "table" then
+      if shape.has_metatable(value) then
+        local keys = walk.keys_to(place)
+        add(group_of(keys) .. (links.class_names[getmetatable(value)] or ""),
+          { keys = keys, kind = "class" })
+      end
+      if whole then
+        add_functions(place)
+      end
     end
   end)
   return facts
@@ -81,11 +119,24 @@ local function is_either_shared(state, a, b)
   end)
 end
 
+local function holder_of(state, keys)
+  local way = {}
+  for i = 1, #keys - 1 do
+    way[i] = keys[i]
+  end
+  return walk.follow(state, way)
+end
+
 ---@param fact raft.machine.Fact
 ---@return string? loss
 local function loss_of(fact, state, constants, hash)
   local value, path = walk.follow(state, fact.keys), walk.path(fact.keys)
-  if type(value) ~= "table" then
+  if fact.kind == "function" then
+    local holder = holder_of(state, fact.keys)
+    if value == nil and type(holder) == "table" then
+      return path .. " is a function, and becomes nil"
+    end
+  elseif type(value) ~= "table" then
     return nil
   elseif fact.first then
     local other = walk.follow(state, fact.first)
@@ -106,18 +157,38 @@ local function loss_of(fact, state, constants, hash)
   return nil
 end
 
---- Returns a sentence for each fact of a shape that a state has lost.
+local function count_places(facts, kind)
+  local count = 0
+  for _, fact in ipairs(facts) do
+    if fact.kind == kind then
+      count = count + fact.count
+    end
+  end
+  return count
+end
+
+--- Describes each fact of a shape that a state has lost.
 ---@param facts raft.machine.Fact[]
 ---@param state table
 ---@param constants table<table, string>
 ---@param hash fun(value: any): string? of the value alone
----@return { text: string, count: integer }[]
+---@return raft.machine.Loss[]
 function shape.lost(facts, state, constants, hash)
-  local losses = {}
+  local losses, new_facts = {}, nil
   for _, fact in ipairs(facts) do
     local text = loss_of(fact, state, constants, hash)
+    if not text and fact.is_saved and MOVED[fact.kind]
+       and walk.follow(state, fact.keys) == nil then
+      new_facts = new_facts or shape.of(state, constants)
+      if count_places(new_facts, fact.kind) < count_places(facts, fact.kind)
+      then
+        text = format(MOVED[fact.kind], walk.path(fact.keys))
+      end
+    end
     if text then
-      losses[#losses + 1] = { text = text, count = fact.count }
+      losses[#losses + 1] = { text = text, count = fact.count, kind = fact.kind,
+        field = not fact.first and fact.keys[1] or nil,
+        constant = fact.constant }
     end
   end
   return losses

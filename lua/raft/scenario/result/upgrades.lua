@@ -1,17 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- upgrades.lua - reports which upgrades of a run took effect, and what data
--- they dropped. A scenario may expect an upgrade to fail, so that fails no run.
+-- upgrades.lua - reports which upgrades of a run took effect, and what their
+-- trials find. A scenario may expect an upgrade to fail, so that fails no run.
 
-local bare = require "raft.machine.bare"
 local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
-local version = require "raft.upgrade.version"
 local warnings = require "raft.watcher.warnings"
 
 local upgrades = {}
-
-local IMAGE_VALUE = "v" -- MACHINE_IMAGE_VALUE, the first byte of a snapshot
 
 --- The calls of cluster:upgrade for one file.
 ---@class UpgradeCounts
@@ -31,30 +27,6 @@ local function is_active(cluster, hash)
     end
   end
   return false
-end
-
---- Converts a copy of the state, which no command changes meanwhile. The copy
---- has the values of the state, but not its shared tables and metatables.
----@param versions ScenarioVersions
----@param record UpgradeRecord with 'before'
----@return table[]? remarks
-function upgrades.dry_run(versions, record)
-  local before, code = assert(record.before), versions.codes[record.hash]
-  local status, first = before.status, assert(versions.machine)
-  local old = { number = math.max(status.machine_version or 1, 1),
-    code = versions.codes[status.machine_version_hash] or version.collect(
-      { machine = first.machine, machine_options = first.options }, {}) }
-  return (bare.read({ memory = first.memory }, old, function(machine)
-    if not machine:restore { IMAGE_VALUE, before.state } then
-      return nil
-    end
-    local compare = require("raft.upgrade.remarks").before(machine, old.code)
-    if machine:prepare { code = code, index = status.last + 1,
-      number = old.number + 1, time = before.time } and machine:switch() then
-      return compare(code)
-    end
-    return nil
-  end))
 end
 
 --- Adds the counts of some runs to those of others.
@@ -80,7 +52,8 @@ function upgrades.conclude(result, cluster)
       record.succeeded = 1 -- only the answer was lost
     end
     if record.succeeded > 0 and record.before and result.watched then
-      warnings.merge(result.watched, upgrades.dry_run(versions, record))
+      warnings.merge(result.watched, require("raft.scenario.result.trial")
+        .run(versions, record, cluster.handle:entries()))
     end
     -- A check may have ended the run in the very upgrade.
     if record.succeeded > 0 or not result.violation then

@@ -13,6 +13,8 @@
 -- So there the search has no bound, and every change is a warning.
 
 local loading = require "raft.machine.loading"
+local ordered = require "raft.ordered"
+local private = require "raft.machine.private"
 local walk = require "raft.machine.links.walk"
 
 local variables = {}
@@ -224,6 +226,34 @@ local function check_init(watcher, instance, found, constants)
     if is_field[variable.value or false] then
       report(watcher, instance, variable, variable.value, nil, constants)
     end
+  end
+end
+
+--- For the trial of an upgrade: returns a function that names the variables
+--- which have changed since this call. A machine with its own restore may save
+--- them itself, so it has none.
+---@param instance table
+---@return fun(): string[]
+function variables.follow(instance)
+  local links, found = debug.getregistry()["raft.links"], {}
+  local library = private.of(instance) and instance["service.library"]
+  local watcher = { library = library, host = { next = next,
+    are_alike = links and links.host.are_alike } }
+  local has_own = instance.restore ~= nil
+  if library then
+    has_own = links and links.is_on and not links.is_standard
+  end
+  if links and not has_own and not (links.whole and links.whole.keeps_all) then
+    found = find(watcher, instance, links.constant_names, links.loader)
+  end
+  return function()
+    local is_changed = {}
+    for _, variable in ipairs(found) do
+      if change_of(watcher, variable) then
+        is_changed[variable.name] = true
+      end
+    end
+    return ordered.keys(is_changed)
   end
 end
 

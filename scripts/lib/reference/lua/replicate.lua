@@ -172,6 +172,7 @@ local admin = {
       .. " fields of [a dry run](#result-of-a-dry-run): "
       .. AS_IN_DRY_RUN:gsub("%S+", "'%0'"):gsub("%s+", ", ") },
   fields("raft.upgrade.Report", "Result of a dry run"),
+  fields("raft.upgrade.Objection", "A finding that refuses an upgrade"),
 }
 
 local backup = {

@@ -5,11 +5,11 @@
 
 local cli_upgrade = require "raft.cli.change.upgrade.report"
 local core = require "raft.core"
-local json = require "raft.support.json"
-local refusal = require "raft.support.refusal"
+local findings = require "raft.upgrade.findings"
+local objections = require "raft.upgrade.objections"
 local rehearsal = require "raft.upgrade.rehearsal"
 local request = require "raft.admin.request"
-local unshared = require "raft.upgrade.unshared"
+local tables = require "raft.support.tables"
 local version = require "raft.upgrade.version"
 
 local reload = {}
@@ -18,6 +18,9 @@ local COMMANDS = 100 -- that the dry run repeats
 local TASKS_US = 500 * 1000 -- for its tasks, since the author waits
 local ATTEMPTS, PAUSE_US = 5, 200 * 1000 -- the leader may change, or be busy
 local TIMEOUT_US = 10 * 1000 * 1000
+
+-- Rollback was chosen, an invariant has a warning, and an index opens soon.
+local IS_QUIET = { rollback = true, invariant = true, index = true }
 
 local REPEATS = "migrate runs at every save, and would convert the converted"
   .. " state again. Give the machine a new field 'version', and convert only if"
@@ -34,20 +37,32 @@ end
 ---@param report raft.upgrade.Report
 ---@return string[]
 local function warnings_of(report)
-  local texts = cli_upgrade.warnings(report, true)
-  for _, one in ipairs(report.differences) do
-    if not texts[1] and one.old.status == "ok" and one.new.status ~= "ok"
-       and not refusal.of_service(one.new.value, one.new.status) then
-      texts[1] = ("%s has worked, and would fail now: %s"):format(
-        json.encode(one.command), tostring(one.new.value))
+  local texts = cli_upgrade.warnings(report)
+  for _, one in ipairs(report.objections) do
+    if not IS_QUIET[one.kind] then
+      texts[#texts + 1] = one.text
     end
   end
-  if report.emptied and report.emptied[1] then
-    texts[#texts + 1] = "these fields are now empty or gone: "
-      .. table.concat(report.emptied, ", ")
+  local _, remarks = findings.notices { losses = report.losses,
+    shared_differences = report.shared_differences,
+    shared_unchecked = report.shared_unchecked }
+  return tables.append(texts, remarks)
+end
+
+-- Says why the code cannot replace the active version, if that is so.
+---@return string? problem
+---@return boolean? may_pass
+local function obstacle_of(session, code, now)
+  local problem = version.check_members(session.source.machine, code,
+    now.semantics)
+  if problem then
+    return problem, true -- a member may be starting
   end
-  texts[#texts + 1] = unshared.text(report)
-  return texts
+  local report = { objections = {} }
+  objections.add_rollback(report, { old = now.code, new = code })
+  findings.judge(report, { add_rollback = session.add_rollback })
+  problem = findings.refusal(report)
+  return problem and problem:gsub("^ +", "")
 end
 
 ---@param session raft.dev.Session
@@ -68,17 +83,14 @@ local function upgrade(session, code)
   elseif not now.code then
     return "the leader is catching up", true
   end
-  local obstacle, obstacle_code = version.obstacle(code,
-    { machine = session.source.machine, add_rollback = session.add_rollback },
-    now)
+  local obstacle, may_pass = obstacle_of(session, code, now)
   if obstacle then
-    return obstacle, obstacle_code == "machine" -- a member may be starting
+    return obstacle, may_pass
   end
   -- If the dry run fails, the upgrade says why.
   local has_run, report = rehearsal.run(leader.dir, { commands = COMMANDS,
     machine = session.source.machine, machine_options = session.source.options,
-    variables = session.source.variables, repeats_migrate = true,
-    limit_time = TASKS_US })
+    variables = session.source.variables, limit_time = TASKS_US })
   ---@cast report raft.upgrade.Report
   if session.source:has_changed() then
     return nil -- that was the dry run of other code, which comes next

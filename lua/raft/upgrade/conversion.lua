@@ -1,0 +1,190 @@
+-- SPDX-License-Identifier: MIT
+--
+-- conversion.lua - reads a state before and after its conversion, and reports
+-- the harm that the two show.
+
+local bare = require "raft.machine.bare"
+local census = require "raft.upgrade.census"
+local findings = require "raft.upgrade.findings"
+local loss = require "raft.upgrade.loss"
+local player = require "raft.upgrade.player"
+local private = require "raft.machine.private"
+local repeated = require "raft.upgrade.repeated"
+local settings = require "raft.upgrade.settings"
+local version = require "raft.upgrade.version"
+
+local conversion = {}
+
+--- The encoded values of a machine's fields, by name. They are nil if they
+--- cannot be read.
+---@class raft.upgrade.Fields
+---@field old table<string, string>? before a conversion
+---@field new table<string, string>? after it
+---@field entry table? of the conversion
+
+--- What is known of a state before its conversion.
+---@class raft.upgrade.Before
+---@field code string
+---@field time integer of the conversion
+---@field fields table<string, string>?
+---@field shape string? see machine/links/shape.lua
+---@field status table of its machine
+---@field is_recurring table<string, true> by the kind of a timer
+
+local function library_facts(machine)
+  return version.decode((machine:look(version.encode { library = true })))
+end
+
+--- Reads the fields of a machine. One that keeps its state in variables has
+--- none, so its snapshot stands for them.
+---@param machine raft.core.Machine
+---@param like table<string, string>? an earlier result, whose memory is shared
+---@return table<string, string>?
+function conversion.fields_of(machine, like)
+  local fields = machine:fields(like)
+  if fields and not next(fields) then
+    fields.snapshot
+      = version.decode((machine:look(version.encode { steps = {} }))).bytes
+  end
+  return fields
+end
+
+--- Reads a state that is about to be converted.
+---@param machine raft.core.Machine
+---@param code string what the machine runs now
+---@param time integer of the conversion
+---@return raft.upgrade.Before
+function conversion.read(machine, code, time)
+  return { code = code, time = time, fields = conversion.fields_of(machine),
+    shape = machine:shape(), status = machine:status(),
+    is_recurring = library_facts(machine).is_recurring or {} }
+end
+
+-- Without the sandbox, another instance could open the member's files.
+local function first_fields(code)
+  return version.decode(code).sandbox
+    and bare.read({}, { code = code }, conversion.fields_of) or {}
+end
+
+-- Converts a new instance of the old code, to see what the upgrade adds to any
+-- state.
+local function convert_blank(codes, time)
+  return (bare.read({}, { code = codes.old }, function(machine)
+    return machine:prepare { code = codes.new, number = 2, index = 1,
+      time = time } and machine:switch() and conversion.fields_of(machine)
+  end))
+end
+
+-- ---- another kind of machine ------------------------------------------------
+
+local function is_kv(code)
+  return version.decode(code).module == "raft.kv"
+end
+
+---@param own string the code whose kind is wanted
+---@param other string a file that requires raft.kv may only extend it
+---@param first table<string, string>
+local function kind_of(own, other, first)
+  if first[private.FIELD] then
+    return "a service"
+  elseif is_kv(own) or is_kv(other) and version.decode(own).sources["raft.kv"]
+  then
+    return "raft.kv"
+  end
+  return "a plain machine"
+end
+
+local function object_to_kind(report, codes, fields, first)
+  local old = kind_of(codes.old, codes.new, first.old)
+  local new = kind_of(codes.new, codes.old, first.new)
+  if old ~= new and next(first.old) and next(first.new)
+     and version.encode(fields.old) ~= version.encode(first.old) then
+    findings.object(report, "kind", nil, "the state is that of %s, and the new"
+      .. " code is %s without migrate, so it would misread that state", old,
+      new)
+  end
+end
+
+-- ---- lost data --------------------------------------------------------------
+
+-- Returns the fields that survive a restart, and so no cache.
+---@param open_old fun(): raft.upgrade.Player
+local function restarted_fields(open_old)
+  local machine = open_old().machine
+  local ok, pieces = pcall(player.save, machine)
+  local fields = ok and pieces and machine:restore(pieces)
+    and conversion.fields_of(machine)
+  machine:close()
+  if not ok and not player.is_failure(pieces) then
+    error(pieces, 0)
+  end
+  return fields
+end
+
+---@param before raft.upgrade.Before
+local function object_to_losses(report, before, machine, fields, first, open)
+  local status, is_service = machine:status(), fields.old[private.FIELD] ~= nil
+  local is_carried = is_service and fields.new[private.FIELD] ~= nil
+    and not (status.has_own_restore or library_facts(machine).skips_restore)
+  local balance = { old = census.data(fields.old),
+    new = census.data(fields.new), first_old = census.data(first.old),
+    first_new = census.data(first.new), is_carried = is_carried,
+    blank = census.data(first.blank or {}),
+    may_move = status.has_migrate or not is_carried,
+    checked = (machine:costs() or {}).checked or {} }
+  if open and not before.status.keeps_all and loss.find(balance)[1] then
+    balance.old = census.data(restarted_fields(open) or fields.old)
+  end
+  loss.object_to_fields(report, balance)
+  if is_service then
+    loss.object_to_library(report, fields, before.is_recurring)
+  end
+end
+
+-- "--variables NAME=reset" asks for a copy of that table.
+local function object_to_links(report, code)
+  local chosen = version.decode(code).variables or {}
+  for _, one in ipairs(report.losses) do
+    if one.field and (chosen[one.constant] or one.constant and chosen["*"])
+       ~= "reset" then
+      findings.object(report, one.kind, one.field, "%s",
+        findings.loss_text(one))
+    end
+  end
+end
+
+--- Reports what a conversion has done to a state.
+---@param report raft.upgrade.Report
+---@param before raft.upgrade.Before
+---@param machine raft.core.Machine has just converted that state
+---@param code string what the machine runs now
+---@param open_old (fun(): raft.upgrade.Player)? returns the old state again
+---@return raft.upgrade.Fields
+function conversion.compare(report, before, machine, code, open_old)
+  local codes = { old = before.code, new = code }
+  local fields = { old = before.fields,
+    new = conversion.fields_of(machine, before.fields) }
+  local first = { old = first_fields(codes.old), new = first_fields(code) }
+  if next(first.old) and next(first.new) then
+    first.blank = convert_blank(codes, before.time)
+  end
+  report.losses = version.decode(before.shape and machine:shape(before.shape))
+  object_to_links(report, code)
+  settings.compare(report, codes, first, fields)
+  if not (fields.old and fields.new) then
+    table.insert(report.untried, { kind = "checks",
+      text = "the search for lost data, since the fields cannot be read" })
+    return fields
+  elseif not machine:status().has_migrate then
+    object_to_kind(report, codes, fields, first)
+  end
+  report.dropped_events = census.dropped_events(fields)
+  -- Earlier texts of raft.kv have a counter, and keys whose value is null.
+  if not (is_kv(codes.old) and is_kv(code)) then
+    object_to_losses(report, before, machine, fields, first, open_old)
+  end
+  repeated.object_after_going_back(report, fields)
+  return fields
+end
+
+return conversion

@@ -1,0 +1,59 @@
+-- SPDX-License-Identifier: MIT
+--
+-- try_upgrade.lua - the trial of an upgrade, on the state of a rig. It has all
+-- checks but those that need a log.
+
+local Rig = require "spec.services.rig"
+local bare = require "raft.machine.bare"
+local findings = require "raft.upgrade.findings"
+local player = require "raft.upgrade.player"
+local present = require "raft.upgrade.present"
+local settings = require "raft.upgrade.settings"
+local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
+
+--- Tries the service whose handlers are in 'source', or else the whole file or
+--- module 'given.machine'. 'given.commands' lists the recent commands.
+--- Returns the sorted names of the objections as one string, and the report.
+return function(rig, source, given)
+  given = given or {}
+  local path = given.machine or workshop.write(Rig.file_of(source))
+  local old = { code = rig.machine:code(), number = rig.number or 1 }
+  local code = assert(version.collect({ machine = path,
+    machine_options = given.machine_options, variables = given.variables },
+    old))
+  if not given.machine then
+    os.remove(path)
+  end
+  local pieces, machines, commands = player.save(rig.machine), {}, {}
+  for i, command in ipairs(given.commands or {}) do
+    commands[i] = { index = i, bytes = version.encode(command) }
+  end
+  local function open_old()
+    local machine = assert(bare.open({}, old))
+    machines[#machines + 1] = machine
+    assert(machine:restore(pieces))
+    for _, command in ipairs(given.after_restore or {}) do
+      assert(machine:apply { { index = 1, time = 1, command = command } })
+    end
+    return player.of(machine, old, rig.index)
+  end
+  local report = { objections = {}, untried = {} }
+  local attempt = { code = code, open_old = open_old, commands = commands,
+    time = rig.time, given = { is_test = true, on_step = tostring,
+      earlier = given.earlier } }
+  local one = open_old()
+  settings.compare_codes(report, given, { old = old.code, new = code })
+  present.convert(report, attempt, one)
+  present.use_up(report, attempt, one)
+  findings.judge(report, given)
+  for _, machine in ipairs(machines) do
+    machine:close()
+  end
+  local names = {}
+  for i, objection in ipairs(report.objections) do
+    names[i] = objection.name
+  end
+  table.sort(names)
+  return table.concat(names, " "), report
+end
