@@ -149,7 +149,7 @@ end
 ---@param choices (string|number)[] the allowed values
 ---@return raft.arguments.Type
 function arguments.enum(choices)
-  expect(type(choices) == "table" and #choices > 0, 1, "a list of choices",
+  expect(type(choices) == "table" and choices[1] ~= nil, 1, "a list of choices",
     choices)
   local shown = {}
   for i, choice in ipairs(choices) do

@@ -62,7 +62,7 @@ local function row_of(key, given)
     given = {}
   elseif type(given) ~= "table" then
     given = { given }
-  elseif ordered.count(given) ~= #given then
+  elseif ordered.count(given) ~= rawlen(given) then -- luacheck: ignore 113
     fail(key, "expected a list, got a table with other keys")
   end
   local row = new_row()

@@ -70,7 +70,7 @@ local function base(made, host, c, guards)
     print = print_module.new(host), -- replaced: it takes no steps
     rawequal = rawequal, -- counted from Lua 5.4 on
     rawget = rawget, -- counted from Lua 5.4 on
-    rawlen = rawlen or function(value)
+    rawlen = rawlen or function(value) -- replaced: it has a steady length
       return #value
     end,
     rawset = c.rawset,

@@ -4,15 +4,18 @@
 
 local watched = require "spec.lua.watch.watched"
 
+local STEADY = require("raft.machine.semantics").SINCE.steady_length
+
 -- Returns the warnings and remarks about a command after a hole was made.
-local function warnings_of(body)
-  local machine = watched.open(watched.service([[
+local function warnings_of(body, semantics, top)
+  local machine = watched.open((top or "") .. watched.service([[
     local Sized = require("raft.service").class("Sized", { __len = type })
     function S:init() self.rooms, self.whole = { a = { 1, 2, 3 } }, { 1, 2 } end
     function S.command:leave() self.rooms.a[2] = nil end
     function S.command:use(id)
       local seats, own, unpack = self.rooms[id], { 1, nil, 3 }, table.unpack
-      ]] .. body .. "\nend"), { instructions = 1000000 })
+      ]] .. body .. "\nend"), { instructions = 1000000,
+    semantics = semantics or STEADY - 1 })
   machine:propose "leave"
   assert.equal("ok", machine:propose("use", "a").status)
   return machine:lines(), machine:remarks()
@@ -45,6 +48,18 @@ describe("a list of the state with a hole", function()
   it("is reported at table.insert", function()
     assert.matches("^6: table.insert got a list with a nil",
       warnings_of("table.insert(seats, 4)")[1])
+  end)
+
+  for _, body in ipairs { "return #seats", "table.insert(seats, 4)" } do
+    it("needs a warning only without rollback at: " .. body, function()
+      assert.same({ {}, {} }, { warnings_of(body, STEADY) })
+      assert.equal(1, #warnings_of(body, STEADY, 'require "raft.no_rollback" '))
+    end)
+  end
+
+  it("is reported at ipairs even if lengths are steady", function()
+    assert.matches("^6: ipairs got a list with a nil",
+      warnings_of("for _ in ipairs(seats) do end", STEADY)[1])
   end)
 
   for _, body in ipairs { "return #self.whole", "return #own", "-- #seats",

@@ -108,7 +108,7 @@ planted.MISTAKES = {
     "ready:borrow(", "ready:borow(" },
   { name = "a guard without a topic", kind = "topic", line = 73,
     says = "no topic", "== card, title", "== card" },
-  { name = "a nil in a list", is_rare = true,
+  { name = "a nil in a list", is_rare = true, opts_out = true,
     kind = "hole", line = 83,
     says = "table.insert got a list with a nil",
     "return table.remove(self.loans, at)", "self.loans[at] = nil" },

@@ -65,11 +65,6 @@ describe("the watcher of an atomic machine #slow", function()
       (warned(ATOMIC, "command", "self.n = 1 self:refuse('no', 'no')")))
   end)
 
-  it("sees a hole in table.remove", function()
-    assert.equal("hole 2",
-      (warned(ATOMIC, "command", "table.remove { 1, nil, 3 }")))
-  end)
-
   it("does not look into the sandbox's functions that a file keeps", function()
     local top = "local kept = {} for name, value in pairs(_G) do"
       .. " kept[name] = value end "

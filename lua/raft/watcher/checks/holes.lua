@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- holes.lua - warns of a list with a hole (bindings/machine/call/holes.h).
--- ipairs loses what follows the hole. The length of such a list depends on how
--- it was built, so it may be another one on a member that has restarted.
+-- ipairs loses what follows the hole. Unless lengths are steady, that of such a
+-- list depends on how it was built, so a restart may change it.
+
+local lengths = require "raft.watcher.checks.lengths"
 
 local holes = {}
 
@@ -13,7 +15,9 @@ local ipairs = ipairs
 ---@return table check
 function holes.new(watcher)
   local insert, remove = table.insert, table.remove
-  if watcher.host.is_atomic then
+  if lengths.are_steady(watcher) then
+    insert, remove = nil, nil
+  elseif watcher.host.is_atomic then
     local own = debug.getregistry()["raft.links"].loader.sandbox.globals.table
     insert, remove = own.insert, own.remove
   end

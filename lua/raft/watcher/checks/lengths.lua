@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- lengths.lua - warns if a machine takes the length of a list of its state that
--- has a hole. A member that has restarted may get another length.
+-- has a hole. Unless lengths are steady, a member that has restarted may get
+-- another one.
 --
 -- A table with a hole is often a harmless map of ids, and no hook sees the
 -- operator #. So while the state has such a table, this check stops before each
@@ -9,6 +10,7 @@
 -- If the line may skip the operand, or change it first, the finding is a guess.
 
 local loading = require "raft.machine.loading"
+local SINCE = require("raft.machine.semantics").SINCE
 local walk = require "raft.machine.links.walk"
 
 local lengths = {}
@@ -251,9 +253,20 @@ local function report(watcher, instance, found)
       operand.is_certain and "got" or "may get", path, found.last) }
 end
 
+--- Returns whether a length depends on the table's contents alone.
+---@param watcher raft.watch.Watcher
+---@return boolean
+function lengths.are_steady(watcher)
+  return watcher.host.is_atomic and SINCE.steady_length
+    <= debug.getregistry()["raft.links"].loader.origin.semantics
+end
+
 ---@param watcher raft.watch.Watcher
 ---@return table check
 function lengths.new(watcher)
+  if lengths.are_steady(watcher) then
+    return {}
+  end
   local check, stops = { found = {} }, nil
   function check.before()
     if not watcher.has_hole then
