@@ -1,0 +1,83 @@
+-- SPDX-License-Identifier: MIT
+--
+-- operations.lua - what the programs of program.lua do.
+--
+-- An operation is the body of a function. Each $name in it becomes a random
+-- text of CHOICES[name], which may have such names too.
+
+local operations = {}
+
+local CHOICES = {
+  root = { "self.p", "self.q", "self.r", "self.object", "U", "V", "I",
+    "Mod.cache", "CONFIG.deep", "CONFIG.deep.t", "boxed(1)", "boxed('k')" },
+  key = { "'a'", "'b'", "'a'", "'b'", "'x'", "'auto'", "''", "'1'", "0", "-1",
+    "1", "1.0", "1.5", "2 ^ 53", "true", "false", "OPEN", "SHUT", "f1" },
+  table = { "T($root)", "T($root)", "T(T($root)[$key])" },
+  scalar = { "nil", "nil", "1", "2.0", "-1 / math.huge", "0 / 0", "1 / 0",
+    "2 ^ 53", "0.1", "false", "true", "'s'", "('x'):rep(50)", "'\\0\\255'",
+    "math.maxinteger or 7" },
+  constant = { "OPEN", "SHUT", "CONFIG", "CONFIG.limits", "Mod", "f1", "f2",
+    "c1", "math.max", "string.upper", "self.made" },
+  special = { "{ v = 2 }, Vec", "{}, Default", "{ _ = {} }, Proxy",
+    "{}, Redirect", "{}, { __mode = 'k' }", "{}, { __index = CONFIG }",
+    "{}, { __index = f1 }", "{}, { __metatable = 'no' }" },
+  value = { "$scalar", "$scalar", "$constant", "$table", "$table[$key]", "{}",
+    "new(A, ($value))", "new(B, ($value))", "{ a = $value, [$key] = $value }",
+    "setmetatable($special)", "setmetatable($special)" },
+  field = { "self.p", "self.q", "self.object", "V" },
+  variable = { "U", "I", "Mod.cache", "CONFIG.deep.t" },
+  counter = { "c1", "c2", "self.made" },
+  meta = { "nil", "Vec", "Default", "getmetatable(new(B))" },
+  list = { "self.list", "L" },
+  digit = { "1", "2", "3", "4", "5" },
+  slot = { "'k'", "'j'" },
+}
+
+local OBJECTS = {
+  "$field = $value", "$field = $value", "$variable = $table",
+  "$table[$key] = $value", "$table[$key] = $value", "$table[$table] = $value",
+  "local a, b = $table, $table a.a, W = b.b, W + 1 b.b = a.a",
+  "rawset($table, $key, ($value))", "return $counter(1)",
+  "A.count = (A.count or 0) + 1 return B.count",
+  "local object = $table return object:bump() .. object:kind()",
+  "return $table == $table",
+  "local t = $table if not NAMES[t] then setmetatable(t, $meta) end",
+  "local f = coroutine.wrap(function() for i = 1, 2 do W, U.a = W + 1, i"
+    .. " coroutine.yield(i) end end) return f() + f()",
+  "return (('a b'):gsub('%a', function(c) W = W + 1 U[c] = W end))",
+}
+
+-- No list gets five holes in a row, so its length is its greatest key.
+local LISTS = {
+  "table.insert($list, $digit)", "table.insert($list, 1, $digit)",
+  "return table.remove($list)", "return table.remove($list, 1)",
+  "local l = $list l[LENGTH(l) + 1] = $digit return LENGTH(l)",
+  "local l = $list if holes(l) < 4 then l[$digit] = nil end",
+  "local l = $list if holes(l) < 4 then l[$digit] = nil end",
+  "$list[$digit] = 7", "table.sort($list)",
+  "table.sort($list, function(a, b) return a > b end)",
+  "return table.concat($list, ',')",
+  "return select('#', unpack($list)) + rawlen($list)",
+  "local l = $list for key in next, l do l[key] = nil end",
+}
+
+local MAPS = {
+  "self.map[$slot] = { n = $digit, tags = {} }",
+  "local key = $slot local u = self.map[key] or { n = 0, tags = {} }"
+    .. " u.n = u.n + 1 self.map[key] = u",
+}
+
+local GROUPS = { OBJECTS, OBJECTS, OBJECTS, LISTS, LISTS, MAPS }
+
+local function expand(random, text)
+  return (text:gsub("%$(%a+)", function(name)
+    return expand(random, random:pick(CHOICES[name]))
+  end))
+end
+
+--- Returns the text of a random operation.
+function operations.pick(random)
+  return expand(random, random:pick(random:pick(GROUPS)))
+end
+
+return operations

@@ -1,0 +1,73 @@
+-- SPDX-License-Identifier: MIT
+--
+-- plain.lua - runs a program in plain Lua, as the naive twin of its machine.
+--
+-- It replaces only what the manual says differs in a machine, and does so in
+-- the simplest way.
+
+-- luacheck: read globals setfenv loadstring table.unpack unpack
+
+local plain = {}
+
+local unpack = table.unpack or unpack
+
+-- Returns the greatest key, which the operations keep a positive integer.
+local function length(list)
+  local last = 0
+  for key in next, list do
+    last = math.max(last, key)
+  end
+  return last
+end
+
+-- Lua's own functions get a list in which 'false' stands for each hole.
+local function without_holes(fn)
+  return function(list, ...)
+    local filled, last = {}, length(list)
+    for at = 1, last do
+      filled[at] = list[at] or false
+    end
+    local result = fn(filled, ...)
+    for at = 1, last + 1 do
+      list[at] = filled[at] or nil
+    end
+    return result or nil
+  end
+end
+
+-- A machine has no weak tables.
+local function set_strong_metatable(t, meta)
+  if meta then
+    rawset(meta, "__mode", nil)
+  end
+  return setmetatable(t, meta)
+end
+
+local GLOBALS = setmetatable({
+  LENGTH = length, rawlen = length, setmetatable = set_strong_metatable,
+  unpack = function(list) return unpack(list, 1, length(list)) end,
+  table = { concat = without_holes(table.concat),
+    insert = without_holes(table.insert), remove = without_holes(table.remove),
+    sort = without_holes(table.sort) },
+}, { __index = _G })
+
+local function compile(text)
+  if setfenv then
+    return setfenv(assert(loadstring(text, "=plain")), GLOBALS)
+  end
+  return assert(load(text, "=plain", "t", GLOBALS))
+end
+
+---@param program spec.twin.Program
+---@return { act: fun(number: integer): string, dump: fun(): string[] }
+function plain.new(program)
+  local init, act, dump = compile(program.plain)()
+  local self = {}
+  init(self, {})
+  return {
+    act = function(number) return act(self, number) end,
+    dump = function() return dump(self) end,
+  }
+end
+
+return plain
