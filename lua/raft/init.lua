@@ -27,6 +27,8 @@ local core = require "raft.core"
 ---@field check_report raft.check_report shows why a history is not
 --- linearizable
 ---@field client raft.client sends commands and queries to a cluster
+---@field copy fun(value: any): any # returns a deep copy, also in a machine.
+--- See docs/reference/machines.md#changes-to-copies
 ---@field history raft.history records client operations for the
 --- linearizability checker
 ---@field init fun(given: raft.init.Options): true?, string?, string? # makes
@@ -114,6 +116,7 @@ local MODULES = {
 -- Fields of raft that are functions, as { module, name in that module }.
 local FUNCTIONS = {
   admin = { "raft.admin", "open" },
+  copy = { "raft.machine.sandbox.copy", "outside" },
   init = { "raft.node", "init" },
   inspect = { "raft.inspect", "open" },
   join = { "raft.admin", "join" },

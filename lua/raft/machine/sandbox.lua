@@ -27,6 +27,7 @@
 
 -- luacheck: read globals bit bit32 utf8 rawlen unpack math string table
 
+local copy = require "raft.machine.sandbox.copy"
 local guard = require "raft.machine.guard"
 local ordered = require "raft.ordered"
 local packages = require "raft.machine.sandbox.package"
@@ -160,6 +161,7 @@ end
 -- Rollback adds raft.atomic.
 local function raft_library(host, c)
   return {
+    copy = copy.new(c, host),
     is_empty = c.is_empty,
     log_error = host.log_error,
     map = host.map, -- counted
@@ -225,11 +227,11 @@ local function ordered_library(c)
 end
 
 local function copy_of(library)
-  local copy = {}
+  local made = {}
   for name, value in next, library do
-    copy[name] = value
+    made[name] = value
   end
-  return copy
+  return made
 end
 
 local function libraries(made, host, c, guards)

@@ -9,7 +9,7 @@ local misuse = require "spec.fixture.semantics.misuse"
 local workshop = require "spec.support.workshop"
 
 -- The names that semantics 9 lacks, such as "_G.raft.size_of".
-local ADDED = {}
+local ADDED = { "_G.raft.copy" }
 
 -- Describes all that the globals lead to, and what a write to each table says.
 -- A value with several names is described by the first of them.
