@@ -7,6 +7,7 @@ local leases = require "raft.services.leases"
 local pages = require "raft.services.store.pages"
 local removals = require "raft.services.store.removals"
 local service = require "raft.service"
+local values = require "raft.service.values"
 
 local attached = {}
 
@@ -42,8 +43,9 @@ function attached.get(self, id, after)
       end
       return items.weight(self, item)
     end)
-  lease.keys, lease.after = keys, last and last:sub(#prefix + 1)
-  return lease
+  local answer = values.with(lease, "keys", keys) -- a command may call this
+  answer.after = last and last:sub(#prefix + 1)
+  return answer
 end
 
 --- The query "lease.list".
@@ -54,7 +56,7 @@ function attached.list(self, after)
   local list = {}
   after = pages.walk(service.map(self, leases.MAP), "",
     after and service.text(after, "lease"), pages.FULL, function(id, lease)
-      lease.id, list[#list + 1] = id, lease
+      list[#list + 1] = values.with(lease, "id", id)
     end)
   return { leases = list, after = after }
 end

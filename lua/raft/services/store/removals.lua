@@ -170,7 +170,7 @@ function removals.list(self, prefix, after, size)
   local list = {}
   local rest = pages.walk(service.map(self, removals.MAP), "", after, size,
     function(place, removal)
-      after, removal.after = place, nil
+      after, removal = place, values.with(removal, "after", nil)
       if concerns(self, removal, prefix) then
         list[#list + 1] = removal
         return service.size(removal)
