@@ -194,13 +194,13 @@ static void push_encoded (lua_State *L, const struct page *page) {
 
 static void push_decoded (lua_State *L, const struct page *page) {
   struct lua_machine *self = self_of (L);
+  const struct compact_map *rows = machine_compact_test (L, PAGE_ROWS);
   lua_createtable (L, (int)page->count, 0);
   for (unsigned at = 0; at < page->count; at++) {
     const struct tree_record *record = page->records[at];
     struct wire_view value = tree_record_value (record);
-    if (binding_value_decode (L, value.data, value.size, NULL) != RAFT_OK) {
-      (void)luaL_error (L, "a value of a compact map cannot be decoded");
-    }
+    struct compact_key key = { .text = tree_record_key (record) };
+    machine_losses_read (L, self, rows, &key, value);
     if (self->compact.copies.limit > 0) {
       lua_pushlstring (L, (const char *)record->bytes, record->key_size);
       lua_insert (L, -2);

@@ -60,7 +60,7 @@ describe("a compact map", function()
 
   it("is read, counted and walked like a table", function()
     run [[map.b, map.a, map[2.0], map[-7] = {1}, false, raft.null, "x"
-      local value = map.b value[1] = "only a copy"]]
+      assert(map.b ~= map.b, "each read makes a copy")]]
     assert.same({ { 1 }, false, true, 4, 1, { -7, 2, "a", "b" }, "raft.compact",
       "b", { 1 } }, run [[return { map.b, map.a, map[{}] == map[1.5],
         ordered.count(map), ordered.count(map, "userdata"), ordered.keys(map),

@@ -91,61 +91,81 @@ local RECORDS = {
   { "all:delete(1).n = 2" },
 }
 
-for _, head in ipairs { "", 'require "raft.atomic" ' } do
-  describe(head .. "a changed copy", function ()
-    local function losses_of(body)
-      local machine = watched.open(source_of(body, head))
-      local result = machine:propose "run"
-      assert(result.status == "ok" or result.value:find "^refused")
-      machine:wait()
-      assert.equal("ok", (machine.handle:query({ "look" }, { index = 3 })))
-      return losses(machine.handle), machine:remarks()
-    end
+describe("a changed copy without rollback", function ()
+  local head = workshop.NO_ROLLBACK
 
-    for _, case in ipairs(LOST) do
-      it("is lost after " .. case[1], function ()
-        local found = losses_of(case[1])
-        assert.equal(1, #found)
-        assert.equal(case[2], found[1].text:match "changed (%S+),")
-      end)
-    end
+  local function losses_of(body)
+    local machine = watched.open(source_of(body, head))
+    local result = machine:propose "run"
+    assert(result.status == "ok" or result.value:find "^refused")
+    machine:wait()
+    assert.equal("ok", (machine.handle:query({ "look" }, { index = 3 })))
+    return losses(machine.handle), machine:remarks()
+  end
 
-    for _, body in ipairs(SCRATCH) do
-      it("gets only a remark after " .. body, function ()
-        local found, remarks = losses_of(body)
-        assert.same({}, found)
-        assert.matches("never stored the copy", remarks[1].text)
-      end)
-    end
-
-    for _, body in ipairs(KEPT) do
-      it("is no mistake in " .. body, function ()
-        assert.same({ {}, {} }, { losses_of(body) })
-      end)
-    end
-
-    for _, case in ipairs(RECORDS) do
-      it("of a record: " .. case[1], function ()
-        local machine = watched.open(watched.service(head .. [[
-          require("raft.records").define(S, "all", {indexes = {n = {"n"}}})
-          function S.command:run() local all = self.all all:put { n = 1 }
-          ]] .. case[1] .. " end"))
-        assert.equal("ok", machine:propose("run").status)
-        assert.equal(case.line, (losses(machine.handle)[1] or {}).line)
-        if not case.line then
-          assert.same({}, machine:remarks())
-        end
-      end)
-    end
-
-    it("is named with the lines that have read it", function ()
-      local found = losses_of("a.n = 2")[1]
-      assert.equal(5, found.line)
-      assert.matches(":5, from .*:9$", found.traceback)
-      assert.matches("^the command run got a copy", found.text)
+  for _, case in ipairs(LOST) do
+    it("is lost after " .. case[1], function ()
+      local found = losses_of(case[1])
+      assert.equal(1, #found)
+      assert.equal(case[2], found[1].text:match "changed (%S+),")
     end)
+  end
+
+  for _, body in ipairs(SCRATCH) do
+    it("gets only a remark after " .. body, function ()
+      local found, remarks = losses_of(body)
+      assert.same({}, found)
+      assert.matches("never stored the copy", remarks[1].text)
+    end)
+  end
+
+  for _, body in ipairs(KEPT) do
+    it("is no mistake in " .. body, function ()
+      assert.same({ {}, {} }, { losses_of(body) })
+    end)
+  end
+
+  for _, case in ipairs(RECORDS) do
+    it("of a record: " .. case[1], function ()
+      local machine = watched.open(watched.service(head .. [[
+        require("raft.records").define(S, "all", {indexes = {n = {"n"}}})
+        function S.command:run() local all = self.all all:put { n = 1 }
+        ]] .. case[1] .. " end"))
+      assert.equal("ok", machine:propose("run").status)
+      assert.equal(case.line, (losses(machine.handle)[1] or {}).line)
+      if not case.line then
+        assert.same({}, machine:remarks())
+      end
+    end)
+  end
+
+  it("is named with the lines that have read it", function ()
+    local found = losses_of("a.n = 2")[1]
+    assert.equal(5, found.line)
+    assert.matches(":5, from .*:9$", found.traceback)
+    assert.matches("^the command run got a copy", found.text)
   end)
-end
+end)
+
+describe("a changed copy with rollback", function ()
+  local function losses_of(body)
+    local machine = watched.open(source_of(body))
+    local status = machine:propose("run").status
+    machine:wait()
+    return losses(machine.handle), status
+  end
+
+  it("gets no warning where the handler fails", function ()
+    assert.same({ {}, "apply_failed" }, { losses_of "a.n = 2" })
+    assert.same({ {}, "ok" }, { losses_of 'self:after("1s", "lose")' })
+  end)
+
+  it("is lost if the write of its key leaves the change out", function ()
+    local found, status = losses_of "a.n = 2 self.map.a = { n = 1, m = 2 }"
+    assert.equal("ok", status)
+    assert.matches("changed copy.n,", found[1].text)
+  end)
+end)
 
 describe("the search for lost writes", function ()
   it("covers migrate", function ()
@@ -170,7 +190,7 @@ describe("the search for lost writes", function ()
   end)
 
   it("lets a strict lint pass with remarks #slow", function ()
-    local path = workshop.write(watched.service [[
+    local path = workshop.write(workshop.NO_ROLLBACK .. watched.service [[
       function S:init() self.bids = service.compact { tea = { 3, 1, 2 } } end
       local function median(list) table.sort(list) return list[2] end
       function S.command:settle() return median(self.bids.tea) ^ 3 end
@@ -184,7 +204,7 @@ describe("the search for lost writes", function ()
   end)
 
   it("fails only a strict unit test", function ()
-    local path = workshop.write(source_of "a.n = 2")
+    local path = workshop.write(source_of("a.n = 2", workshop.NO_ROLLBACK))
     local write = stub(warnings, "write")
     finally(function ()
       write:revert()

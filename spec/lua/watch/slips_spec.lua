@@ -83,11 +83,15 @@ describe("lint", function()
   end)
 
   it("knows whether the copy of a map's value is used", function()
+    local function kinds_without_rollback(body)
+      return kinds_of(body, workshop.NO_ROLLBACK)
+    end
     local change = "local r = self.map[key] if not r then return end r.n = 1 "
-    assert.equal("lost_write", kinds_of "self.map[key].list[1] = 1")
-    assert.equal("lost_write", kinds_of(change))
-    assert.equal("", kinds_of(change .. "self.map[key] = r"))
-    assert.equal("", kinds_of(change .. "return r"))
-    assert.equal("", kinds_of "self.other[key].n = 1")
+    assert.equal("lost_write", kinds_without_rollback "self.map[key].a[1] = 1")
+    assert.equal("lost_write", kinds_without_rollback(change))
+    assert.equal("", kinds_without_rollback(change .. "self.map[key] = r"))
+    assert.equal("", kinds_without_rollback(change .. "return r"))
+    assert.equal("", kinds_without_rollback "self.other[key].n = 1")
+    assert.equal("", kinds_of(change)) -- the command fails instead
   end)
 end)

@@ -115,7 +115,7 @@ describe("the market of docs/records.md", function()
     for _, method in ipairs { "get", "put", "update" } do
       assert(market:propose { "cut", method, true })
       assert.error_matches(function() market:propose { "cut", method } end,
-        "market.lua:%d+.*copy.price")
+        "market.lua:%d+.*this changes a copy")
     end
   end)
 
@@ -131,7 +131,7 @@ describe("the market of docs/records.md", function()
     assert(market:propose { "offer", "ann", "pear", 5 })
     assert(market:propose { "cut", 4, true })
     assert.error_matches(function() market:propose { "cut", 3 } end,
-      "market.lua:%d+.*copy.price")
+      "market.lua:%d+.*this changes a copy")
     assert.error_matches(function() market:query { "typo" } end,
       "market.lua:%d+.*offers has no index sellr")
   end)

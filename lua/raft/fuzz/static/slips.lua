@@ -6,6 +6,7 @@
 local code = require "raft.machine.code"
 local parser = require "raft.machine.syntax.parser"
 local rocks = require "raft.machine.rocks"
+local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
 local set_of = require("raft.support.list").set_of
 
@@ -216,6 +217,9 @@ end
 function slips.find(handle, machine)
   local files, is_service, unread = files_of(handle)
   local notes, methods = {}, methods_of(files, is_service)
+  local stored = version.decode(handle:code())
+  local fails_losses = stored.atomic
+    and stored.semantics >= semantics.SINCE.no_lost_changes
   for _, file in ipairs(files) do
     local function warn(kind, line, text)
       notes[#notes + 1] = { kind = kind, text = text, file = file.name,
@@ -224,10 +228,11 @@ function slips.find(handle, machine)
     end
     check_globals(file.syntax, warn)
     check_colons(file.syntax, methods, warn)
-    check_copies(file.syntax, warn)
+    if not fails_losses then
+      check_copies(file.syntax, warn)
+    end
     check_powers(file.syntax.tokens, warn)
   end
-  local stored = version.decode(handle:code())
   for _, text in ipairs(machine and rocks.doubles(stored, machine) or {}) do
     notes[#notes + 1] = { kind = "module", text = text, file = stored.name,
       line = 1, count = 0, is_guess = true, key = "module " .. text }
