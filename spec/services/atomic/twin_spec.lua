@@ -26,8 +26,12 @@ local function command(run, random)
   local number = any_operation(random)
   table.insert(run.trace, run.program.operations[number])
   local answer = run.twin.act(number)
-  assert.same({ answer }, { run.rig:run("act", number) })
-  assert.same({ answer }, { run.steady:run("act", number) })
+  local got, problem = run.rig:run("act", number)
+  assert.equal(answer, got, problem)
+  if not answer then
+    assert.matches(":%d+: .* a copy", problem)
+  end
+  assert.same({ got, problem }, { run.steady:run("act", number) })
 end
 
 local function refusal(run, random)

@@ -30,7 +30,16 @@ local CHOICES = {
   meta = { "nil", "Vec", "Default", "getmetatable(new(B))" },
   list = { "self.list", "L" },
   digit = { "1", "2", "3", "4", "5" },
-  slot = { "'k'", "'j'" },
+  place = { "'k'", "'j'", "1", "2" },
+  places = { "$place, $place", "'k', 'k'", "1, 1" },
+  copy = { "a", "b" },
+  change = { "do local u = $copy u.n = u.n + 1 end",
+    "do local u = $copy.deep rawset(u, 'n', u.n + 1) end",
+    "table.insert($copy.tags, 't')" },
+  write = { "put(self, x, a)", "put(self, y, b)", "put(self, $place, $copy)",
+    "put(self, x, fresh($digit))", "put(self, y, nil)",
+    "update(self, x, $digit)" },
+  step = { "$change", "$write", "$write" },
 }
 
 local OBJECTS = {
@@ -61,13 +70,17 @@ local LISTS = {
   "local l = $list for key in next, l do l[key] = nil end",
 }
 
-local MAPS = {
-  "self.map[$slot] = { n = $digit, tags = {} }",
-  "local key = $slot local u = self.map[key] or { n = 0, tags = {} }"
-    .. " u.n = u.n + 1 self.map[key] = u",
+-- These may fail their command, so they change nothing but the stored values.
+local READ = "local x, y = $places local a, b = get(self, x) or fresh(0),"
+  .. " get(self, y) or fresh(0) "
+local COPIES = {
+  "put(self, $place, fresh($digit))",
+  READ .. "$change $change put(self, x, a) put(self, y, b)",
+  READ .. "$change $write", READ .. "$step $step $step $step",
+  READ .. "$change $write $change $write $write",
 }
 
-local GROUPS = { OBJECTS, OBJECTS, OBJECTS, LISTS, LISTS, MAPS }
+local GROUPS = { OBJECTS, OBJECTS, OBJECTS, LISTS, LISTS, COPIES, COPIES }
 
 local function expand(random, text)
   return (text:gsub("%$(%a+)", function(name)

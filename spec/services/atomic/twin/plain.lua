@@ -7,6 +7,8 @@
 
 -- luacheck: read globals setfenv loadstring table.unpack unpack
 
+local Stores = require "spec.services.atomic.twin.stores"
+
 local plain = {}
 
 local unpack = table.unpack or unpack
@@ -59,13 +61,16 @@ local function compile(text)
 end
 
 ---@param program spec.twin.Program
----@return { act: fun(number: integer): string, dump: fun(): string[] }
+---@return { act: fun(number: integer): string?, dump: fun(): string[] }
 function plain.new(program)
   local init, act, dump = compile(program.plain)()
-  local self = {}
-  init(self, {})
+  local stores = Stores.new()
+  local self = { rows = program.is_service and stores:collection() or nil }
+  init(self, stores:map())
   return {
-    act = function(number) return act(self, number) end,
+    act = function(number)
+      return stores:run(function() return act(self, number) end)
+    end,
     dump = function() return dump(self) end,
   }
 end

@@ -80,11 +80,36 @@ local function holes(list)
 end
 ]]
 
+-- A place is a key of the compact map if it is a string, and otherwise the id
+-- of a record. A plain machine has no records, and ignores their places.
+local PLACES = [[
+local function fresh(n) return { n = n, tags = {}, deep = { n = 0 } } end
+local function get(self, place)
+  if type(place) == "string" then return self.map[place] end
+  return self.rows and self.rows:get(place)
+end
+local function put(self, place, value)
+  if type(place) == "string" then
+    self.map[place] = value
+  elseif self.rows and value then
+    if value.id ~= place then value.id = place end
+    self.rows:put(value)
+  elseif self.rows then
+    self.rows:delete(place)
+  end
+end
+local function update(self, place, n)
+  if self.rows and type(place) == "number" then
+    self.rows:update(place, { n = n })
+  end
+end
+]]
+
 -- It asks for each key that an operation can set, and so needs no order of
 -- pairs. Tables get numbers, so that it shows which of them are the same.
 local DUMP = [[
 local KEYS = { "a", "b", "x", "n", "v", "_", "auto", "key", "label", "limits",
-  "deep", "t", "tags", "cache", "k", "j", "", "1", -1, 0, 1, 2, 1.5, 2 ^ 53,
+  "deep", "t", "tags", "cache", "k", "id", "", "1", -1, 0, 1, 2, 1.5, 2 ^ 53,
   true, false, OPEN, SHUT, f1 }
 local function dump(self)
   local numbers, queue, lines = {}, {}, {}
@@ -109,8 +134,8 @@ local function dump(self)
     lines[#lines + 1] = table.concat(words, " ")
   end
   add_line({ self.p, self.q, self.r, self.object, U, V, W, I, Mod, CONFIG, OPEN,
-    SHUT, BACK, boxes, A.count, c1(), c2(), self.made(), self.map.k,
-    self.map.j }, 20)
+    SHUT, BACK, boxes, A.count, c1(), c2(), self.made(), get(self, "k"),
+    get(self, "j"), get(self, 1), get(self, 2) }, 22)
   add_line(self.list, LENGTH(self.list))
   add_line(L, LENGTH(L))
   for number, t in ipairs(queue) do
@@ -148,9 +173,10 @@ end
 local BEGINNINGS = { "", "self.p = new(A, 1)", "self.p = CONFIG", "self.q = I",
   "U.a = {}", "V = self.r", "W = W + 1", "L[#L + 1] = 5" }
 
-local MACHINES = { [[
+local SERVICE = [[
 local service = require "raft.service"
 local S = service.new()
+require("raft.records").define(S, "rows", { indexes = { n = { "n" } } })
 function S:init() init(self, service.compact()) end
 function S.command:act(number) return act(self, number) end
 function S.command:fail(one, other)
@@ -158,7 +184,9 @@ function S.command:fail(one, other)
 end
 function S.query:act(number) return act(self, number) end
 function S.query:dump() return dump(self) end
-return S]], [[
+return S]]
+
+local PLAIN_MACHINE = [[
 local ordered = require "raft.ordered"
 local M = {} M.__index = M
 function M.new()
@@ -174,10 +202,11 @@ end
 function M:query(query)
   return query[1] == "dump" and dump(self) or act(self, query[2])
 end
-return M]] }
+return M]]
 
 ---@class spec.twin.Program
 ---@field operations string[]
+---@field is_service boolean
 ---@field machine string its file
 ---@field plain string returns the functions init, act and dump
 
@@ -189,11 +218,13 @@ function program.new(random)
     texts[number] = operations.pick(random)
     functions[number] = "function(self) " .. texts[number] .. " end,\n"
   end
-  local body = random:pick(CLASSES) .. VARIABLES .. DUMP
+  local body = random:pick(CLASSES) .. VARIABLES .. PLACES .. DUMP
     .. "local OPERATIONS = {\n" .. table.concat(functions) .. "}\n"
     .. INIT:format(random:pick(BEGINNINGS))
+  local is_service = random:boolean()
   return { operations = texts, plain = body .. "return init, act, dump",
-    machine = body:gsub("LENGTH", "#") .. random:pick(MACHINES) }
+    is_service = is_service, machine = body:gsub("LENGTH", "#")
+      .. (is_service and SERVICE or PLAIN_MACHINE) }
 end
 
 return program
