@@ -94,7 +94,7 @@
 ---@field broken fun(self): string? # the text about a broken invariant
 ---@field shape fun(self, other: string?): string?
 ---@field code fun(self): string
----@field prepare fun(self, version: table): string?, string?, string?
+---@field prepare fun(self, version: table): string?, string?, string?, table?
 ---@field preflight fun(self, version: table?): any, string?, string?
 ---@field switch fun(self): true?, string?, string?
 ---@field discard fun(self)

@@ -186,12 +186,17 @@ describe("a watched machine", function()
 end)
 
 describe("the shape of a state", function()
-  local function lost(old, new, given)
-    local rig, other = steps.open_file(old, given), steps.open_file(new)
+  local function lost(old, new, given, new_given)
+    local rig = steps.open_file(old, given)
+    local other = steps.open_file(new, new_given)
     rig:run "act"
     local shape = rig.machine:shape()
     assert(steps.upgrade(rig, other.machine:code()))
-    return version.decode(assert(rig.machine:shape(shape)))
+    local losses = version.decode(assert(rig.machine:shape(shape)))
+    for at, loss in ipairs(losses) do
+      losses[at] = { text = loss.text, count = loss.count }
+    end
+    return losses
   end
 
   it("shows what an upgrade changes", function()
@@ -202,7 +207,8 @@ describe("the shape of a state", function()
       lost(keeping_service(SHARE), service(SHARE), { semantics = 3 }))
     assert.same({ { count = 2, text = "state.a.role is the constant ADMIN, and"
       .. " becomes a copy of it" } },
-      lost(ROLE, (ROLE:gsub("level = 1", "level = 2"))))
+      lost(ROLE, (ROLE:gsub("level = 1", "level = 2")), { semantics = 9 },
+        { semantics = 9 }))
     assert.same({ { text = UNNAMED, count = 1 } },
       lost(service(OBJECT, 'service.class("Class", Class)'), service("",
         "function S:migrate(image) self:restore(image) end")))

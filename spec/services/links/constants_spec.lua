@@ -56,12 +56,12 @@ describe("a constant in the state", function()
     assert.matches("ABE", steps.save(rig))
   end)
 
-  it("keeps its value if the new code defines it differently", function()
+  it("can keep its value if the new code defines it differently", function()
     for _, other in ipairs { "level = 4", "level = 3, more = 1", "" } do
       local rig = steps.open(ROLES)
       rig:run "add"
-      assert(steps.upgrade(rig,
-        steps.code_of((ROLES:gsub("level = 3", other)))))
+      assert(steps.rename(rig, Rig.file_of((ROLES:gsub("level = 3", other))),
+        { ADMIN = "nil" }))
       assert.same({ false, 3 }, rig:ask "role")
     end
   end)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests which constant of new code takes the place of one of the old code.
+-- Tests which constant of new code takes the place of one of the old code, in
+-- the upgrades to semantics 5 to 9 that logs have. See also renames_spec.lua.
 
 local Rig = require "spec.services.rig"
 local cli_upgrade = require "raft.cli.change.upgrade.report"
@@ -16,12 +17,12 @@ end
 
 -- Returns whether the state has the new constant, and the dry run's warnings.
 local function upgrade(old, new, from, to)
-  local rig, texts = steps.open_files(old, { semantics = from }), {}
+  local rig, texts = steps.open_files(old, { semantics = from or 9 }), {}
   rig:run "keep"
   steps.restart(rig)
   local shape = rig.machine:shape()
   assert(steps.upgrade(rig,
-    steps.open_files(new, { semantics = to }).machine:code()))
+    steps.open_files(new, { semantics = to or 9 }).machine:code()))
   local _, losses = core.decode(rig.machine:shape(shape))
   for i, loss in ipairs(losses) do
     texts[i] = loss.text
@@ -112,13 +113,12 @@ describe("an upgrade", function()
     assert.same({ true, { text } }, result)
 
     local report = { losses = losses, machine = "main.lua", differences = {},
-      version = 1, differing = 0,
+      version = 1, differing = 0, objections = {},
       commands = 0, failing = 0, last = 1, pause_us = 0, bytes = 0 }
     local shown
     local console = { out = function(printed) shown = printed end }
     assert.equal(0, cli_upgrade.show(console, report, { strict = true }))
     assert.matches("remark: " .. text, shown)
-    assert.matches(text, cli_upgrade.warnings(report, true)[1])
   end)
 
   it("does not guess between namesakes that have both moved", function()

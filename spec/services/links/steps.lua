@@ -5,6 +5,7 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local sim_command = require "spec.support.sim_command"
+local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local steps = {}
@@ -67,16 +68,27 @@ function steps.code_of(source, given)
   return code
 end
 
---- Changes to other code. Returns the hash that members compare, or nil and a
--- message.
+--- Changes to other code. Returns the hash that members compare, or nil, a
+--- message and perhaps the open questions.
 function steps.upgrade(rig, code, is_leader)
-  local hash, message = rig.machine:prepare { code = code, trial = is_leader,
-    number = rig.number + 1, index = rig.index, time = rig.time }
+  local hash, message, _, questions = rig.machine:prepare { code = code,
+    trial = is_leader, number = rig.number + 1, index = rig.index,
+    time = rig.time }
   if hash then
     rig.number = rig.number + 1
     assert(rig.machine:switch())
   end
-  return hash, message
+  return hash, message, questions
+end
+
+--- Changes to a machine file, with the operator's answers. 'given' has further
+--- options of admin:upgrade. Returns what steps.upgrade does.
+function steps.rename(rig, text, renames, given)
+  given = given or {}
+  given.machine, given.renames = workshop.write(text), renames
+  local code = assert(version.collect(given, { code = rig.machine:code() }))
+  os.remove(given.machine)
+  return steps.upgrade(rig, code)
 end
 
 return steps

@@ -4,6 +4,7 @@
 -- tree. spec/real/upgrade/variables_spec.lua tests real members.
 
 local Rig = require "spec.services.rig"
+local old_version = require "spec.support.old_version"
 local raft = require "raft"
 local steps = require "spec.services.links.steps"
 local version = require "raft.upgrade.version"
@@ -26,12 +27,22 @@ local SHOP = [[
 local EDITED = SHOP .. "-- an edit"
 
 -- Returns the hash of the old state, or nil and a message.
-local function upgrade(rig, source, variables, options)
+local function upgrade(rig, source, variables, options, renames)
   local path = workshop.write(Rig.file_of(source))
   local code = assert(version.collect({ machine = path, variables = variables,
-    machine_options = options }, { code = rig.machine:code() }))
+    machine_options = options, renames = renames },
+    { code = rig.machine:code() }))
   os.remove(path)
   return steps.upgrade(rig, code, true)
+end
+
+-- Logs have upgrades to semantics 9, which guess (machine/legacy/heirs.lua).
+local function upgrade_to_9(rig, source, variables)
+  local path = workshop.write(Rig.file_of(source))
+  local code = version.decode(old_version({ machine = path }, 9))
+  os.remove(path)
+  code.variables = variables
+  return steps.upgrade(rig, version.encode(code), true)
 end
 
 local function refusal(...)
@@ -178,13 +189,42 @@ describe("an upgrade", function()
       function S.query:no() return next_no() end]]
     local rig = steps.open(one)
     rig:run "order"
-    for at, source in ipairs { two, one } do
-      assert(upgrade(rig, source, { n = "keep" }))
-      assert.equal(at + 1, rig:run "order")
-    end
+    assert(upgrade(rig, two, { n = "keep" }))
+    assert.equal(2, rig:run "order")
+    assert(upgrade(rig, one, { n = "keep" }, nil, { ["next_no()"] = "nil" }))
+    assert.equal(3, rig:run "order")
   end)
 
-  it("is refused if a namesake could go to another task", function()
+  it("keeps the variables of tasks that change their order", function()
+    local function tasks(...)
+      local source = [[local records = require "raft.records"
+        records.define(S, "r")
+        function S.command:start(kind)
+          self.r:put { id = 1 } records.start(self, kind, nil, self.r)
+        end
+        function S.query:ask(kind) return self[kind] end]]
+      for _, kind in ipairs { ... } do
+        source = source .. ("\ndo local n = 0 records.task(S, %q,"
+          .. " function(self) n = n + 1 self.%s = n end) end")
+          :format(kind, kind)
+      end
+      return source
+    end
+    local rig = steps.open(tasks("a", "b"))
+    for count, source in ipairs { tasks("b", "a"), tasks("c", "b", "a") } do
+      rig:run("start", "a")
+      for _ = 1, 5 do
+        rig:pass(1000000)
+      end
+      assert.equal(count, rig:ask("ask", "a"))
+      assert(upgrade(rig, source, { n = "keep" }))
+    end
+    local _, _, questions = upgrade(rig,
+      tasks("c", "b", "a"):gsub("self.a = n", "self.a = -n"), { n = "keep" })
+    assert.matches("^the function at .*:11$", questions[1].text)
+  end)
+
+  it("to semantics 9 is refused if a namesake could go astray", function()
     local function tasks(...)
       local source = 'local records = require "raft.records"'
         .. ' records.define(S, "r") function S.command:start(kind)'
@@ -196,12 +236,12 @@ describe("an upgrade", function()
       return source
     end
     for _, old in ipairs { tasks "b", tasks("b", "c") } do
-      local rig = steps.open(old)
+      local rig = steps.open(old, { semantics = 9 })
       rig:run("start", "b")
       rig:pass(1000000)
       assert.matches("%(held%)1.* only by the position of a task",
-        refusal(rig, tasks("a", "b", "c"), { n = "keep" }))
-      assert(upgrade(rig, old .. " -- an edit", { n = "keep" }))
+        select(2, upgrade_to_9(rig, tasks("a", "b", "c"), { n = "keep" })))
+      assert(upgrade_to_9(rig, old .. " -- an edit", { n = "keep" }))
     end
   end)
 
@@ -210,7 +250,7 @@ describe("an upgrade", function()
       %s function S.command:b() n = n + 1 end]]
     local rig = steps.open(source:format "")
     rig:run "a"
-    assert.matches("lacks the variable n;",
+    assert.matches("lacks the variable n, or its functions no longer share",
       refusal(rig, source:format "local n = 0", { n = "keep" }))
   end)
 
@@ -255,17 +295,94 @@ describe("an upgrade", function()
     assert(upgrade(rig, source, { DB = "reset" }))
     assert.same({ false, 1 }, rig:ask "ask")
     rig = steps.open(source)
-    assert(upgrade(rig, (source:gsub("n = 1", "n = 2"))))
+    assert(upgrade(rig, (source:gsub("n = 1", "n = 2")), nil, nil,
+      { DB = "nil" }))
     assert.same({ false, 1 }, rig:ask "ask")
   end)
 
-  it("copies a constant that now holds another, equal constant", function()
+  it("asks about a constant that now holds another, equal one", function()
     local source = [[local A, B = {}, {} local USER = { role = %s }
       function S:init() self.user = USER end
       function S.query:ask() return B and self.user.role == A end]]
     local rig = steps.open(source:format "A")
-    assert(upgrade(rig, source:format "B"))
+    assert.matches("holds A and 1 more", refusal(rig, source:format "B"))
+    assert(upgrade(rig, source:format "B", nil, nil, { A = "A", USER = "nil" }))
     assert.is_true(rig:ask "ask")
+  end)
+
+  it("keeps a scalar that has its first value, if it is named", function()
+    local source = "local free = %d function S.query:ask() return free end"
+    for name, free in pairs { free = 10, ["*"] = 20 } do
+      local rig = steps.open(source:format(10))
+      assert(upgrade(rig, source:format(20), { [name] = "keep" }))
+      assert.equal(free, rig:ask "ask")
+    end
+  end)
+
+  it("keeps a changed list whole, and the changed keys of others", function()
+    local source = [[local T = { %s }
+      function S.command:set(key) T[key] = "set" end
+      function S.query:ask() return T end]]
+    for _, case in ipairs {
+      { '"a", "b"', 3, '"a"', { "a", "b", "set" } },
+      { '"a"', 2, '"x", "y", "z", n = 1', { "a", "set", n = 1 } },
+      { '"a"', "k", '"x", "y"', { "x", "y", k = "set" } },
+      { "[404] = 1", 7, "[500] = 2", { [7] = "set", [500] = 2 } },
+    } do
+      local rig = steps.open(source:format(case[1]))
+      rig:run("set", case[2])
+      assert(upgrade(rig, source:format(case[3]), { T = "keep" }))
+      steps.restart(rig)
+      assert.same(case[4], rig:ask "ask")
+    end
+  end)
+
+  it("is refused if a new alias would keep the table of init", function()
+    local source = [[local users
+      function S:init() self.users = {} %s end
+      function S.command:act() self.users.ann = 1 end
+      function S.query:ask() return (users or self.all).ann end ]]
+    for _, alias in ipairs { "users", "self.all" } do
+      local rig = steps.open(source:format "")
+      local new = source:format(alias .. " = self.users")
+      rig:run "act"
+      assert.matches("init shares a table of the field users",
+        refusal(rig, new))
+      assert(upgrade(rig, new .. "function S:migrate(image)"
+        .. " self:restore(image) " .. alias .. " = self.users end"))
+      assert(upgrade(rig, new, { users = "keep" }))
+      assert.equal(1, rig:ask "ask")
+    end
+  end)
+
+  it("and a restart keep what a handler writes into a built-in part", function()
+    local source = [[local Queue = require "raft.services.queue"
+      function Queue.command:act() Queue.n = (Queue.n or 0) + 1 return Queue.n
+      end
+      S = service.new(Queue)]]
+    local rig = steps.open(source)
+    rig:run "act"
+    steps.restart(rig)
+    assert.matches("changed: Queue;", refusal(rig, source .. " -- an edit"))
+    assert(upgrade(rig, source .. " -- an edit", { Queue = "keep" }))
+    assert.equal(2, rig:run "act")
+  end)
+
+  it("finds no change that luaraft has made in its own modules", function()
+    local source = [[S = service.new(require "raft.services")
+      S.modules = { service }
+      for name in ("arguments callers leases records services services.queue"
+        .. " services.lock services.store services.rate services.election"
+        .. " services.leases services.standard"):gmatch "%S+" do
+        table.insert(S.modules, (require("raft." .. name)))
+      end]]
+    local rig = steps.open(source)
+    assert(rig:run("set", "k", 1))
+    assert(rig:run("acquire", "a", "me", "1s"))
+    assert(rig:run("put", "q", 1))
+    assert(rig:ask("get", "k"))
+    rig:pass(2000000)
+    assert(upgrade(rig, source .. " -- an edit"))
   end)
 
   it("shows the kept variables to migrate", function()
@@ -342,8 +459,8 @@ describe("an upgrade of a state that is no tree", function()
   end)
 
   it("is refused if the new code lacks one", function()
-    assert.matches("objects of the class User, which",
-      refusal(users(), (USERS:gsub("User", "Person"))))
+    assert.matches("objects of the class User, which", refusal(users(),
+      USERS:gsub("User", "Person"), nil, nil, { User = "nil" }))
     assert.matches("holds helper%(%), which",
       refusal(users(), (USERS:gsub("helper", "aide"))))
   end)
@@ -395,7 +512,8 @@ describe("an upgrade of a state that is no tree", function()
     local rig = steps.open(source)
     rig:run "act"
     assert.matches("has ADMIN as a key, .* keep that name until",
-      refusal(rig, (source:gsub("ADMIN", "BOSS"))))
+      refusal(rig, source:gsub("ADMIN", "BOSS"), nil, nil,
+        { ADMIN = "nil" }))
   end)
 
   it("keeps a class without functions that is an __index", function()
@@ -425,17 +543,17 @@ describe("an upgrade of a state that is no tree", function()
   end)
 end)
 
-describe("an upgrade that gives an alias another meaning", function()
+describe("an upgrade to semantics 9 that moves an alias", function()
   local function after(top, act, edit, variables)
     local source = ([[%s
       function S.command:act() %s end
       function S.query:ask() return self.o.name() end]]):format(top, act)
-    local rig = steps.open(source)
+    local rig = steps.open(source, { semantics = 9 })
     rig:run "act"
     for old, new in pairs(edit) do
       source = source:gsub(old, new)
     end
-    local hash, message = upgrade(rig, source, variables)
+    local hash, message = upgrade_to_9(rig, source, variables)
     return hash and rig:ask "ask" or message
   end
 
@@ -578,7 +696,7 @@ describe("an upgrade that gives an alias another meaning", function()
   end)
 end)
 
-describe("an upgrade of a hierarchy of classes", function()
+describe("an upgrade to semantics 9 of a hierarchy of classes", function()
   -- Returns the name that a stored object has afterwards, or the refusal.
   local function after(old, class, new, new_class)
     local source = [[local function class(name, base)
@@ -588,9 +706,10 @@ describe("an upgrade of a hierarchy of classes", function()
       end %s
       function S.command:act() self.o = setmetatable({}, %s) end
       function S.query:ask() return self.o.name end]]
-    local rig = steps.open(source:format(old, class))
+    local rig = steps.open(source:format(old, class), { semantics = 9 })
     rig:run "act"
-    local hash, message = upgrade(rig, source:format(new, new_class or class))
+    local hash, message = upgrade_to_9(rig,
+      source:format(new, new_class or class))
     return hash and rig:ask "ask" or message
   end
 
@@ -808,7 +927,12 @@ describe("an upgrade of a machine without a snapshot", function()
           .. " return self.f() end } ")
       end
       local rig = open_with "a"
-      assert(steps.upgrade(rig, open_with("b").machine:code()))
+      local code = version.decode(open_with("b").machine:code())
+      local _, _, questions = steps.upgrade(rig, version.encode(code))
+      for _, question in ipairs(questions or {}) do
+        code.renames = { [question.name] = "(init)(instance).by.a()" }
+      end
+      assert(steps.upgrade(rig, version.encode(code)))
       assert.equal("a", rig:ask())
     end
   end)

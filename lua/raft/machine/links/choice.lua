@@ -30,7 +30,7 @@ end
 
 local function without_choice(host, bytes)
   local _, code = assert(host.decode(bytes))
-  code.variables = nil
+  code.variables, code.renames = nil, nil
   return select(2, host.encode(code))
 end
 

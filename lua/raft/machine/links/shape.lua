@@ -28,6 +28,7 @@ local MOVED = {
 ---@field keys (string|integer)[] the place
 ---@field first (string|integer)[]? an earlier place of the same table
 ---@field constant string? the name of the table
+---@field name string? that of the class or the function
 ---@field kind "split"|"constant"|"class"|"function" what its loss is called
 ---@field is_saved boolean? a restart keeps it, so it is no part of a cache
 ---@field count integer the places of its group
@@ -79,7 +80,8 @@ function shape.of(state, constants)
          and (place.parent or not (whole.methods[key] or whole.supplied[key]))
       then
         local keys = walk.keys_to { parent = place, key = key }
-        add(group_of(keys) .. name, { keys = keys, kind = "function" })
+        add(group_of(keys) .. name, { keys = keys, kind = "function",
+          name = name })
       end
     end
   end
@@ -101,7 +103,8 @@ function shape.of(state, constants)
       if shape.has_metatable(value) then
         local keys = walk.keys_to(place)
         add(group_of(keys) .. (links.class_names[getmetatable(value)] or ""),
-          { keys = keys, kind = "class" })
+          { keys = keys, kind = "class",
+            name = links.constant_names[getmetatable(value)] })
       end
       if whole then
         add_functions(place)
