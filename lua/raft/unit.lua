@@ -18,7 +18,7 @@ local member = require "raft.unit.member"
 local quantity = require "raft.support.quantity"
 local scenario_machine = require "raft.scenario.machine"
 local tables = require "raft.support.tables"
-local upgrades = require "raft.scenario.result.upgrades"
+local trial = require "raft.scenario.result.trial"
 local user_line = require "raft.support.user_code.user_line"
 
 ---@class raft.Unit
@@ -286,7 +286,8 @@ function Unit:restart()
   end
 end
 
-local UPGRADE = { machine_options = { "any" }, variables = { "variables" } }
+local UPGRADE = { machine_options = { "any" }, renames = { "renames" },
+  variables = { "variables" } }
 
 --- Changes the machine's code, as admin:upgrade does. If that fails, it raises
 --- an error, and the old code goes on. It prints the warnings of a real upgrade
@@ -311,7 +312,8 @@ function Unit:upgrade(machine, given)
   if not ok then
     user_line.raise(where .. ": " .. message)
   elseif versions.records[path].before then
-    self.findings:remark(upgrades.dry_run(versions, versions.records[path]))
+    self.findings:remark(trial.run(versions, versions.records[path],
+      member_of(self, where).cluster.handle:entries()))
   end
 end
 

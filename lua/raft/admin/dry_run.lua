@@ -55,7 +55,7 @@ function dry_run.run(member, given)
   if not folder then
     return nil, problem, "io"
   end
-  local has_run, result, report, why = pcall(function()
+  local has_run, result, report, why, found = pcall(function()
     return rehearsal.run_on(remote_log.copy(connection, folder,
       given.commands or rehearsal.COMMANDS), given)
   end)
@@ -66,7 +66,7 @@ function dry_run.run(member, given)
   elseif not has_run then
     error(result, 0)
   end
-  return result, report, why
+  return result, report, why, found
 end
 
 return dry_run

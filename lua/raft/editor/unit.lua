@@ -36,4 +36,5 @@
 
 ---@class raft.unit.UpgradeOptions
 ---@field machine_options any? the options of the new code; default: unchanged
+---@field renames table<string, string>? as for admin:upgrade
 ---@field variables table<string, "keep"|"reset">? as for admin:upgrade

@@ -23,6 +23,8 @@ local SUBJECT_BYTES = 60
 ---@field name string the kind and its subject, as the option accept takes it
 ---@field text string says what would happen
 ---@field is_accepted true? the options let the upgrade go on all the same
+---@field answers raft.upgrade.Answer[]? of a "rename": the candidates for
+--- the option renames, each with 'old', 'new' and 'flag'
 
 ---@class raft.upgrade.Refusal
 ---@field kind string
@@ -34,6 +36,12 @@ local SUBJECT_BYTES = 60
 
 ---@type raft.upgrade.Refusal[]
 findings.REFUSALS = {
+  { kind = "rename", subject = "NAME",
+    meaning = "The new code does not show what a stored class, function or"
+      .. " constant becomes. It cannot be accepted, but [needs an answer]"
+      .. "(upgrades.md#renames) before anything else is tried.",
+    advice = "Add one answer for each, or name something else of the new code"
+      .. " in the same way (in Lua: the option renames)." },
   { kind = "kind", keeps_backup = true,
     meaning = "The state is that of another kind of machine (a service,"
       .. " `raft.kv` or a plain one), and the file has no `migrate`.",
@@ -318,15 +326,19 @@ local function add_lines(lines, report, row)
   for _, one in ipairs(report.objections) do
     if one.kind == row.kind and not one.is_accepted then
       counts[one.name] = (counts[one.name] or 0) + 1
-      if counts[one.name] == 1 then
+      if counts[one.name] == 1 and not one.answers then
         names[#names + 1] = one.name
       end
-      if counts[one.name] <= EXAMPLES_MAX then
+      if counts[one.name] <= EXAMPLES_MAX or one.answers then
         lines[#lines + 1] = ("  %s: %s"):format(one.name, one.text)
+      end
+      for _, answer in ipairs(one.answers or {}) do
+        lines[#lines + 1] = "    " .. printable.line(answer.flag)
+          .. (answer.text and "  # " .. answer.text or "")
       end
     end
   end
-  if names[1] then
+  if next(counts) then
     lines[#lines + 1] = row.advice
   end
   return names

@@ -31,14 +31,14 @@ local function try(rehearse, given)
   local brief = tables.copy(given)
   brief.is_brief = true
   brief.limit_conversion = given.timeout or version.TIMEOUT_US
-  local ok, report, code
+  local ok, report, code, detail
   for _ = 1, ATTEMPTS do
-    ok, report, code = rehearse(brief)
+    ok, report, code, detail = rehearse(brief)
     if code ~= "busy" then
       break
     end
   end
-  return ok, report, code
+  return ok, report, code, detail
 end
 
 -- Returns the report about the two texts alone.
@@ -88,9 +88,11 @@ function gate.pass(rehearse, given, now, code)
   then
     report = without_trial(given, { old = now.code, new = code }, number)
   else
-    local ok, why
-    ok, report, why = try(rehearse, given)
-    if not ok then
+    local ok, why, detail
+    ok, report, why, detail = try(rehearse, given)
+    if detail and detail.objections then
+      report = detail
+    elseif not ok then
       return nil, NOT_TRIED:format(number, report),
         why == "busy" and why or "machine"
     end
@@ -98,7 +100,8 @@ function gate.pass(rehearse, given, now, code)
   local text = findings.refusal(report)
   if not text then
     return { result = result_of(report),
-      keeps_backup = given.force or findings.keeps_backup(report) }
+      keeps_backup = given.force or findings.keeps_backup(report)
+        or version.decode(code).renames ~= nil }
   end
   local why = "machine"
   for _, one in ipairs(report.objections) do

@@ -22,8 +22,12 @@ function remarks.of(report, code)
   for _, one in ipairs(report.objections) do
     if not is_named[one.name] then
       is_named[one.name] = true
-      add(one.name, ("luaraft upgrade would refuse %s: %s"):format(one.name,
-        one.text))
+      local flags = {}
+      for at, answer in ipairs(one.answers or {}) do
+        flags[at] = answer.flag
+      end
+      add(one.name, ("luaraft upgrade would refuse %s: %s%s"):format(one.name,
+        one.text, flags[1] and "; add " .. table.concat(flags, " or ") or ""))
     end
   end
   for _, text in ipairs((findings.notices(report))) do

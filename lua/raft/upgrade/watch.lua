@@ -77,6 +77,7 @@ local function try_on_copy(self, code, now)
     return rehearsal.run(given.dir, brief)
   end, { machine = given.machine, machine_options = given.machine_options,
     sandbox = given.sandbox, variables = given.variables,
+    renames = given.renames,
     rebuild_indexes = given.rebuild_indexes, accept = given.accept,
     add_rollback = given.add_rollback, earlier = now.earlier,
     memory = self.seen.machine_bytes_limit }, now, code)

@@ -67,12 +67,11 @@ describe("a conversion of shared tables", function()
     assert.matches("warning: shared tables [^\n]*: " .. TWICE, err)
   end)
 
-  it("names a constant that the upgrade cannot keep", function()
+  it("asks about a constant that has other values", function()
     local code, _, err = cluster:luaraft("upgrade %s --dir %s",
       file("new.lua", "FREE.quota = 6"), dir)
-    assert.equal(0, code)
-    assert.matches("state.plans[1] is the constant FREE, and becomes a copy",
-      err, 1, true)
+    assert.equal(1, code)
+    assert.matches("rename:FREE: the state holds FREE, which has other", err)
   end)
 
   it("is named by serve --upgrade #once", function()

@@ -7,6 +7,7 @@ local bare = require "raft.machine.bare"
 local objections = require "raft.upgrade.objections"
 local player = require "raft.upgrade.player"
 local present = require "raft.upgrade.present"
+local questions = require "raft.upgrade.questions"
 local rehearsal = require "raft.upgrade.rehearsal"
 local remarks = require "raft.upgrade.remarks"
 local scenes = require "raft.state.story.scenes"
@@ -40,7 +41,8 @@ local function fill(machine, entries, state)
   end
 end
 
---- Tries the upgrade of a record on copies of the state before it.
+--- Tries the upgrade of a record on copies of the state before it. Of one
+--- that has failed, only the open questions are reported.
 ---@param versions ScenarioVersions
 ---@param record UpgradeRecord with 'before'
 ---@param kept raft.story.Entry[] those of the run, if it has kept them
@@ -78,8 +80,10 @@ function trial.run(versions, record, kept)
   end
   if not ok and not player.is_failure(failure) then
     error(failure, 0)
+  elseif not ok and failure.questions then
+    return remarks.of(questions.report(failure.questions), code)
   end
-  return ok and remarks.of(report, code) or nil
+  return ok and record.succeeded > 0 and remarks.of(report, code) or nil
 end
 
 return trial

@@ -51,7 +51,7 @@ function upgrades.conclude(result, cluster)
     if record.succeeded == 0 and is_active(cluster, record.hash) then
       record.succeeded = 1 -- only the answer was lost
     end
-    if record.succeeded > 0 and record.before and result.watched then
+    if record.before and result.watched then
       warnings.merge(result.watched, require("raft.scenario.result.trial")
         .run(versions, record, cluster.handle:entries()))
     end

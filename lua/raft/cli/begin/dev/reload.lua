@@ -88,20 +88,25 @@ local function upgrade(session, code)
     return obstacle, may_pass
   end
   -- If the dry run fails, the upgrade says why.
-  local has_run, report = rehearsal.run(leader.dir, { commands = COMMANDS,
+  local has_run, report, _, questions = rehearsal.run(leader.dir, {
     machine = session.source.machine, machine_options = session.source.options,
-    variables = session.source.variables, limit_time = TASKS_US })
+    variables = session.source.variables, renames = session.source.renames,
+    commands = COMMANDS, limit_time = TASKS_US })
   ---@cast report raft.upgrade.Report
   if session.source:has_changed() then
     return nil -- that was the dry run of other code, which comes next
   elseif has_run and report.migrate_repeats then
     return REPEATS
+  elseif questions then
+    return assert(findings.refusal(questions)):gsub("^ +", "")
+      .. " Or type :reset to start again from the state that init makes."
   end
   local ok, result, why = version.propose(ask, code, now.number,
     { timeout = TIMEOUT_US })
   if not ok then
     return result, why ~= "machine" and why ~= "too_large" and why ~= "timeout"
   end
+  session.source.renames = nil
   session:note_version { number = result.number, index = result.index,
     code = code }
   session.messages:begin(result.index)

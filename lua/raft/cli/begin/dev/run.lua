@@ -10,6 +10,7 @@ local calls = require "raft.cli.begin.dev.calls"
 local checks = require "raft.cli.begin.dev.checks"
 local core = require "raft.core"
 local editing = require "raft.cli.begin.dev.editing"
+local parsers = require "raft.cli.parsers"
 local reload = require "raft.cli.begin.dev.reload"
 local scratch = require "raft.cli.test.chaos.scratch"
 local signals = require "raft.cli.signals"
@@ -107,7 +108,8 @@ function cli_dev.run(console, given, context)
     local session = Session.new { scratch = dir, terminal = terminal,
       dir = given.keep or dir .. "/data",
       source = Source.new(machine, options,
-        given.variables and given.variables.value),
+        given.variables and given.variables.value,
+        parsers.renames(given.rename)),
       add_rollback = given.add_rollback }
     local ok, code, message = pcall(run, session)
     session:close()

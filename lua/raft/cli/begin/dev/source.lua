@@ -13,6 +13,7 @@ local version = require "raft.upgrade.version"
 ---@class raft.dev.Source
 ---@field machine string a file or a module
 ---@field variables table<string, string>?
+---@field renames table<string, string>? until an upgrade has used them
 ---@field options any for the machine; nil: those in force
 ---@field path string? of the machine's own file
 ---@field texts table<string, string|false> by path, as they were last loaded
@@ -77,10 +78,11 @@ end
 ---@param machine string
 ---@param options any
 ---@param variables table<string, string>? as for admin:upgrade
+---@param renames table<string, string>? likewise
 ---@return raft.dev.Source
-function Source.new(machine, options, variables)
+function Source.new(machine, options, variables, renames)
   return setmetatable({ machine = machine, options = options, texts = {},
-    stamps = {}, variables = variables }, Source)
+    stamps = {}, variables = variables, renames = renames }, Source)
 end
 
 -- Reads the Lua files in and below a directory, the upper ones first.
@@ -163,7 +165,8 @@ end
 function Source:load(in_force)
   self.texts = self:read(true)
   local code, message = version.collect({ machine = self.machine,
-    machine_options = self.options, variables = self.variables }, in_force)
+    machine_options = self.options, variables = self.variables,
+    renames = self.renames }, in_force)
   self.is_broken = not (code and self.path) -- it may have appeared just now
   if not code or self.is_broken then
     return code, message
