@@ -56,7 +56,11 @@ describe("the trial of an upgrade", function()
     ['service.map(self, "notes").a = nil'] = "loss:maps.notes",
     ['service.drop_topic(self, "news")'] = "loss:events",
     ['self:cancel "ring"'] = "loss:timers",
+    ["for item in pairs(self.prices) do self.prices[item] = {} end"]
+      = "loss:prices",
     ["self.sold = 0"] = "",
+    ["self.teams, self.groups = self.groups, nil"] = "",
+    ["if self.groups.a then self.groups.a.size = 0 end"] = "",
     ["self.prices.tea = self.prices.tea and 500"] = "",
     ["self.old, self.prices = self.prices, {}"] = "",
     ["self.stats, self.sold = { sold = self.sold }, nil"] = "",
@@ -78,6 +82,33 @@ describe("the trial of an upgrade", function()
     local text = findings.refusal(report)
     assert.matches("afterwards prices.jam is nil, not 7", text, 1, true)
     assert.matches('{"id":1,"item":"tea","price":5}', text, 1, true)
+  end)
+
+  it("lets nothing make up for what such a migrate loses", function()
+    local names = try(shop { "later" }, SHOP:gsub("self.prices, self.sold,",
+      'self:after("1h", "tidy") %0') .. [[function S.timer:tidy() end
+      function S:migrate(image)
+        self.orders, self.sold = image.orders, image.sold
+        self.more = { image.sold, image.sold, image.sold }
+      end]])
+    assert.matches("^loss:prices loss:timers", names)
+  end)
+
+  it("lets migrate split a table that has values of init", function()
+    local old = [[function S:init() self.stats = { hits = 0, misses = 0 } end
+      function S.command:hit() self.stats.hits = self.stats.hits + 1 end]]
+    assert.equal("", (try(rig_with(old, { "hit" }),
+      "function S:init() self.hits, self.misses = 0, 0 end" .. migrate [[
+        self.hits, self.misses = self.stats.hits, self.stats.misses
+        self.stats = nil]])))
+  end)
+
+  it("asks nothing about the bookkeeping of built-in parts", function()
+    local source = 'S = service.new(require "raft.services") '
+    local rig = rig_with(source, { "set", "a", 1, { ttl = "1h" } },
+      { "put", "mail", "hello" }, { "put", "mail", "again" },
+      { "take", "mail", "1min" }, { "delete_prefix", "b" })
+    assert.equal("", (try(rig, source .. migrate "self.more = 1")))
   end)
 
   it("takes no default of a schema for moved data", function()
@@ -211,9 +242,9 @@ describe("the trial of an upgrade", function()
         "function M:migrate(image) self.list = image.list end")))
     end)
 
-    it("counts the snapshot if there are no fields", function()
+    it("counts the snapshot if the fields never change", function()
       local source = [[local M, list = {}, {} M.__index = M
-        function M.new() list = {} return setmetatable({}, M) end
+        function M.new() list = {} return setmetatable({ a = 1 }, M) end
         function M:apply(x) table.insert(list, x) end
         function M:snapshot() return { list = list } end
         function M:restore(image) list = image.%s or {} end return M]]

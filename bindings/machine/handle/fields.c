@@ -113,8 +113,6 @@ static lua_Integer count_scalars (lua_State *L, struct wire_cursor *cursor,
                  1, "expected an encoded value");
   if (head.type != WIRE_MAP && head.type != WIRE_ARRAY) {
     return head.type != WIRE_NIL;
-  } else if (head.count == 0) {
-    return depth > 0;
   }
   for (uint32_t i = 0; i < head.count; i++) {
     if (head.type == WIRE_MAP) {

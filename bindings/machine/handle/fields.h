@@ -28,8 +28,7 @@ int machine_fields_head (lua_State *L);
 /* core.machine_skip (bytes, at) returns the position after an encoded value. */
 int machine_fields_skip (lua_State *L);
 /* core.machine_scalars (bytes, at) counts the scalars in an encoded value,
-** without keys and nulls. An empty table within it counts as one, because its
-** key may be all that it is there for. */
+** without keys and nulls. */
 int machine_fields_scalars (lua_State *L);
 /* core.machine_difference (bytes, other) describes where two encoded values
 ** differ, or returns nil. */

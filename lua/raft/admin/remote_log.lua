@@ -105,8 +105,9 @@ local function copy_entries(self, base)
       local entry = core.survey_entry(entries[i])
       need(entry.intact, ("entry %.0f does not match its checksum"):format(
         first + i - 1), "corrupt")
-      commands = commands
-        + ((entry.kind == "command" or entry.kind == "tick") and 1 or 0)
+      if entry.kind == "command" then
+        commands = commands + 1
+      end
     end
     write(part.path, { version.encode(entries) })
     table.insert(self.parts, position, part)

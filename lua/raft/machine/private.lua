@@ -120,7 +120,8 @@ function private.timers_path(name)
 end
 
 --- Removes from a decoded state what the library changes at any upgrade: that
---- may start a task for the computed indexes, and gives each mirror an epoch.
+--- may start a task for the computed indexes, gives each mirror an epoch, and
+--- counts the accounts anew.
 ---@param state any
 ---@return boolean has_changes the state had any of that
 function private.hide_upgrade(state)
@@ -129,6 +130,11 @@ function private.hide_upgrade(state)
     has_changes = own.mirrors ~= nil
     own.timers = private.place_timers(own.timers)
     own.rebuilds, own.mirrors = nil, nil
+    for name, bytes in next, own.accounts or {} do
+      if bytes == 0 then -- a new count leaves the accounts without data out
+        own.accounts[name], has_changes = nil, true
+      end
+    end
     for place, timer in next, own.timers do
       if timer[1] == "records.index" then
         own.timers[place], has_changes = nil, true

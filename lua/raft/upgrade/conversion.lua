@@ -7,6 +7,7 @@ local bare = require "raft.machine.bare"
 local census = require "raft.upgrade.census"
 local findings = require "raft.upgrade.findings"
 local loss = require "raft.upgrade.loss"
+local ordered = require "raft.ordered"
 local player = require "raft.upgrade.player"
 local private = require "raft.machine.private"
 local repeated = require "raft.upgrade.repeated"
@@ -21,12 +22,16 @@ local conversion = {}
 ---@field old table<string, string>? before a conversion
 ---@field new table<string, string>? after it
 ---@field entry table? of the conversion
+---@field read function? that of its raft.upgrade.Before
 
 --- What is known of a state before its conversion.
 ---@class raft.upgrade.Before
 ---@field code string
 ---@field time integer of the conversion
+---@field read fun(machine: raft.core.Machine, like: table?): table? returns the
+--- encoded fields of a machine, or what stands for them
 ---@field fields table<string, string>?
+---@field first table<string, string> the fields of a new instance
 ---@field shape string? see machine/links/shape.lua
 ---@field status table of its machine
 ---@field is_recurring table<string, true> by the kind of a timer
@@ -35,18 +40,28 @@ local function library_facts(machine)
   return version.decode((machine:look(version.encode { library = true })))
 end
 
---- Reads the fields of a machine. One that keeps its state in variables has
---- none, so its snapshot stands for them.
----@param machine raft.core.Machine
----@param like table<string, string>? an earlier result, whose memory is shared
----@return table<string, string>?
-function conversion.fields_of(machine, like)
-  local fields = machine:fields(like)
-  if fields and not next(fields) then
-    fields.snapshot
-      = version.decode((machine:look(version.encode { steps = {} }))).bytes
+local function fields_of(machine, like)
+  return (machine:fields(like))
+end
+
+local function snapshot_of(machine)
+  local answer = machine:look(version.encode { steps = {} })
+  return { snapshot = version.decode(answer).bytes }
+end
+
+-- Without the sandbox, another instance could open the member's files.
+local function read_first(code, read)
+  return version.decode(code).sandbox and bare.read({}, { code = code }, read)
+    or {}
+end
+
+local function is_same(fields, others)
+  for name, bytes in pairs(fields) do
+    if others[name] ~= bytes then
+      return false
+    end
   end
-  return fields
+  return ordered.count(fields) == ordered.count(others)
 end
 
 --- Reads a state that is about to be converted.
@@ -55,23 +70,26 @@ end
 ---@param time integer of the conversion
 ---@return raft.upgrade.Before
 function conversion.read(machine, code, time)
-  return { code = code, time = time, fields = conversion.fields_of(machine),
+  local before = { code = code, time = time, read = fields_of,
+    fields = fields_of(machine), first = read_first(code, fields_of),
     shape = machine:shape(), status = machine:status(),
     is_recurring = library_facts(machine).is_recurring or {} }
-end
-
--- Without the sandbox, another instance could open the member's files.
-local function first_fields(code)
-  return version.decode(code).sandbox
-    and bare.read({}, { code = code }, conversion.fields_of) or {}
+  -- A machine may keep its state in variables, and save them itself.
+  if before.fields and is_same(before.fields, before.first) then
+    local now, first = snapshot_of(machine), read_first(code, snapshot_of)
+    if not (before.fields[private.FIELD] or is_same(now, first)) then
+      before.read, before.fields, before.first = snapshot_of, now, first
+    end
+  end
+  return before
 end
 
 -- Converts a new instance of the old code, to see what the upgrade adds to any
 -- state.
-local function convert_blank(codes, time)
+local function convert_blank(codes, before)
   return (bare.read({}, { code = codes.old }, function(machine)
     return machine:prepare { code = codes.new, number = 2, index = 1,
-      time = time } and machine:switch() and conversion.fields_of(machine)
+      time = before.time } and machine:switch() and before.read(machine)
   end))
 end
 
@@ -98,7 +116,7 @@ local function object_to_kind(report, codes, fields, first)
   local old = kind_of(codes.old, codes.new, first.old)
   local new = kind_of(codes.new, codes.old, first.new)
   if old ~= new and next(first.old) and next(first.new)
-     and version.encode(fields.old) ~= version.encode(first.old) then
+     and not is_same(fields.old, first.old) then
     findings.object(report, "kind", nil, "the state is that of %s, and the new"
       .. " code is %s without migrate, so it would misread that state", old,
       new)
@@ -109,11 +127,10 @@ end
 
 -- Returns the fields that survive a restart, and so no cache.
 ---@param open_old fun(): raft.upgrade.Player
-local function restarted_fields(open_old)
+local function restarted_fields(open_old, read)
   local machine = open_old().machine
   local ok, pieces = pcall(player.save, machine)
-  local fields = ok and pieces and machine:restore(pieces)
-    and conversion.fields_of(machine)
+  local fields = ok and pieces and machine:restore(pieces) and read(machine)
   machine:close()
   if not ok and not player.is_failure(pieces) then
     error(pieces, 0)
@@ -124,20 +141,20 @@ end
 ---@param before raft.upgrade.Before
 local function object_to_losses(report, before, machine, fields, first, open)
   local status, is_service = machine:status(), fields.old[private.FIELD] ~= nil
+  local skips_restore = library_facts(machine).skips_restore
   local is_carried = is_service and fields.new[private.FIELD] ~= nil
-    and not (status.has_own_restore or library_facts(machine).skips_restore)
+    and not (status.has_own_restore or skips_restore)
   local balance = { old = census.data(fields.old),
     new = census.data(fields.new), first_old = census.data(first.old),
     first_new = census.data(first.new), is_carried = is_carried,
-    blank = census.data(first.blank or {}),
-    may_move = status.has_migrate or not is_carried,
+    blank = census.data(first.blank or {}), skips_restore = skips_restore,
     checked = (machine:costs() or {}).checked or {} }
   if open and not before.status.keeps_all and loss.find(balance)[1] then
-    balance.old = census.data(restarted_fields(open) or fields.old)
+    balance.old = census.data(restarted_fields(open, before.read) or fields.old)
   end
   loss.object_to_fields(report, balance)
   if is_service then
-    loss.object_to_library(report, fields, before.is_recurring)
+    loss.object_to_library(report, fields, before.is_recurring, skips_restore)
   end
 end
 
@@ -162,11 +179,11 @@ end
 ---@return raft.upgrade.Fields
 function conversion.compare(report, before, machine, code, open_old)
   local codes = { old = before.code, new = code }
-  local fields = { old = before.fields,
-    new = conversion.fields_of(machine, before.fields) }
-  local first = { old = first_fields(codes.old), new = first_fields(code) }
+  local fields = { old = before.fields, read = before.read,
+    new = before.read(machine, before.fields) }
+  local first = { old = before.first, new = read_first(code, before.read) }
   if next(first.old) and next(first.new) then
-    first.blank = convert_blank(codes, before.time)
+    first.blank = convert_blank(codes, before)
   end
   report.losses = version.decode(before.shape and machine:shape(before.shape))
   object_to_links(report, code)

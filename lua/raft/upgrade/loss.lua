@@ -31,10 +31,12 @@ local LOWER_LIMITS = ", because of the new limits. The option keep sets these,"
 ---@field first_new table<string, string>
 ---@field blank table<string, string> what the conversion makes of 'first_old'
 ---@field is_carried boolean the service library has restored every field
----@field may_move boolean the user's code has taken part in the conversion
+---@field skips_restore boolean? a service's migrate has begun with a new state,
+--- so what that state has makes up for nothing
 ---@field checked table<string, string> see service/running.lua
 
--- Returns how many scalars a field has, and how many records.
+-- Returns how many scalars a field has, and how many records. In a table of
+-- empty tables, the keys are all the data, so they count as records.
 ---@param bytes string?
 ---@return integer scalars
 ---@return integer records
@@ -43,7 +45,8 @@ local function count(bytes)
   if collection then
     return encoded.scalars(collection.rows), encoded.count(collection.rows)
   end
-  return bytes and core.machine_scalars(bytes, 1) or 0, 0
+  local scalars = bytes and core.machine_scalars(bytes, 1) or 0
+  return scalars, scalars == 0 and encoded.count(encoded.read(bytes)) or 0
 end
 
 -- Returns how many scalars a field gains, which is negative for a loss. A value
@@ -61,16 +64,19 @@ local function gain_of(self, name)
   local before, records_before = count(old)
   local after, records_after = count(new)
   if is_first and not was_first and not self.is_carried then
-    return -before
-  elseif records_after < records_before then
+    return -math.max(before, records_before)
+  elseif not new then -- some of its values may be those of init
+    return -math.max(before - count(self.first_old[name]), records_before,
+      math.min(before, 1))
+  elseif records_after < records_before and (before > 0 or after == 0) then
     return math.min(after - before, records_after - records_before)
   elseif after < before then
     return after - before
-  elseif is_first or new == self.blank[name] or not self.may_move
+  elseif is_first or new == self.blank[name] or self.skips_restore
      or self.checked[name] == "default" and records_after == records_before then
     return 0
   end
-  return after - before
+  return math.max(after - before, records_after - records_before)
 end
 
 local function first_changed_record(old, new)
@@ -91,8 +97,8 @@ local function describe(self, name)
   local text = ("the values in the field %s would go from %d to %d"):format(
     name, before, after)
   if records_after < records_before then
-    text = ("the records of %s would go from %d to %d"):format(name,
-      records_before, records_after)
+    text = ("the %s of %s would go from %d to %d"):format(
+      collection and "records" or "keys", name, records_before, records_after)
   elseif after >= before then
     text = ("the field %s would get its first value back"):format(name)
   end
@@ -106,7 +112,8 @@ local function describe(self, name)
 end
 
 local function has_data(self, name)
-  return self.new[name] ~= self.first_old[name] and count(self.new[name]) > 0
+  return self.new[name] ~= self.first_old[name]
+    and math.max(count(self.new[name])) > 0
 end
 
 -- Returns the fields with data that only the old init makes, and whether the
@@ -163,7 +170,7 @@ function loss.object_to_fields(report, balance)
   end
   local unused, has_unfilled = find_unused(balance)
   for _, name in ipairs(unused) do
-    surplus = surplus - count(balance.new[name])
+    surplus = surplus - math.max(count(balance.new[name]))
   end
   if unused[1] and (has_unfilled or surplus < 0) then -- or it was copied
     report.left_fields = unused
@@ -188,10 +195,11 @@ end
 ---@param report raft.upgrade.Report
 ---@param fields raft.upgrade.Fields
 ---@param is_recurring table<string, true> by the kinds of the old timers
-function loss.object_to_library(report, fields, is_recurring)
+---@param skips_restore boolean? as in a raft.upgrade.Balance
+function loss.object_to_library(report, fields, is_recurring, skips_restore)
   for kind, total in ordered.pairs(census.holdings(fields, is_recurring)) do
-    if total.after < total.before then
-      local example = first_loser(total)
+    local example = first_loser(total)
+    if example and (skips_restore or total.after < total.before) then
       findings.object(report, "loss", kind, "the service's %s would go from %d"
         .. " to %d, and those of %s from %d to %d%s", kind, total.before,
         total.after, shorten.keep_first(example.name, EXAMPLE_BYTES),

@@ -126,12 +126,12 @@ end
 ---@param new raft.upgrade.Player
 ---@return boolean is_unchanged
 local function migrate_again(report, attempt, new)
-  local machine, old = new.machine, assert(attempt.fields).new
+  local machine, fields = new.machine, assert(attempt.fields)
   local again = machine:prepare { code = attempt.code, index = new.index + 3,
     number = new.stored.number + 2, time = attempt.time + LATER_US,
     closes_first = true } and machine:switch()
-    and conversion.fields_of(machine, old)
-  local change = again and repeated.change_of { old = old, new = again }
+    and fields.read(machine, fields.new)
+  local change = again and repeated.change_of { old = fields.new, new = again }
   if change then
     findings.object(report, "repeat", nil, "at the next upgrade, even if that"
       .. " only adds a comment, migrate would run again: %s", change)
