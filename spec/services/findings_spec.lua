@@ -234,6 +234,12 @@ describe("the trial of an upgrade", function()
       return (try(rig, nil, given))
     end
 
+    it("takes no object of a cache for a stored one", function()
+      local source = PLAIN:gsub("{ x }", "setmetatable({}, M)")
+      assert.equal("", to(plain(source:format(1, "")), source:format(2, ""),
+        { after_restore = { 8 } }))
+    end)
+
     it("finds a counter that starts again, but no cache", function()
       local old = PLAIN:format(1, "")
       assert.equal("", to(plain(old), PLAIN:format(2, ""),
@@ -292,6 +298,24 @@ describe("the trial of an upgrade", function()
       assert.matches("^function:rules", after "self.rules.tax = nil")
     end)
 
+    it("judges all objects of a class, and not only the first", function()
+      local rig = rig_with(THINGS .. [[ function S.command:more()
+        self.pets[3] = setmetatable({ 3 }, Cat) end]], { "fill" }, { "more" })
+      assert.matches("^class:pets", (try(rig, THINGS .. migrate
+        "if self.pets[3] then setmetatable(self.pets[3], nil) end")))
+    end)
+
+    it("lets migrate move them within a field", function()
+      assert.equal("", after [[self.rules.run, self.rules.tax = self.rules.tax
+        self.pets[1] = self.pets[1] and { pet = self.pets[1] }]])
+    end)
+
+    it("takes no collection for an object", function()
+      local RECORDS = 'local records = require "raft.records" '
+      assert.equal("",
+        (try(rig_with(RECORDS .. 'records.define(S, "old", {})'), RECORDS)))
+    end)
+
     it("follows objects that migrate moves", function()
       local move = "self.animals, self.pets = self.pets, {} "
       assert.equal("", after(move))
@@ -318,6 +342,14 @@ describe("the refusal of an upgrade", function()
       judged {})
     assert.matches("add %-%-rebuild%-indexes$", judged { accept = ALL })
     assert.is_nil(judged { accept = ALL, rebuild_indexes = true })
+  end)
+
+  it("keeps the backup only for what concerns the stored data", function()
+    local report = { objections = {} }
+    findings.object(report, "handler", "set", "is gone")
+    assert.is_false(findings.keeps_backup(report))
+    findings.object(report, "loss", "prices", "are gone")
+    assert.is_true(findings.keeps_backup(report))
   end)
 
   it("names what was accepted in vain, unless nothing changes", function()

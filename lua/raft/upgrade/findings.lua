@@ -195,16 +195,6 @@ findings.NOTICES = {
           .. " once (%s)", report.shared_unchecked)
       end
     end },
-  { kind = "doubt",
-    meaning = "Two constants of the new code could take the place of an old"
-      .. " one.",
-    find = function(report, say)
-      for _, loss in ipairs(report.losses or {}) do
-        if loss.is_doubt then
-          say("%s", loss.text)
-        end
-      end
-    end },
   { kind = "module_doubles",
     meaning = "A module from `lua_modules` differs from a file of the project.",
     find = function(report, say)

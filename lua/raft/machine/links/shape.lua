@@ -7,7 +7,8 @@
 -- The shape of the old state is a list of facts, with one sample for each group
 -- of similar places. The new state is then searched at these places. If it has
 -- nothing alike there, restore() or migrate() has moved things, and the fact
--- counts as kept, unless the state has fewer objects or functions than before.
+-- counts as kept. Objects, functions and constants are also counted, since one
+-- sample cannot speak for all places.
 
 local walk = require "raft.machine.links.walk"
 
@@ -19,9 +20,14 @@ local format = string.format
 
 local FACTS_MAX = 100
 local DEPTH_MAX = 64 -- the paths within a long linked list would take hours
-local MOVED = {
-  class = "%s has a metatable, and loses it or is removed",
-  ["function"] = "%s is a function, and becomes nil or is removed",
+local COLLECTION = "raft.records" -- that class is not the user's to keep
+local FEWER = {
+  class = "%s has a metatable, and it or another such table loses that, or is"
+    .. " removed",
+  constant = "%s is a constant, and it or another becomes a copy, or is"
+    .. " removed",
+  ["function"] = "%s is a function, and it or another becomes nil, or is"
+    .. " removed",
 }
 
 ---@class raft.machine.Fact
@@ -100,9 +106,10 @@ function shape.of(state, constants)
       add(group_of(keys) .. group_of(others),
         { keys = keys, first = others, kind = "split" })
     elseif not name and type(value) == "table" then
-      if shape.has_metatable(value) then
+      local class = links.class_names[getmetatable(value)]
+      if shape.has_metatable(value) and class ~= COLLECTION then
         local keys = walk.keys_to(place)
-        add(group_of(keys) .. (links.class_names[getmetatable(value)] or ""),
+        add(group_of(keys) .. (class or ""),
           { keys = keys, kind = "class",
             name = links.constant_names[getmetatable(value)] })
       end
@@ -160,14 +167,17 @@ local function loss_of(fact, state, constants, hash)
   return nil
 end
 
-local function count_places(facts, kind)
-  local count = 0
+-- Returns the number of places of each kind: in all, and by its field.
+local function count_places(facts)
+  local counts = {}
   for _, fact in ipairs(facts) do
-    if fact.kind == kind then
-      count = count + fact.count
-    end
+    local of_kind = counts[fact.kind] or { all = 0, by_field = {} }
+    counts[fact.kind], of_kind.all = of_kind, of_kind.all + fact.count
+    of_kind.by_field[fact.keys[1]]
+      = (of_kind.by_field[fact.keys[1]] or 0) + fact.count
   end
-  return count
+  return setmetatable(counts,
+    { __index = function() return { all = 0, by_field = {} } end })
 end
 
 --- Describes each fact of a shape that a state has lost.
@@ -177,21 +187,29 @@ end
 ---@param hash fun(value: any): string? of the value alone
 ---@return raft.machine.Loss[]
 function shape.lost(facts, state, constants, hash)
-  local losses, new_facts = {}, nil
-  for _, fact in ipairs(facts) do
-    local text = loss_of(fact, state, constants, hash)
-    if not text and fact.is_saved and MOVED[fact.kind]
-       and walk.follow(state, fact.keys) == nil then
-      new_facts = new_facts or shape.of(state, constants)
-      if count_places(new_facts, fact.kind) < count_places(facts, fact.kind)
-      then
-        text = format(MOVED[fact.kind], walk.path(fact.keys))
+  local new_facts = facts[1] and shape.of(state, constants) or {}
+  local old, new, losses = count_places(facts), count_places(new_facts), {}
+  local texts, is_explained = {}, {} -- the latter by kind and field
+  for at, fact in ipairs(facts) do
+    texts[at] = loss_of(fact, state, constants, hash)
+    if texts[at] then
+      is_explained[fact.kind .. fact.keys[1]] = true
+    end
+  end
+  for at, fact in ipairs(facts) do
+    local kind, field, text = fact.kind, fact.keys[1], texts[at]
+    if FEWER[kind] and #new_facts < FACTS_MAX then
+      if (new[kind].by_field[field] or 0) >= old[kind].by_field[field] then
+        text = nil -- it has moved within its field
+      elseif fact.is_saved and new[kind].all < old[kind].all
+         and not is_explained[kind .. field] then
+        is_explained[kind .. field] = true
+        text = format(FEWER[kind], walk.path(fact.keys))
       end
     end
     if text then
-      losses[#losses + 1] = { text = text, count = fact.count, kind = fact.kind,
-        field = not fact.first and fact.keys[1] or nil,
-        constant = fact.constant }
+      losses[#losses + 1] = { text = text, count = fact.count, kind = kind,
+        field = not fact.first and field or nil, constant = fact.constant }
     end
   end
   return losses
