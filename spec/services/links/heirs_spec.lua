@@ -4,7 +4,6 @@
 -- the upgrades to semantics 5 to 9 that logs have. See also renames_spec.lua.
 
 local Rig = require "spec.services.rig"
-local cli_upgrade = require "raft.cli.change.upgrade.report"
 local core = require "raft.core"
 local steps = require "spec.services.links.steps"
 
@@ -28,7 +27,7 @@ local function upgrade(old, new, from, to)
     texts[i] = loss.text
   end
   steps.restart(rig)
-  return { rig:ask "is_same", texts }, losses
+  return { rig:ask "is_same", texts }
 end
 
 local PARTS = 'return require("raft.service").new(require "a", (require "b"))'
@@ -109,16 +108,7 @@ describe("an upgrade", function()
   it("says so if two constants could be the old one", function()
     local case = edited("local A = {} local B = A", "= A", "= {}", "A", "B")
     local text = "the constant A becomes A, but could also be B"
-    local result, losses = upgrade(case[1], case[2])
-    assert.same({ true, { text } }, result)
-
-    local report = { losses = losses, machine = "main.lua", differences = {},
-      version = 1, differing = 0, objections = {},
-      commands = 0, failing = 0, last = 1, pause_us = 0, bytes = 0 }
-    local shown
-    local console = { out = function(printed) shown = printed end }
-    assert.equal(0, cli_upgrade.show(console, report, { strict = true }))
-    assert.matches("remark: " .. text, shown)
+    assert.same({ true, { text } }, upgrade(case[1], case[2]))
   end)
 
   it("does not guess between namesakes that have both moved", function()

@@ -183,7 +183,7 @@ end
 ---@return table<integer, raft.machine.Lead[]> leads by old node, unless only
 --- nodes without an heir in 'answers' lead to it
 function matching.find(comparison, answers)
-  local given = { [ROOT] = ROOT }
+  local given = { [ROOT] = ROOT } ---@type table<integer, integer|false>
   for root, node in next, comparison.old.roots do
     if root == "(machine)" or root == "(instance)"
        or match(root, ":%(module%)$") then

@@ -80,7 +80,7 @@ function trial.run(versions, record, kept)
   end
   if not ok and not player.is_failure(failure) then
     error(failure, 0)
-  elseif not ok and failure.questions then
+  elseif failure and failure.questions then
     return remarks.of(questions.report(failure.questions), code)
   end
   return ok and record.succeeded > 0 and remarks.of(report, code) or nil
