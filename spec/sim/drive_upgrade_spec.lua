@@ -82,8 +82,41 @@ describe("luaraft sim #once", function()
   end)
 
   it("names a field that an upgrade empties", function()
-    assert.matches("remark: new.lua: the upgrade empties [^\n]* log\n",
+    -- The one value that the field twice gains could be a moved one.
+    command:write("old.lua", (OLD:gsub('"added"', "%0, %0")))
+    assert.matches("remark: new.lua: luaraft upgrade would refuse loss:log: ",
       expect(0, RIGHT .. " self.log = {}", "s.lua --strict"))
+  end)
+
+  it("names what an upgrade would refuse, in luaraft test #slow", function()
+    local pets = [[local service = require "raft.service"
+      local S, Pet = service.new(), service.class("%s", {})
+      function S:init() self.n, self.log, self.pets = 0, {}, {} end
+      function S.command:add()
+        self.n, self.log = self.n + 1, { "added" }
+        self.pets[1] = setmetatable({ 1 }, Pet)
+      end
+      %s
+      return S]]
+    command:shell "mkdir -p pets/old"
+    command:write("pets/old/pets.lua", pets:format("Cat", [[
+      function S.command:ping() end
+      local names = { "add", "ping" }
+      function S.commands(random) return { names[random(2)] } end]]))
+    command:write("pets/pets.lua", pets:format("Dog", [[
+      function S.commands() return { "add" } end
+      function S:migrate(image)
+        self:restore(image)
+        self.n, self.log = self.n * 100, {}
+      end]]))
+    local _, out, err = command:shell(
+      "cd pets; luaraft test pets.lua --upgrade-from old/pets.lua")
+    assert.matches("\nupgrade +passed ", out .. err) -- only lint fails
+    for _, name in ipairs { "loss:log", "repeat", "class:pets",
+      "handler:ping" } do
+      assert.matches("luaraft upgrade would refuse " .. name .. ": ",
+        out .. err, 1, true)
+    end
   end)
 
   it("says since when no command has succeeded", function()

@@ -100,11 +100,11 @@ describe("luaraft", function()
     assert.equal(1, select(2, help:gsub("\n   %-%-peers ADDRESSES", "")))
   end)
 
-  it("upgrade prints the warnings of its trial", function()
+  it("upgrade prints the remarks of its trial", function()
     fake.answers.upgrade = { true,
       { changed = true, trial_warnings = { "no copy" } } }
     local code, _, err = run("upgrade", "raft.kv", "--dir", "d")
-    assert.same({ 0, "luaraft upgrade: warning: no copy\n" }, { code, err })
+    assert.same({ 0, "luaraft upgrade: remark: no copy\n" }, { code, err })
     fake.answers.upgrade = { true, { changed = true } }
     assert.equal("", select(3, run("upgrade", "raft.kv", "--dir", "d")))
   end)

@@ -69,7 +69,7 @@ describe("luaraft dev, after a mistake, #long", function ()
     assert.matches("expected the member 1, 2 or 3", dev:type "kill 4")
     dev:type "note first"
     Runner.edit(notes, "self.text =", "self.txet.x =")
-    dev:expect 'warning: %["note","first"%] has worked, and would fail now'
+    dev:expect 'warning: %["note","first"%] [^\n]*would fail: [^\n]*txet'
 
     Runner.save(dir .. "/other.lua", MACHINE)
     local code, _, err = command_line.run { "upgrade", dir .. "/other.lua",

@@ -199,7 +199,7 @@ describe("raft.atomic on real members #slow", function()
     assert.matches(CUT[1], out, 1, true)
     assert.matches(CUT[2], out, 1, true)
     assert.not_matches("command loop", out)
-    assert.matches("bank.lua:7: on the converted state: .- work: more than",
-      out)
+    assert.matches("error:work: [^\n]*on the converted state, would fail:"
+      .. " bank.lua:7: [^\n]* work: more than", out)
   end)
 end)

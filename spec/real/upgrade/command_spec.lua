@@ -67,9 +67,11 @@ describe("a real member #long", function ()
     start { machine = path }
     propose "a"
     ledger.write(cluster, 2, "error 'not today'")
+    assert_refused("machine", "version 1 stays: the trial .*:17: not today",
+      { machine = path })
     assert.same({ 1, "", "luaraft upgrade: nothing changed, version 1 stays:"
-      .. " ledger.lua:17: not today (member 1) (machine)\n" },
-      { cluster:luaraft("upgrade %s --dir %s --close-first", path, dir) })
+      .. " ledger.lua:17: not today (member 1) (machine)\n" }, {
+      cluster:luaraft("upgrade %s --dir %s --close-first --force", path, dir) })
     assert_refused("machine", "^ledger.lua:17: not today",
       { machine = path, dry_run = true })
     assert.equal(2, (cluster:luaraft("upgrade %s --dir %s --commands 5", path,
@@ -77,8 +79,11 @@ describe("a real member #long", function ()
     assert_refused("conflict", "1", { machine = path, replaces = 2 })
     assert_refused("conflict", "1",
       { machine = path, replaces = 2, dry_run = true })
-    assert_refused("machine", "version 1 stays", { timeout = "100ms",
-      machine = ledger.write(cluster, 2, "while true do end") })
+    for _, force in ipairs { false, true } do
+      assert_refused("machine", "version 1 stays", { timeout = "100ms",
+        machine = ledger.write(cluster, 2, "while true do end"),
+        force = force })
+    end
     assert_refused("machine", "ledger.lua:17: ",
       { machine = ledger.write(cluster, 2, ")") })
     for _, size in ipairs { 2 ^ 20, 2 ^ 23 } do
@@ -144,8 +149,8 @@ describe("a real member #long", function ()
     start { machine = ledger.write(cluster, 1) }
     propose "a"
     local last = cluster:status(1).last
-    assert_refused("machine", "saves and restores its state",
-      { machine = ledger.write(cluster, 2, "FIELD = 'unknown to restore'") })
+    assert_refused("machine", "saves and restores its state", { force = true,
+      machine = ledger.write(cluster, 2, "FIELD = 'unknown to restore'") })
     assert.equal(last, cluster:status(1).last)
   end)
 
@@ -221,7 +226,7 @@ describe("a real member #long", function ()
     assert.equal(1, propose("a")[2])
   end)
 
-  it("warns in a dry run of errors on the converted state", function ()
+  it("shows in a dry run the errors on the converted state", function ()
     local source = [[local S = require("raft.service").new()
       function S:init() self.shows = {} end
       function S.command:open(name)
@@ -251,11 +256,12 @@ describe("a real member #long", function ()
     workshop.write(source:gsub("{ sold = 0 }", "{ stats = %0 }")
       :gsub("%.sold", ".stats%0"), path)
     local code, out = dry_run ""
-    assert.equal(0, code)
-    assert.matches("^warning: shows.lua:7: [^\n]* command sell: [^\n]*'stats'"
-      .. '.-\n  with the command of entry %d+: %["sell","a"%]\n'
-      .. "warning: shows.lua:8: [^\n]* timer close: .*; warnings: 2\n$", out)
-    assert.equal(1, (dry_run "--strict"))
+    assert.equal(1, code)
+    assert.matches("^warning: shows.lua:8: [^\n]* timer close: .*; warnings: 1"
+      .. '\n.*\n  error:sell: %["sell","a"%] %(entry %d+%), on the converted'
+      .. " state, would fail: shows.lua:7: [^\n]*'stats'", out)
+    assert.equal(0, (dry_run "--accept error:sell"))
+    assert.equal(1, (dry_run "--accept error:sell --strict"))
     workshop.write(source:gsub("return S$", [[require("raft.service").invariant(
       S, "none", function (self) return not self.shows.a end) %0]]), path)
     assert.matches('warning: [^\n]*"none" is broken after a restore',

@@ -115,8 +115,8 @@ describe("a follower #long", function ()
         learners = { learner } }
     end)
     assert.matches("^nothing changed, version 1 stays: ledger.lua:17: no ",
-      (select(2, ledger.upgrade(cluster,
-        { machine = ledger.write(cluster, 2, "error 'no'") }, learner))))
+      (select(2, ledger.upgrade(cluster, { force = true, -- skips the trial
+        machine = ledger.write(cluster, 2, "error 'no'") }, learner))))
     local _, second = assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, (" "):rep(1e6)) }, learner))
     -- Wait until the learner has version 2. Otherwise, after its restart, it

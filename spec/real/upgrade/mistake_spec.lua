@@ -21,6 +21,8 @@ function M:restore(image) self.jobs = image.%s or {} end
 return M
 ]]
 
+local ACCEPT = "--accept loss:jobs"
+
 local SERVICE = [[
 local service = require "raft.service"
 local S = service.new()
@@ -65,7 +67,7 @@ describe("a mistaken upgrade #once", function ()
     cluster:close()
   end)
 
-  it("fails a strict dry run only for what luaraft drops", function ()
+  it("is refused for the events and timers that it would drop", function ()
     start(SERVICE:format "", 0)
     assert(client:propose { "say" })
     assert(client:propose { "say" })
@@ -78,12 +80,19 @@ describe("a mistaken upgrade #once", function ()
     local strict = "--dry-run --strict "
     local lower = [[--set-options '{"keep":{"events":1}}']]
     local init = 'function S:init() self:after("1s", "sweep") end'
-    check([[function S:migrate(image)
+    local drop = [[function S:migrate(image)
       self:restore(image) service.drop_topic(self, "audit")
-    end]], strict, 0, "events of the topic audit: 2 %-> 0")
-    check("", strict .. lower, 1, "1 of 2 in audit")
-    check(init, strict, 1, "after an upgrade: sweep")
-    check(init, lower, 0, "1 of 2 in audit.*after an upgrade: sweep")
+    end]]
+    local lowered = "loss:events: [^\n]*audit from 2 to 1, because of the new"
+    local timer = "timer:sweep: [^\n]*never run"
+    check(drop, "--dry-run", 1, "loss:events: [^\n]*audit from 2 to 0\n")
+    check(drop, strict .. "--accept loss:events", 0,
+      "events of the topic audit: 2 %-> 0")
+    check("", "--dry-run " .. lower, 1, lowered)
+    check(init, "--dry-run", 1, timer)
+    check(init, lower, 1, lowered .. ".*" .. timer)
+    check(init, lower .. " --accept loss:events,timer:sweep", 0,
+      '"changed":true')
   end)
 
   it("advises a repair that works with records", function ()
@@ -100,17 +109,19 @@ describe("a mistaken upgrade #once", function ()
     cluster:start(1, nil, { machine = fixed, repair = 1 })
     cluster:ready()
     assert(raft.admin(dir):snapshot())
-    assert.equal(0, (upgrade(fixed)))
+    -- The trial replays the command with the broken code.
+    assert.matches("as after a repair, luaraft upgrade %-%-force",
+      (select(3, upgrade(fixed))))
+    assert.equal(0, (upgrade(fixed, "--force")))
   end)
 
   it("names what it empties, and leaves the state to restore", function ()
     start(JOBS:format("", "jobs"), 3)
     local wrong = machine("wrong", JOBS:format("", "tasks"))
-    assert.matches("become empty or go away: jobs\n",
-      (select(2, cluster:luaraft("upgrade %s --dir %s --dry-run", wrong, dir))))
-    local code, result, err = upgrade(wrong)
+    assert.matches("loss:jobs: [^\n]* from 3 to 0",
+      (select(3, upgrade(wrong))))
+    local code, result = upgrade(wrong, ACCEPT)
     assert.same({ 0, { "jobs" } }, { code, result.emptied })
-    assert.matches("empty or gone: jobs%. .* restore %S+version%-2.backup", err)
     assert.equal(0, (upgrade(cluster.dir .. "/first.lua")))
     assert.same({ true, 1 }, { client:propose "after going back" })
 
@@ -146,16 +157,22 @@ describe("a mistaken upgrade #once", function ()
     start(JOBS:format("", "jobs"), 1)
     Cluster.sh(("cd %s; touch before-version-8.backup before-version-9.backup")
       :format(dir))
-    assert.equal(0, (upgrade(machine("wrong", JOBS:format("", "tasks")))))
+    assert.equal(0, (upgrade(machine("next", JOBS:format("do end", "jobs")))))
     assert.equal(0, (upgrade(cluster.dir .. "/first.lua")))
     assert.equal("2389", (backups():gsub("%D", "")))
   end)
 
-  it("by serve --upgrade has a backup and a warning too", function ()
+  it("by serve --upgrade is refused, or else has a backup", function ()
     start(JOBS:format("", "jobs"), 1)
-    ledger.restart_single(cluster, { upgrade = true,
-      machine = machine("wrong", JOBS:format("", "tasks")) })
-    cluster:await_log(1, "empty or gone: jobs")
+    local options = { upgrade = true, awaits_upgrade = true,
+      machine = machine("wrong", JOBS:format("", "tasks")) }
+    ledger.restart_single(cluster, options)
+    cluster:await_log(1, "cannot propose it: [^\n]* add %-%-accept loss:jobs")
+    assert.same({ true, 2 }, { client:propose "with the old code" })
+    assert.equal("before-*\n", backups())
+    options.accept = "loss:jobs"
+    ledger.restart_single(cluster, options)
+    assert.same({ true, 1 }, { client:propose "with the new code" })
     assert.equal("before-version-2.backup\n", backups())
   end)
 
@@ -172,7 +189,7 @@ describe("a mistaken upgrade #once", function ()
       function () return 1024 end)
     finally(function () free_bytes:revert() end)
     local wanted = { backup_dir = cluster.dir .. "/kept",
-      machine = machine("wrong", JOBS:format("", "tasks")) }
+      machine = machine("next", JOBS:format("do end", "jobs")) }
     local _, message, code = raft.admin(dir):upgrade(wanted)
     assert.equal("io", code)
     assert.matches("free bytes in .*, got 1024.*%-%-no%-backup", message)
@@ -203,33 +220,8 @@ describe("a mistaken upgrade #once", function ()
         "lint %s --replay %s" } do
         local code, out = cluster:luaraft(words, path, dir)
         assert.equal(expected, code, out)
-        assert.equal(expected == 1, out:find "typo.*: fails: 1 of" ~= nil)
+        assert.equal(expected == 1, out:find "error:apply: [^\n]*typo" ~= nil)
       end
     end
-  end)
-end)
-
-describe("the fields that an upgrade empties", function ()
-  local emptied = require "raft.upgrade.emptied"
-  local encode = require("raft.upgrade.version").encode
-
-  local function between(old, new)
-    for _, fields in ipairs { old, new } do
-      for name, value in pairs(fields) do
-        fields[name] = encode(value)
-      end
-    end
-    return emptied.between(old, new)
-  end
-
-  it("are those that had contents, unless these have moved", function ()
-    assert.same({ "count", "gone", "list" }, between(
-      { count = 3, gone = { "a" }, list = { 3 }, moved = { "b" }, none = {} },
-      { count = 0, list = {}, state = { moved = { "b" } } }))
-  end)
-
-  it("do not include one that counted the keys of another", function ()
-    assert.same({ "other" }, between({ count = 2, other = 7, map = { 8, 9 } },
-      { map = { 8, 9 } }))
   end)
 end)

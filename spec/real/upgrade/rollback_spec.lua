@@ -17,7 +17,7 @@ function S.command:login() self.wrong = self.wrong + 1 %s "denied" end
 local queries = rawget(S, "question") or S.query -- in any release
 function queries:wrong() return self.wrong end
 return S]]
-local REFUSED = "would get rollback, which version 1 lacks: .*%-%-add%-rollback"
+local REFUSED = "rollback: the new code has rollback, .* add %-%-add%-rollback"
 
 local function write(cluster, top, refuse)
   return workshop.write(top .. LOCKOUT:format(refuse or "self:refuse"),
@@ -57,8 +57,10 @@ describe("an upgrade that adds rollback #once", function ()
     assert.equal("invalid",
       select(3, ledger.upgrade(cluster, { machine = path })))
     code, out = upgrade "--dry-run"
-    assert.equal(0, code)
-    assert.matches("adds rollback, so it needs --add-rollback", out, 1, true)
+    assert.equal(1, code)
+    assert.matches(REFUSED, out)
+    assert.equal(0, (upgrade "--dry-run --add-rollback"))
+    assert.matches(REFUSED, (select(3, upgrade "--force")))
     assert.equal(1, cluster:status(1).machine_version)
 
     assert.equal(0, (upgrade "--add-rollback"))

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests that a dry run and an upgrade tell of a migrate that converts a shared
--- table many times, and refuse nothing.
+-- table many times, and do not refuse that.
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.services.rig"
@@ -27,15 +27,20 @@ local EACH_PLACE = "for _, item in pairs(image.items) do item:to_cents() end"
 local TWICE = "items.a.price is 30000, not 300"
 
 describe("a conversion of shared tables", function()
-  local cluster, client, dir
+  local cluster, client, dir, version
 
   local function file(name, more)
     return workshop.write(Rig.file_of(SHOP .. more), cluster.dir .. "/" .. name)
   end
 
+  -- Each call makes a later version, whose step runs once.
   local function migrating(body)
-    return file("new.lua", "function S:migrate(image, _, entry) " .. body
-      .. " self:restore(image) end")
+    version = version + 1
+    return file("new.lua", ([[S.version = %d
+      function S:migrate(image, from, entry)
+        if from.version ~= S.version then %s end
+        self:restore(image)
+      end]]):format(version, body))
   end
 
   local function upgrade(given)
@@ -46,7 +51,7 @@ describe("a conversion of shared tables", function()
   before_each(function()
     cluster = Cluster.new { count = 1, member = { heartbeat = "5ms",
       election_timeout = "20ms", election_spread = "1ms" } }
-    client, dir = cluster:client(), cluster:dir_of(1)
+    client, dir, version = cluster:client(), cluster:dir_of(1), 1
     cluster:start(1, nil, { machine = file("old.lua", "") })
     assert(client:propose { "fill", { raft.core.null, raft.core.map {} } })
   end)
@@ -64,7 +69,7 @@ describe("a conversion of shared tables", function()
     assert.matches("remark: shared tables [^\n]*: " .. TWICE, out)
     local again, _, err = cluster:luaraft("upgrade %s --dir %s", path, dir)
     assert.equal(0, again)
-    assert.matches("warning: shared tables [^\n]*: " .. TWICE, err)
+    assert.matches("remark: shared tables [^\n]*: " .. TWICE, err)
   end)
 
   it("asks about a constant that has other values", function()
@@ -80,9 +85,14 @@ describe("a conversion of shared tables", function()
     cluster:await_log(1, TWICE)
   end)
 
+  it("is named by an upgrade without a backup", function()
+    assert.same({ TWICE },
+      upgrade { machine = migrating(EACH_PLACE), backup = false })
+  end)
+
   it("is named for a constant, and in a service's own restore", function()
     assert.same({ "plans[1].quota is 20, not 10" }, upgrade {
-      machine = file("new.lua", [[
+      accept = "constant:plans", machine = file("new.lua", [[
         local restore = S.restore
         function S:restore(image)
           for _, plan in ipairs(image.is_new and {} or image.plans) do
@@ -107,8 +117,6 @@ describe("a conversion of shared tables", function()
   it("passes, and says so, if it cannot be checked", function()
     assert.matches("at each place: .*two items", upgrade { machine
       = migrating 'assert(image.items.a == image.items.b, "two items")' })
-    assert.matches("no backup",
-      upgrade { machine = migrating "", backup = false })
     assert(client:propose { "spread", 700 })
     assert.matches("at each place: .*its limit", upgrade { dry_run = true,
       machine = migrating(EACH_PLACE), memory = "4MiB" })

@@ -37,7 +37,11 @@ local function task(given)
     records.task(S, "t", function(self, ad, key) %s end,
       function(self, key) %s end, { batch = 1 })
     function S.timer:later(key) %s end
-    function S:migrate(image) self:restore(image) %s end
+    S.version = 2
+    function S:migrate(image, from)
+      self:restore(image)
+      if from.version ~= 2 then %s end
+    end
   ]]):format(given.each or "", given.finish or "", given.later or START,
     given.migrate or START))
 end
@@ -190,10 +194,55 @@ describe("a dry run with background work #once #long", function()
     local changed = shop [[n = { records.from "n" },
       words = { records.from("title", "text", records.words) }]]
     check(1, "index ads.n: .*index ads.words: [^\n]*refuse for about", changed,
-      "--compatible")
-    check(0, "incompatible", changed)
+      "--compatible --rebuild-indexes")
+    check(0, "incompatible", changed, "--strict --rebuild-indexes")
     check(0, "remark: the index new of ads refuses for about",
       shop(OLD .. ', new = { records.from "n" }'), "--strict --compatible")
+  end)
+end)
+
+describe("a dry run during an index rebuild #once", function()
+  local ADS = [[local records = require "raft.records"
+    records.define(S, "ads", { indexes = { city = { records.from("city",
+      function(city) return city:%s() end, { batch = 1 }) } } })
+    records.task(S, "reprice", function(self, ad)
+      self.ads:update(ad.id, { price = %s * 2 })
+    end, nil, { batch = 5 })
+    function S.command:fill()
+      for i = 1, 500 do
+        self.ads:put { city = "Rome", price = i < 500 and i or nil }
+      end
+    end
+    function S.command:reprice()
+      records.start(self, "reprice", nil, self.ads:by("city", "ROME"))
+    end]]
+
+  it("runs the task that waits for it", function()
+    local cluster = Cluster.new { count = 1, steady = true }
+    local client, dir = cluster:client(), cluster:dir_of(1)
+    finally(function()
+      client:close()
+      cluster:close()
+    end)
+    local function file(...)
+      return workshop.write(Rig.file_of(ADS:format(...)),
+        cluster.dir .. "/ads.lua")
+    end
+    cluster:start(1, nil, { machine = file("lower", "(ad.price or 0)") })
+    assert(client:propose { "fill" })
+    assert(raft.admin(dir):upgrade { rebuild_indexes = true, backup = false,
+      machine = file("upper", "(ad.price or 0)") })
+    assert(client:propose { "reprice" })
+    cluster:wait("the task to wait", function()
+      return select(2, cluster:luaraft("timers --tasks --dir %s", dir))
+        :find "waits"
+    end)
+    cluster:kill(1) -- so that the rebuild stays unfinished
+    cluster:wait_end(1)
+    local code, out = cluster:luaraft("lint %s --replay %s --commands 1"
+      .. " --strict", file("upper", "ad.price"), dir)
+    assert.equal(1, code, out)
+    assert.matches("warning: the task reprice stops: [^\n]*ads%.500", out)
   end)
 end)
 

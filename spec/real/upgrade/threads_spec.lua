@@ -30,7 +30,7 @@ describe("the threads of an upgrade #tsan", function ()
     end)
     assert(client:propose(10))
     local _, message = raft.admin(dir):upgrade { machine = endless,
-      timeout = "200ms" }
+      timeout = "200ms", force = true } -- the trial would stop it first
     assert.matches("version 1 stays: .* timeout", message)
     assert(raft.admin(dir):upgrade { machine = "docs/examples/tally2.lua" })
     assert.same({ true, { last = 5, sum = 15 } }, { client:propose(5) })

@@ -111,17 +111,20 @@ describe("the trial before an upgrade #once", function ()
     assert.equal(1, version())
   end)
 
-  it("warns of other answers, and goes on", function ()
-    write("", 'return "booked"', 'error "closed"')
-    expect(0, "would have got another answer, 1 of them an error")
+  it("remarks on other answers, and goes on", function ()
+    write("", 'return "booked"', 'self:refuse "closed"')
+    expect(0, "remark: 1 of the latest 1 commands would have got another")
     assert.equal(2, version())
   end)
 
   it("runs no task", function ()
     write [[records.task(S, "spoil", function(self) self.sold = 0 end)
-      function S:migrate(image)
+      S.version = 2
+      function S:migrate(image, from)
         self:restore(image)
-        records.start(self, "spoil", nil, self.guests)
+        if not from.version then
+          records.start(self, "spoil", nil, self.guests)
+        end
       end]]
     expect(0, "each guest is counted", "--dry-run")
     assert.not_matches("each guest", expect(0, '"changed":true'))
@@ -136,12 +139,14 @@ describe("the trial before an upgrade #once", function ()
     expect(0, "converting the state", "--dry-run --memory 1GiB")
   end)
 
-  it("says that it cannot be made, and goes on", function ()
-    write(LOSES_COUNT)
+  it("needs --force if it cannot be made", function ()
+    write "-- edited"
     local snapshot = cluster:dir_of(1) .. "/snapshot-0000000000000001"
     workshop.write("no snapshot", snapshot)
-    expect(0, "warning: the new code was not tried on a copy first")
-    assert.equal(2, version())
+    local text = expect(1, "the trial on a copy of the state has failed")
+    assert.matches("--force skips all checks", text, 1, true)
+    assert.equal(1, version())
+    expect(0, '"changed":true', "--force")
   end)
 
   it("names an index that would close, which needs a flag", function ()
@@ -151,7 +156,8 @@ describe("the trial before an upgrade #once", function ()
     function S:migrate(image) self:restore(image) end]], "name:lower%(%)",
       "name:lower():sub(1, 3)")
     local closes = "the index guests.by_tag would be closed"
-    expect(0, closes, "--dry-run")
+    expect(1, closes, "--dry-run")
+    expect(0, "accepted: index:guests.by_tag", "--dry-run --rebuild-indexes")
     assert.matches("--rebuild-indexes", expect(1, closes), 1, true)
     assert.equal(1, version())
     expect(0, '"ann is listed" was not checked', "--rebuild-indexes")
