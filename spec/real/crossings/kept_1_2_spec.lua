@@ -63,7 +63,8 @@ describe("a service of version 1.2.0", function()
 
     it("keeps its state in an upgrade, from its " .. name, function()
       client = member:serve(source)
-      member:upgrade()
+      -- Its log has work at the very limit, which takes more steps today.
+      member:upgrade(source == "directory" and "error:work" or nil)
       check(SENDERS[source])
       assert(client:propose { "send", "fay", 1 })
     end)

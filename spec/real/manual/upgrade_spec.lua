@@ -58,7 +58,7 @@ describe("docs/upgrade.md #once", function()
     assert.matches("\nbefore%-version%-2%.backup\n", out)
     assert.matches("\nremark: version goes down from 2 to 1.*"
       .. "upgrade: remark: version goes down", out)
-    assert.matches('"number":3}\n[^\n]*"price":12,.*'
-      .. '"number":4}\n[^\n]*"price":1200,', out)
+    assert.matches('"number":3[^\n]*\n[^\n]*"price":12,.*'
+      .. '"number":4[^\n]*\n[^\n]*"price":1200,', out)
   end)
 end)

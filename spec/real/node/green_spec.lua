@@ -133,7 +133,9 @@ describe("a member in trouble #once", function ()
     stop(pid)
     serve(("%s --dir %s --repair 1"):format(fixed, dir))
     assert.is_true(call("query", 1.5))
-    local code, _, why = cluster:luaraft("upgrade %s --dir %s", fixed, dir)
+    -- The trial would replay the log with the broken code.
+    local code, _, why
+      = cluster:luaraft("upgrade %s --dir %s --force", fixed, dir)
     assert.equal(0, code, why)
     assert.equal(0, (cluster:luaraft("backup --to %s %s/b", at, cluster.dir)))
     assert.not_matches("snapshot_failed", web.get(at .. "/health").body)

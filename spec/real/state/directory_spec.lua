@@ -22,8 +22,9 @@ function M:apply(command)
 end
 function M:snapshot() return self.sums end
 function M:restore(image) self.sums = image end
-function M:migrate(image)
-  for key, sum in pairs(image) do self.sums[key] = sum * 10 end
+function M:migrate(image, from)
+  local factor = from.version == 1 and 10 or 1
+  for key, sum in pairs(image) do self.sums[key] = sum * factor end
 end
 return M
 ]]
