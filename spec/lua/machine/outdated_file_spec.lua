@@ -4,6 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
+local gate = require "raft.upgrade.gate"
 local version = require "raft.upgrade.version"
 local watch = require "raft.upgrade.watch"
 local workshop = require "spec.support.workshop"
@@ -47,6 +48,10 @@ end
 
 describe("a member with a newer service library", function ()
   local A, B = "S.version = 1", "S.version = 2"
+
+  -- This member has no directory, on which a trial could be made.
+  setup(function () stub(gate, "pass", function () return {} end) end)
+  teardown(function () gate.pass:revert() end)
 
   it("does not go back to an outdated file", function ()
     assert.matches("it was version 1", warning_of(A, { A, B }))
