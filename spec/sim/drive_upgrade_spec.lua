@@ -52,7 +52,9 @@ describe("luaraft sim #once", function()
     local out = expect(0, RIGHT, UPGRADE .. "--seeds 1..2 --jobs 2")
     assert.matches("upgrade to new.lua: 2 of %d+ attempts took effect", out)
     assert.matches("%(add %d%d+, raise %d%d+%)", out)
-    assert.not_matches("remark", out)
+    -- The only remark is about the command that the new version lacks.
+    assert.matches("would refuse handler:add: ", out)
+    assert.equal(1, (select(2, out:gsub("remark", ""))))
   end)
 
   it("shrinks a wrong migration to a file that tests the fix", function()

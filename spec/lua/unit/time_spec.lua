@@ -184,7 +184,7 @@ describe("unit:upgrade", function()
     assert.same({ rung = 41, factor = 10 }, clock:state())
   end)
 
-  it("remarks on what a real upgrade warns of, and passes", function()
+  it("remarks on what a real upgrade refuses, and passes", function()
     local stderr = require "raft.support.warnings"
     local once, written = stderr.once, {}
     finally(function() stderr.once = once end)
@@ -199,7 +199,7 @@ describe("unit:upgrade", function()
     assert.same({}, written)
     clock:upgrade(new)
     assert.equal(1, #written)
-    assert.matches("only the new init sets these timers.*: ring%.", written[1])
+    assert.matches("would refuse timer:ring: only the new init", written[1])
   end)
 
   it("raises an error if migrate fails, and the old code goes on", function()

@@ -247,7 +247,7 @@ describe("a dry run during an index rebuild #once", function()
 end)
 
 describe("a dry run after a lower version #once #slow", function()
-  it("accepts a task that has only filled absent fields", function()
+  it("accepts filled fields, but no task, which no trial runs", function()
     local cluster = Cluster.new { count = 1, steady = true }
     finally(function() cluster:close() end)
     local function file(version, source)
@@ -260,16 +260,13 @@ describe("a dry run after a lower version #once #slow", function()
     assert(client:propose { "fill" })
     client:close()
     assert(admin:upgrade { machine = file(1, shop ""), backup = false })
-    local function repeated(field, limit_time, finish)
-      local source = task { indexes = "", finish = finish, later = "",
-        each = "self.ads:update(ad.id, { " .. field .. " = ad.n * 100 })" }
+    local function repeated(step)
+      local source = task { indexes = "", later = "", migrate = step }
       return select(2, assert(admin:upgrade { machine = file(2, source),
-        dry_run = true, limit_time = limit_time })).repeated_migration
+        dry_run = true })).repeated_migration
     end
-    assert.is_nil(repeated "cents")
-    assert.equal(2, repeated "n")
-    assert.equal(2, repeated("cents", "1us"))
-    assert.equal(2, repeated("cents", nil, 'self:publish("refunds", 1)'))
-    assert.equal(2, repeated("cents", nil, 'self:after("1h", "later")'))
+    assert.is_nil(repeated "self.ads:update(1, { cents = 100 })")
+    assert.equal(2, repeated "self.ads:update(1, { n = 100 })")
+    assert.equal(2, repeated(START))
   end)
 end)
