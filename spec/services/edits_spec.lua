@@ -4,6 +4,7 @@
 -- harmful one, and no harmless one. EDITS sets the number of upgrades.
 
 local Rig = require "spec.services.rig"
+local player = require "raft.upgrade.player"
 local random = require "raft.support.random"
 local try = require "spec.services.try_upgrade"
 
@@ -140,7 +141,11 @@ local function upgrade(seed, is_harmful)
       until edit(plan, field) ~= false
     end
   end
-  local names = try(rig, text_of(plan), { commands = commands })
+  local is_converted, names = pcall(try, rig, text_of(plan),
+    { commands = commands })
+  if not is_converted then -- the members would refuse it too
+    names = assert(player.is_failure(names) and names.message, names)
+  end
   rig.machine:close()
   return names, ("seed %d:\n%s\n-->\n%s"):format(seed, old, text_of(plan))
 end

@@ -128,6 +128,8 @@ local random = require "raft.support.random"
 ---@field logs fun(self, most: integer): table[]? see trace.logs
 ---@field view fun(self, id: integer): string? the encoded snapshot() of a
 --- simulated member
+---@field keep_entries fun(self) # makes the simulator keep those of 'entries'
+---@field entries fun(self): raft.story.Entry[] what its machines have applied
 ---@field notes fun(self, skipped: integer?): table[] what the watchers of a
 --- machine in Lua have noted; the simulator omits the first 'skipped' notes
 ---@field keep_steps fun(self, capacity: integer) for the film of a report

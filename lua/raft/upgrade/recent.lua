@@ -97,7 +97,8 @@ function recent.faults_of(machine)
   local errors_since = recent.errors_of(machine)
   return function(bytes, result)
     local note = errors_since()[1]
-    if result.status == "ok" then
+    if result.status == "ok" or note and note.timer and note.timer.has_refused
+    then
       return nil
     end
     local subject = bytes and recent.subject_of { bytes = bytes }

@@ -168,6 +168,40 @@ describe("an upgrade with findings #once #slow", function ()
     expect(0)
   end)
 
+  it("finds none in a task that fails anyway, at another tick", function ()
+    local task = [[local records = require "raft.records"
+      records.define(S, "ads")
+      records.task(S, "t", function(_, ad) assert(ad.id ~= 3) end, nil,
+        { batch = %d })
+      function S.command:begin()
+        for _ = 1, 3 do self.ads:put {} end
+        records.start(self, "t", nil, self.ads)
+      end]]
+    edit(task:format(1))
+    start { "begin" }
+    cluster:wait("the task", function ()
+      return select(2, assert(client:query { "timers.failed" })).timers[1]
+    end)
+    edit(task:format(5))
+    expect(0)
+  end)
+
+  it("tries the commands from before the active version", function ()
+    start_shop()
+    edit "-- a comment"
+    expect(0)
+    edit(NO_PING)
+    assert.matches("handler:ping", expect(1))
+  end)
+
+  it("blames no command for what a new refusal has left out", function ()
+    local price = "function S.command:twice(x) return 2 * self.prices[x] end "
+    edit(price)
+    start({ "set", "tea", 5 }, { "twice", "tea" })
+    edit(price .. 'function S.command:set() self:refuse "closed" end')
+    expect(0)
+  end)
+
   for _, flags in ipairs { "--accept loss:prices", "--force" } do
     it("keeps the backup of " .. flags .. " while others rotate", function ()
       start_shop()
