@@ -117,7 +117,7 @@ end
 --- Objects to the fault of an entry, unless its name has an example already.
 ---@param report raft.upgrade.Report
 ---@param fault raft.upgrade.Fault
----@param command raft.upgrade.Command
+---@param command { index: integer, bytes: string? }
 ---@param where string? ends the description of the entry
 function recent.object(report, fault, command, where)
   local name = findings.name(fault.kind, fault.subject)

@@ -86,8 +86,8 @@ function repeated.change_of(state)
       local before, after = old[name], new[name]
       local records = before ~= after and census.collection_of(before)
       local new_records = records and census.collection_of(after)
-      if new_records and not encoded.is_same(records.rows, new_records.rows)
-      then
+      if records and new_records
+         and not encoded.is_same(records.rows, new_records.rows) then
         return "it changes the records of " .. name
       elseif before ~= after and not new_records then
         return "afterwards " .. encoded.difference(name, after, before)

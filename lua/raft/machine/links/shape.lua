@@ -80,12 +80,14 @@ function shape.of(state, constants)
     end
   end
   local function add_functions(place)
+    ---@cast whole raft.machine.Whole
     for _, key in ipairs(walk.keys(place.value)) do
       local name = whole.names[rawget(place.value, key)]
       if name and type(rawget(place.value, key)) == "function"
          and (place.parent or not (whole.methods[key] or whole.supplied[key]))
       then
-        local keys = walk.keys_to { parent = place, key = key }
+        local keys = walk.keys_to(place)
+        table.insert(keys, key)
         add(group_of(keys) .. name, { keys = keys, kind = "function",
           name = name })
       end

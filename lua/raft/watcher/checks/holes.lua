@@ -14,6 +14,7 @@ local ipairs = ipairs
 ---@param watcher raft.watch.Watcher
 ---@return table check
 function holes.new(watcher)
+  ---@type function?, function?
   local insert, remove = table.insert, table.remove
   if lengths.are_steady(watcher) then
     insert, remove = nil, nil
