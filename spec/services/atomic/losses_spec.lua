@@ -52,6 +52,7 @@ describe("a copy from a compact map", function()
     { "map.a = nil a.n = 2", LOST },
     { "a.n = 2 map.b = {}", LOST },
     { "a.n = 2 local _ = self.other.a self.other.a = {}", LOST },
+    { "self.other.a = {} a.n = 2 self.other.a = self.other.a", LOST },
     { "a.n = 2 self.other.b = { a }", LOST },
     { "a.tags[1] = 2 self.other.b = a.tags", LOST },
     { "a.n = 2 self.plain.b = a", LOST },
