@@ -143,7 +143,7 @@ describe("lua_modules", function()
     assert.matches("^luaraft upgrade: remark: the module lib comes", printed)
     for key, value in pairs { machine = "m", version = 1, last = 1, bytes = 0,
       commands = 0, differing = 0, failing = 0, differences = {},
-      pause_us = 0 } do
+      pause_us = 0, objections = {} } do
       result[key] = value
     end
     printed = ""
