@@ -66,13 +66,17 @@ describe("sandbox: tables", function()
   end)
 
   it("refuses to walk keys that have no order", function()
-    local status, message = try "for _ in pairs { [{}] = 1 } do end"
+    local old = { semantics = 9 }
+    local status, message = try("for _ in pairs { [{}] = 1 } do end", old)
     assert.equal("apply_failed", status)
     assert.truthy(message:find("FILE:5: a table with a table as a key has no "
       .. "order", 1, true))
-    status, message = try "return next({ [print] = 1 })"
-    assert.equal("apply_failed", status)
-    assert.truthy(message:find("a function as a key", 1, true))
+    for source, kind in pairs { ["next { [print] = 1 }"] = "function",
+      ["next { [coroutine.create(function() end)] = 1 }"] = "thread",
+      ["pairs { [raft.null] = 1 }"] = "userdata",
+      ["require('raft.ordered').keys { [{}] = 1 }"] = "table" } do
+      assert.matches("a " .. kind .. " as a key", (select(2, try(source, old))))
+    end
   end)
 
   it("sorts stably", function()

@@ -220,7 +220,7 @@ describe("the sandbox in C #slow", function()
   end
 
   it("names the caller's line in its errors", function()
-    for _, call in ipairs { "pairs(nil)", "next(1)", "pairs { [{}] = 1 }",
+    for _, call in ipairs { "pairs(nil)", "next(1)", "next({}, {})",
       "table.sort(1)", "tostring()", "('%d'):format('x')", "('x'):rep({})",
       "table.concat { {} }", "setmetatable(1)", "rawset(math, 1, 1)", "pcall()",
       "xpcall(print)", "raft.is_empty(1)" } do
@@ -232,7 +232,8 @@ describe("the sandbox in C #slow", function()
     for _, keys in ipairs { "[{}] = 1, [print] = 1",
                             "[print] = 1, [{}] = 1" } do
       assert.matches("a table with a table as a key",
-        (select(2, workshop.try("pairs { " .. keys .. " }"))))
+        (select(2, workshop.try("pairs { " .. keys .. " }",
+          { semantics = 9 }))))
     end
   end)
 

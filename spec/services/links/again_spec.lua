@@ -16,9 +16,11 @@ end
 
 -- Runs three commands on a member that goes on, on one that restarts after each
 -- and on one that then installs a snapshot. Returns their common results.
-local function results_of(text)
-  local steady, restarted = steps.open_file(text), steps.open_file(text)
-  local installed, results = steps.open_file(text), {}
+local function results_of(text, semantics)
+  local function open()
+    return steps.open_file(text, { semantics = semantics })
+  end
+  local steady, restarted, installed, results = open(), open(), open(), {}
   installed:ask "ask"
   for n = 1, 3 do
     local answer, message = steady:run("act", n)
@@ -94,6 +96,8 @@ describe("a field that no metatable may have", function()
   for _, case in ipairs {
     { "in use", "" },
     { "in use behind a key", "", "self.a[self.k] = self.o self.o = nil" },
+    { "in use behind a new key", "", "self.a[{}] = self.o self.o = nil" },
+    { "in use by a key", "", "self.a[self.o] = 1 self.o = nil" },
     { "in use until this command", "self.o = nil" },
     { "that this command has taken away", "setmetatable(self.o, nil)" },
     { "that only this command uses", "setmetatable({}, Class)", "self.o = 1" },
@@ -107,11 +111,11 @@ describe("a field that no metatable may have", function()
     end)
   end
 
-  it("may go into the metatable of a value whose key is gone", function()
+  it("may go into a metatable behind a key that is only counted", function()
     assert.same({ 1, 2, 3 }, results_of(service("local Class = {}", "", [[
       if n == 1 then self.a[{}] = setmetatable({}, Class) end
       if n == 2 then Class.__gc = type end
-      return n]])))
+      return n]]), 9))
   end)
 
   it("makes no table weak during a restore", function()

@@ -75,6 +75,9 @@ describe("an upgrade finds without a question", function()
     ["a function that has moved in its list"] = { RULES, "RULES[2]",
       "RULES = {", "%0\nfunction() end,", "RULES[3]" },
     ["one that calls an edited function"] = { RULES, "RULES[2]", "/ 2", "/ 3" },
+    ["a key that has moved in its set"] = {
+      'local SET = { [{ is = "a" }] = true }', "next(SET)", "SET = {",
+      '%0 [{ is = "new" }] = true,', "next(SET, (next(SET)))" },
     ["a closure by its upvalue"] = { [[local function times(n)
       return function(x) return n * x end end
       local L = { times(2), times(3) }]], "L[1]", "L = {", "%0 times(1),",
@@ -130,6 +133,9 @@ describe("an upgrade asks about", function()
       "A", "= A, B", "= B, B", "A", "A: A (machine).b" },
     ["an item with nothing but a position"] = { "local L = { {}, {} }", "L[2]",
       "L = {", "%0 {},", "L[3]", "L[2]: L[2] L[1] L[3]" },
+    ["a key with nothing but a position"] = { "local SET = { [{}] = 1 }",
+      "next(SET)", "SET = {", "%0 [{}] = 2,", "next(SET, (next(SET)))",
+      "SET(key)1: SET(key)1 SET(key)2" },
     ["one of two equal items"] = { "local L = { { 1 }, { 1 } }", "L[2]",
       ", { 1 }", "", "L[1]", "L[2]: L[1]" },
     ["an item that is edited and moved"] = { PLANS, "PLANS[2]",
@@ -155,6 +161,7 @@ describe("an upgrade asks about", function()
       local lines, questions = asked(rig, new)
       assert.same({ case[6] }, lines)
       local answer = ({ g = "g()", ["(K and by[K[1]])"] = "by[(K[1])]",
+        ["next(SET, (next(SET)))"] = "SET(key)2",
         ["getmetatable(X and S.sub)"] = "S.sub(metatable)" })[case[5]]
       assert(steps.rename(rig, new,
         { [questions[1].name] = answer or case[5] }))

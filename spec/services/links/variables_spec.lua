@@ -66,7 +66,7 @@ describe("an upgrade", function()
     assert.same({ 0, false, 5, 1, true }, rig:ask "ask")
   end)
 
-  it("needs none for a key of the files that the code cannot reach", function()
+  it("needs none for a key of the files that has no name", function()
     local source = "local t = { [{}] = 1 } function S.query:t() return t end"
     assert(upgrade(steps.open(source), source .. " -- an edit"))
   end)
@@ -97,6 +97,8 @@ describe("an upgrade", function()
     { "a place in a variable", "other = t.a", "other == t.a" },
     { "objects", "self.o = setmetatable({}, t)", "getmetatable(self.o) == t" },
     { "a place as a key", "self.set = { [t] = true }", "self.set[t]" },
+    { "a place behind a new key", "self.set = { [{}] = t }",
+      "select(2, next(self.set)) == t" },
     { "a place behind a key", "self.k = {} self.set = { [self.k] = t }",
       "self.set[self.k] == t" },
   } do
@@ -117,7 +119,7 @@ describe("an upgrade", function()
     local source = [[local t
       function S:init() t = { math.max } t.me = t end
       function S.command:act() self.set = { [{}] = t } end]]
-    local rig = steps.open(source)
+    local rig = steps.open(source, { semantics = 9 })
     rig:run "act" -- a restart would drop that place, which nothing can reach
     assert(upgrade(rig, source .. " -- an edit"))
   end)

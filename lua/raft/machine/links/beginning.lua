@@ -4,6 +4,8 @@
 -- and tables of the files. A restore runs init again, and a member would stop
 -- if that failed because it found other values than the first.
 
+local ranks = require "raft.machine.links.ranks"
+
 local beginning = {}
 
 local next, rawget, rawset = next, rawget, rawset
@@ -23,6 +25,7 @@ local compact = package.loaded["raft.compact"]
 ---@class raft.machine.Beginning
 ---@field links raft.machine.Links
 ---@field places raft.machine.FirstValue[]
+---@field orders table<table, any[]> the keys with a rank, of tables with any
 ---@field copies table<table, table> of the tables, until init has returned
 ---@field maps table<userdata, { text: string }> likewise
 local Beginning = {}
@@ -40,7 +43,8 @@ end
 ---@param links raft.machine.Links
 ---@return raft.machine.Beginning
 function beginning.new(definitions, links)
-  local self = { links = links, places = {}, copies = {}, maps = {} }
+  local self = { links = links, places = {}, copies = {}, maps = {},
+    orders = {} }
   for _, fn in ipairs(definitions.functions) do
     for number = 1, debug.getinfo(fn, "u").nups do
       local _, value = getupvalue(fn, number)
@@ -55,6 +59,10 @@ function beginning.new(definitions, links)
       note_map(self, value)
     end
     self.copies[t] = copy
+    local order = ranks.keys(t)
+    if order[1] then
+      self.orders[t] = order
+    end
     table.insert(self.places, { table = t, value = getmetatable(t) })
   end
   setmetatable(self, Beginning)
@@ -126,6 +134,9 @@ function Beginning:put_back()
   local maps = {}
   for _, place in ipairs(self.places) do
     put(place, value_for(self, place, maps))
+  end
+  for t, order in next, self.orders do
+    ranks.append_all(t, order)
   end
 end
 

@@ -4,7 +4,7 @@
 --
 --   name    a variable of a file, or a field
 --   item    a position in a list, or a key that is an object. So is a step such
---           as (held)2, by which a graph numbers what has no other path
+--           as (held)2 or (key)2, which numbers what has no other path
 --   use     an upvalue or a metatable. It may vanish while its target stays
 --   own     luaraft's bookkeeping, which changes with its releases
 

@@ -7,6 +7,8 @@
 -- no longer metatables. So before such a table counts, a search of the state
 -- must show that it still is one.
 
+local ranks = require "raft.machine.links.ranks"
+
 local metatables = {}
 
 local next, rawget, type = next, rawget, type
@@ -39,7 +41,7 @@ local function reach(search, value)
   end
 end
 
--- The sandbox's pairs refuses a key that is a table. Unless the machine reaches
+-- The sandbox's pairs refuses a key without a rank. Unless the machine reaches
 -- that key on another path, a snapshot drops its value.
 local function search_table(search, t)
   if getmetatable(t) then
@@ -47,6 +49,9 @@ local function search_table(search, t)
     reach(search, getmetatable(t))
   end
   for key, value in next, t do
+    if ranks.of(t, key) then
+      reach(search, key)
+    end
     if type(key) ~= "table" or search.is_reached[key] or search.names[key] then
       reach(search, value)
     else

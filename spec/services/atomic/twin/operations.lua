@@ -39,6 +39,9 @@ local CHOICES = {
   write = { "put(self, x, a)", "put(self, y, b)", "put(self, $place, $copy)",
     "put(self, x, fresh($digit))", "put(self, y, nil)",
     "update(self, x, $digit)" },
+  set = { "self.set", "MEMBERS" },
+  member = { "OPEN", "SHUT", "f1", "f2", "math.max", "self.made", "$table",
+    "new(A, $digit)", "(next($set) or Mod)", "(next($set) or Mod)" },
   step = { "$change", "$write", "$write" },
 }
 
@@ -80,7 +83,19 @@ local COPIES = {
   READ .. "$change $write $change $write $write",
 }
 
-local GROUPS = { OBJECTS, OBJECTS, OBJECTS, LISTS, LISTS, COPIES, COPIES }
+-- The dump shows the order of these sets of objects.
+local SETS = {
+  "$set[$member] = $digit", "$set[$member] = $digit", "$set[$member] = nil",
+  "local s, k = $set, $member s[k] = nil s[$member] = 1 s[k] = 2",
+  "local s, k = $set, $member s[k] = nil s[k] = 2",
+  "self.set = SET_OF($member, $member)", "V = next($set)",
+  "local s = $set for k, n in pairs(s) do W = W + 1 s[k] = n > 2 and W or nil"
+    .. " end",
+  "local s = $set for k, n in next, s do if n < $digit then s[k] = nil end end",
+}
+
+local GROUPS = { OBJECTS, OBJECTS, OBJECTS, LISTS, LISTS, COPIES, COPIES, SETS,
+  SETS }
 
 local function expand(random, text)
   return (text:gsub("%$(%a+)", function(name)

@@ -45,7 +45,40 @@ local function set_strong_metatable(t, meta)
   return setmetatable(t, meta)
 end
 
+-- A set is a proxy, which lists its keys as they enter. A removed key leaves
+-- its position behind, so that a loop can go on from there.
+local function set_of(a, b)
+  local meta = { __index = {}, keys = {}, positions = {} }
+  function meta.__newindex(_, key, value)
+    if value and not meta.__index[key] then
+      table.insert(meta.keys, key)
+      meta.positions[key] = #meta.keys
+    end
+    meta.__index[key] = value
+  end
+  local set = setmetatable({}, meta)
+  set[a] = 1
+  set[b] = 2
+  return set
+end
+
+local function ordered_next(t, last)
+  local meta = getmetatable(t)
+  if not meta then
+    return next(t, last)
+  end
+  for at = (meta.positions[last] or 0) + 1, #meta.keys do
+    local key = meta.keys[at]
+    if meta.positions[key] == at and t[key] then
+      return key, t[key]
+    end
+  end
+  return nil
+end
+
 local GLOBALS = setmetatable({
+  SET_OF = set_of, next = ordered_next,
+  pairs = function(t) return ordered_next, t end,
   LENGTH = length, rawlen = length, setmetatable = set_strong_metatable,
   unpack = function(list) return unpack(list, 1, length(list)) end,
   table = { concat = without_holes(table.concat),

@@ -3,7 +3,8 @@
 -- program.lua - a random ordinary program, as a machine and as plain Lua.
 --
 -- Both have the same text, with numbered operations and a function that shows
--- all that those can reach. LENGTH(x) in an operation is # in the machine.
+-- all that those can reach. LENGTH(x) in an operation is # in the machine,
+-- and SET_OF(a, b) is a constructor with those two keys.
 
 local operations = require "spec.services.atomic.twin.operations"
 
@@ -72,6 +73,7 @@ local NAMES = { [OPEN] = "OPEN", [SHUT] = "SHUT", [CONFIG] = "CONFIG",
   [Mod] = "Mod", [BACK] = "BACK", [Vec] = "Vec", [Default] = "Default",
   [Proxy] = "Proxy", [Redirect] = "Redirect", [f1] = "f1", [f2] = "f2",
   [c1] = "c1", [math.max] = "max", [string.upper] = "upper" }
+local MEMBERS = SET_OF({ label = "first" }, OPEN)
 local function T(value) return type(value) == "table" and value or {} end
 local function holes(list)
   local count = 0
@@ -138,6 +140,9 @@ local function dump(self)
     get(self, "j"), get(self, 1), get(self, 2) }, 22)
   add_line(self.list, LENGTH(self.list))
   add_line(L, LENGTH(L))
+  for _, set in ipairs { self.set, MEMBERS } do
+    for key, value in pairs(set) do add_line({ key, value }, 2) end
+  end
   for number, t in ipairs(queue) do
     local meta, words = getmetatable(t), { "#" .. number }
     if meta then
@@ -162,7 +167,7 @@ end
 local INIT = [[
 local function init(self, map)
   self.r, self.list, self.map, self.made = {}, {}, map, counter()
-  I = { t = {} }
+  I, self.set = { t = {} }, SET_OF(f2, {})
   %s
 end
 local function act(self, number)
@@ -171,7 +176,10 @@ local function act(self, number)
 end
 ]]
 local BEGINNINGS = { "", "self.p = new(A, 1)", "self.p = CONFIG", "self.q = I",
-  "U.a = {}", "V = self.r", "W = W + 1", "L[#L + 1] = 5" }
+  "U.a = {}", "V = self.r", "W = W + 1", "L[#L + 1] = 5",
+  "MEMBERS[{}] = 3" }
+
+local SET_OF = "local function SET_OF(a, b) return { [a] = 1, [b] = 2 } end "
 
 local SERVICE = [[
 local service = require "raft.service"
@@ -223,7 +231,7 @@ function program.new(random)
     .. INIT:format(random:pick(BEGINNINGS))
   local is_service = random:boolean()
   return { operations = texts, plain = body .. "return init, act, dump",
-    is_service = is_service, machine = body:gsub("LENGTH", "#")
+    is_service = is_service, machine = SET_OF .. body:gsub("LENGTH", "#")
       .. (is_service and SERVICE or PLAIN_MACHINE) }
 end
 
