@@ -52,7 +52,7 @@ local SYSTEM = "a machine's commands may not depend on the system"
 ---@field compile fun(source: string, name: string): function?, string?
 ---@field in_c table? the functions in C, from semantics 4 on
 ---@field resume function? guard.lua's coroutine.resume, from semantics 7 on
----@field package table? sandbox/package.lua, from semantics 6 on
+---@field package table? that of sandbox/package.lua, from semantics 6 on
 ---@field hint string? why a file may have failed: it has read an absent global
 
 -- loading.lua adds 'require'. Only a machine that cannot do without it gets
@@ -137,6 +137,7 @@ end
 local function math_library(host)
   local library = {
     abs = math.abs, ceil = math.ceil, deg = math.deg, floor = math.floor,
+    ---@diagnostic disable-next-line: deprecated
     fmod = math.fmod, frexp = math.frexp, huge = math.huge, ldexp = math.ldexp,
     max = math.max, maxinteger = math.maxinteger, min = math.min,
     mininteger = math.mininteger, modf = math.modf, pi = math.pi,
@@ -258,7 +259,7 @@ function sandbox.new(host)
   local made = { content = {}, package = packages }
   local guards = guard.new(host)
   local c = host.functions(host, made.content)
-  local globals = base(made, host, c, guards)
+  local globals = base(made, host, c, guards) ---@type table
   for name, library in next, libraries(made, host, c, guards) do
     globals[name] = read_only(made, name, library)
   end

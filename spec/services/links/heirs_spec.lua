@@ -105,10 +105,9 @@ describe("an upgrade", function()
       upgrade(case[1], case[2]))
   end)
 
-  it("says so if two constants could be the old one", function()
+  it("takes the first if two constants could be the old one", function()
     local case = edited("local A = {} local B = A", "= A", "= {}", "A", "B")
-    local text = "the constant A becomes A, but could also be B"
-    assert.same({ true, { text } }, upgrade(case[1], case[2]))
+    assert.same({ true, {} }, upgrade(case[1], case[2]))
   end)
 
   it("does not guess between namesakes that have both moved", function()

@@ -72,6 +72,16 @@ describe("an upgrade finds without a question", function()
     ["an item that has moved"] = { PLANS, "PLANS[2]", "PLANS = {", FREE,
       "PLANS[3]" },
     ["an item with an edited function"] = { PLANS, "PLANS[2]", "5", "6" },
+    ["an edited function that only its list names"] = { [[
+      local function a() return 1 end
+      local function b() return 2 end
+      local T = { a, b }]], "T[2]", "return 2", "return 3" },
+    ["a class in a list, with an edited method"] = { [[local A, B = {}, {}
+      function A.run() return 1 end
+      function B.run() return 2 end
+      local T = { A, B }]], "T[2]", "return 2", "return 3" },
+    ["one of equal items, in a list that is unchanged"] = {
+      "local L = { {}, {} }", "L[2]", "$", " local other = 1" },
     ["a function that has moved in its list"] = { RULES, "RULES[2]",
       "RULES = {", "%0\nfunction() end,", "RULES[3]" },
     ["one that calls an edited function"] = { RULES, "RULES[2]", "/ 2", "/ 3" },
@@ -169,6 +179,13 @@ describe("an upgrade asks about", function()
       assert.is_true(rig:ask "is_same")
     end)
   end
+
+  it("an item that has swapped its parts with another", function()
+    local list =
+      'local L = { { at = "l", a = { %d } }, { at = "r", a = { %d } } }'
+    assert.equal("L[1]: L[1] L[2]", asked(open(keeping(list:format(1, 2),
+      "L[1]")), keeping(list:format(2, 1), "L[1]"))[1])
+  end)
 
   it("a name that is lost while an alias moves", function()
     local rig = open(keeping("local A, B = {}, {} local X = A", "A", "B, X"))

@@ -321,6 +321,16 @@ describe("an upgrade", function()
     end
   end)
 
+  it("asks before a kept variable gets another first table", function()
+    local source = [[local OPEN, SHUT = { "open" }, { "shut" }
+      S.OPEN, S.SHUT = OPEN, SHUT
+      local door = %s
+      function S.query:ask() return door[1], OPEN, SHUT end]]
+    local rig = steps.open(source:format "OPEN")
+    assert.matches("the state holds OPEN",
+      (select(2, upgrade(rig, source:format "SHUT", { door = "keep" }))))
+  end)
+
   it("keeps a changed list whole, and the changed keys of others", function()
     local source = [[local T = { %s }
       function S.command:set(key) T[key] = "set" end

@@ -22,7 +22,8 @@ local TEXT_BYTES = 60
 ---@class raft.machine.Item
 ---@field contents string? a hash of its scalars and of the source of its
 --- functions, and likewise of its parts. Nil for a function of luaraft
----@field label string? a hash of its own scalars, if one of them is a string
+---@field label string? the same with only the names of its functions, if it has
+--- a string or a function with a name
 ---@field text string? what an author recognizes it by
 
 -- Returns the lines of a chunk, if it is one of the user's.
@@ -69,19 +70,22 @@ local function scalars_of(self, value)
   return scalars
 end
 
--- Returns a hash of what a node has besides its edges.
-local function hash_of(self, node)
+-- Returns a hash of what a node has besides its edges, with or without the body
+-- of a function.
+local function hash_of(self, node, has_bodies)
   local value, hash = self.values[node], self.loader.host.hash_value
-  if not self.hashes[node] then
-    local own = type(value) == "function" and source_of(self, value)
+  local hashes = self.hashes[has_bodies]
+  if not hashes[node] then
+    local source = type(value) == "function" and source_of(self, value)
+    local own = source and (has_bodies and source or match(source, "^[^(]*"))
       or type(value) == "userdata" and hash(value) or type(value)
-    self.hashes[node] = hash { own, scalars_of(self, value) }
+    hashes[node] = hash { own, scalars_of(self, value) }
   end
-  return self.hashes[node]
+  return hashes[node]
 end
 
 -- What has a name of its own enters by that name, and may thus be edited.
-local function contents_of(self, item)
+local function contents_of(self, item, has_bodies)
   local names = self.graph.names --[[@as string[] ]]
   local function is_part(node)
     return not self.is_named[node]
@@ -98,7 +102,7 @@ local function contents_of(self, item)
       end
       links[step] = numbers[target] or is_part(target) or names[target]
     end
-    insert(parts, { hash_of(self, node), links })
+    insert(parts, { hash_of(self, node, has_bodies), links })
   end
   return self.loader.host.hash_value(parts)
 end
@@ -130,14 +134,29 @@ local function place_of(self, value)
   return nil
 end
 
+-- Returns whether a value is a function whose definition names it, or has one.
+local function has_named_function(self, value, depth)
+  if type(value) == "function" then
+    return match(source_of(self, value) or "", "^function%s+[%a_]") ~= nil
+  end
+  for _, field in next, depth > 0 and type(value) == "table" and value or {} do
+    if has_named_function(self, field, depth - 1) then
+      return true
+    end
+  end
+  return false
+end
+
 ---@return raft.machine.Item
 local function item_of(self, node)
   local value = self.values[node]
   local strings = type(value) == "table" and strings_of(value) or nil
-  local item = { label = strings and hash_of(self, node),
-    text = strings or place_of(self, value) }
+  local item = { text = strings or place_of(self, value) }
+  if strings or has_named_function(self, value, 1) then
+    item.label = contents_of(self, node, false)
+  end
   if type(value) ~= "function" or source_of(self, value) then
-    item.contents = contents_of(self, node)
+    item.contents = contents_of(self, node, true)
   end
   return item
 end
@@ -147,7 +166,7 @@ end
 ---@param loader raft.machine.Loader
 function items.add(found, loader)
   local self = { graph = found.graph, values = found.values, loader = loader,
-    modules = {}, lines = {}, hashes = {} }
+    modules = {}, lines = {}, hashes = { [true] = {}, [false] = {} } }
   for name in next, loader.sources do
     if name ~= "raft.kv" and not code.is_library(name) then
       self.modules[loading.chunk_of(loader, name)] = name

@@ -66,6 +66,22 @@ local function find_item(item, olds, news, at_position)
   return nil
 end
 
+-- Returns whether two lists have the same contents at each position.
+local function is_same_list(search, node, heir)
+  local new_targets = edges.from(search.new, heir)
+  for step, target in next, edges.from(search.old, node) do
+    if edges.kind(step) == "item" then
+      local contents = (search.old.items[target] or {}).contents
+      if not contents
+         or contents ~= (search.new.items[new_targets[step]] or {}).contents
+      then
+        return false
+      end
+    end
+  end
+  return true
+end
+
 -- Returns the edges of an old node that the rule looks at.
 local function steps_of(search, node)
   local old, new, steps = search.old, search.new, {}
@@ -88,15 +104,19 @@ end
 local function leads_of(search, node, heir)
   local old, new, leads = search.old, search.new, {}
   local is_unchanged = search.is_unchanged(node)
-  local olds, news
+  local olds, news, is_same
   for _, step in ipairs(steps_of(search, node)) do
     local kind, target = edges.kind(step), edges.from(old, node)[step]
     local lead = { old = target, new = edges.from(new, heir)[step],
       is_name = kind ~= "use" and not is_unchanged, is_sure = true }
     if kind == "item" then
-      olds, news = olds or index_of(old, node), news or index_of(new, heir)
+      if not olds then
+        olds, news = index_of(old, node), index_of(new, heir)
+        is_same = olds.count == news.count and is_same_list(search, node, heir)
+      end
       local item = find_item(old.items[target] or {}, olds, news, lead.new)
-      lead.new, lead.is_sure = item or lead.new, item ~= nil or is_unchanged
+      lead.new = item or lead.new
+      lead.is_sure = item ~= nil or is_unchanged or is_same
     end
     insert(leads, lead)
   end

@@ -65,10 +65,10 @@ local function last_word(name)
 end
 
 -- The candidates are where its names lead now, and what is no other's heir and
--- has its label, ends like its name, or stands beside it.
+-- has its strings, ends like its name, or stands beside it.
 local function candidates_of(pair, holders, node)
   local old, new, ranks = pair.old, pair.new, {}
-  local name, label = edges.name_of(old, node), (old.items[node] or {}).label
+  local name, text = edges.name_of(old, node), (old.items[node] or {}).text
   local is_taken, is_beside = {}, {}
   for _, heir in next, pair.heirs do
     is_taken[heir] = true
@@ -85,7 +85,7 @@ local function candidates_of(pair, holders, node)
   end))) do
     local other_name, rank = edges.name_of(new, other), ranks[other]
     if other_name and edges.type_of(new, other) == edges.type_of(old, node) then
-      if label and label == (new.items[other] or {}).label then
+      if text and text == (new.items[other] or {}).text then
         rank = 1
       elseif not rank and not is_taken[other] then
         rank = last_word(other_name) == last_word(name) and 4
