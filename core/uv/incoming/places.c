@@ -119,6 +119,7 @@ void incoming_leave_place (struct real_connection *connection) {
 bool incoming_take_free_place (struct real_connection *connection,
                                enum real_place kind) {
   struct real_places *places = places_of (connection->server, kind);
+  incoming_budget_update (connection->server);
   if (!has_room (connection, kind)) {
     return false;
   }
@@ -149,7 +150,9 @@ void incoming_offer_place (struct real_connection *connection) {
 void incoming_measure_places (struct real_server *server) {
   struct real_clients *clients = &server->clients;
   const struct real_places *regular = &clients->regular;
-  uint64_t fitting = regular->descriptors_most;
+  uint64_t fitting;
+  incoming_budget_update (server);
+  fitting = regular->descriptors_most;
   if (regular->count > 0) { /* further clients are taken to be like these */
     fitting = fitting * regular->count / regular->descriptors;
   }

@@ -78,8 +78,10 @@ end
 -- of fork() that led to this process (uv/fork.h). 'signal_process' and
 -- 'signal_thread' are the context of a signal handler (uv/thread/machine.c).
 -- 'compiled_chunks' has the bytecode of our files (bindings/machine/chunks.h).
+-- 'budget' counts the descriptors of the process (uv/incoming/budget.c).
 local ALLOWED_STATE = set [[
-  compiled_chunks current forks raft_memory_plain signal_process signal_thread
+  budget compiled_chunks current forks raft_memory_plain signal_process
+  signal_thread
 ]]
 
 --- Checks that no directory has global or static variables.

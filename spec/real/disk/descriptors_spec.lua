@@ -29,6 +29,8 @@ describe("a member without free descriptors #once", function ()
         return not ok and message
       end))
     cluster:await_log(1, "no file descriptor is free")
+    cluster:await_log(1, "its log cannot grow")
+    assert.not_matches("disk is full", cluster:logs())
     limit_files(1024)
     cluster:wait("a write", write)
     local status = cluster:wait("a snapshot", function ()
