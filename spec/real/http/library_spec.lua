@@ -50,6 +50,23 @@ describe("HTTP connections that arrive together", function ()
   end)
 end)
 
+describe("a full read buffer", function ()
+  it("leaves room for the response to a command", function ()
+    local cluster = start(false)
+    local at = cluster.addresses[1]
+    local statuses = web.python("buffer", at, "pipelined")
+    local applied = web.post(at .. "/query", '["get","n"]').json.result
+    assert.same({ ["200"] = applied, ["431"] = 65 - applied }, statuses)
+  end)
+
+  it("does not make the HTTP thread spin", function ()
+    local cluster = start(false)
+    local seconds = web.python("buffer", cluster.addresses[1], "stuck",
+      cluster.pids[1])
+    assert.is_true(seconds < 0.15, tostring(seconds))
+  end)
+end)
+
 -- A joiner tries its address with this server.
 describe("the small web server", function ()
   it("starts in a program with more than 1,024 open files", function ()

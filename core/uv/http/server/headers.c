@@ -12,10 +12,10 @@
 #include "uv/http/server/inside.h"
 
 /* libmicrohttpd builds the response headers in the part of the connection's
-** memory that the request did not use. This limit on the request's headers
-** leaves room for the response's headers. Without that room, a command could be
-** applied and its client get no response. */
-#define HEADERS_MOST (HTTP_CONNECTION_MEMORY - 1024)
+** memory that neither the request nor its read buffer uses. This limit on the
+** request's headers leaves room for the response's headers. Without that room,
+** a command could be applied and its client get no response. */
+#define HEADERS_MOST (HTTP_CONNECTION_MEMORY / 2 - 1024)
 /* Memory that libmicrohttpd needs to track one header, cookie or parameter. */
 #define ITEM_BYTES 64
 

@@ -174,6 +174,7 @@ static ssize_t take_bytes (void *argument, uint64_t offset, char *out,
   }
   memcpy (out, bytes->data + stream->taken, size);
   stream->taken += size;
+  http_connection_set_advanced (connection, true);
   return (ssize_t)size;
 }
 
