@@ -98,6 +98,32 @@ static inline lua_State *binding_new_state (lua_Alloc allocator, void *context,
 #endif
 }
 
+/* Turns LuaJIT's compiler on, except in the version that Debian 12 has, where
+** it turns it off. There a compiled loop over pairs may end early or crash
+** (issues 827 and 829 of LuaJIT/LuaJIT). */
+static inline void binding_reset_compiler (lua_State *L) {
+#if LUA_VERSION_NUM == 501 /* LuaJIT also loads what was built for Lua 5.1 */
+  int top = lua_gettop (L);
+  lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
+  lua_getfield (L, -1, "jit");
+  if (lua_istable (L, -1)) {
+    lua_getfield (L, -1, "version");
+    lua_pushliteral (L, "LuaJIT 2.1.0-beta3");
+    lua_getfield (L, -3, lua_rawequal (L, -1, -2) ? "off" : "on");
+    (void)lua_pcall (L, 0, 0, 0); /* fails if the JIT is not available */
+  }
+  lua_settop (L, top);
+#else
+  (void)L;
+#endif
+}
+
+/* Use this in place of luaL_openlibs, which turns the compiler on. */
+static inline void binding_open_libraries (lua_State *L) {
+  luaL_openlibs (L);
+  binding_reset_compiler (L);
+}
+
 /* Runs as much of the garbage collector as allocating 'kib' KiB would, or for
 ** 0 one short step. Returns whether that has ended a cycle. */
 static inline bool binding_collect_step (lua_State *L, int kib) {

@@ -31,7 +31,7 @@ static void push_decoded (lua_State *L, const struct raft_buffer *bytes) {
 
 static int prepare_pages (lua_State *L) {
   struct lua_pages *pages = lua_touserdata (L, 1);
-  luaL_openlibs (L);
+  binding_open_libraries (L);
   lua_newtable (L);
   binding_value_open (L);
   push_decoded (L, &pages->settings);

@@ -70,6 +70,7 @@ end
 
 local CODE = [[
 package.path, package.cpath = %q, %q
+if jit and jit.version == "LuaJIT 2.1.0-beta3" then jit.off() end
 require(%q).run(%q)
 ]]
 

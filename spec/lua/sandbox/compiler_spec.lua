@@ -44,6 +44,7 @@ describe("a machine on LuaJIT that lacks a small block", function ()
     -- The string puts the peak of the memory use into the loop. The branch
     -- makes a buffer of the compiler grow at the call of gsub.
     local body = [[
+      jit.on()
       collectgarbage()
       collectgarbage "stop"
       self.held = ("x"):rep(3e5)
