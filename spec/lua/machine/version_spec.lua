@@ -75,6 +75,17 @@ describe("a version", function()
     return hash and assert(machine:switch()), message, why
   end
 
+  it("runs interpreted on a LuaJIT that compiles wrongly", function()
+    local jit = rawget(_G, "jit")
+    local compiles = jit ~= nil and jit.version ~= "LuaJIT 2.1.0-beta3"
+    local more = [[require "raft.no_rollback"
+      function M:query() return jit ~= nil and jit.status() end]]
+    local machine = running(more, { sandbox = false })
+    assert.equal(compiles, query(machine))
+    assert(upgrade(machine, code_of(more, { sandbox = false })))
+    assert.equal(compiles, query(machine))
+  end)
+
   it("runs without its files, with their names and its options", function()
     put("part.lua", "return function() error 'sold out' end")
     local code = code_of("require 'raft.kv' M.apply = require 'part'",
