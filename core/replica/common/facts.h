@@ -42,6 +42,7 @@ struct replica_facts {
   unsigned long long clock_ahead_us, clock_behind_us, log_time_ahead_us;
   bool apply_stalled, query_stalled, sync_stalled, log_stalled, read_stalled;
   bool overloaded, disk_full;
+  bool lacks_space; /* else disk_full is for lack of descriptors; not a key */
   struct recent_facts recent_commands, recent_queries;
 
   /* members/ */

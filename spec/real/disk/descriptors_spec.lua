@@ -31,6 +31,11 @@ describe("a member without free descriptors #once", function ()
     cluster:await_log(1, "no file descriptor is free")
     cluster:await_log(1, "its log cannot grow")
     assert.not_matches("disk is full", cluster:logs())
+    local texts = {}
+    for _, trouble in ipairs(select(2, assert(client:status(1))).troubles) do
+      texts[trouble.name] = trouble.text
+    end
+    assert.equal("the log has no free file descriptor", texts.disk_full)
     limit_files(1024)
     cluster:wait("a write", write)
     local status = cluster:wait("a snapshot", function ()
