@@ -12,12 +12,21 @@ local SECOND = 1000000
 
 local SOURCE = [[
 local S = require("raft.service").new()
-function S:init() self.seats, self.reminded = {}, 0 end
+function S:init() self.seats, self.files = {}, {} end
 function S.command:book(seat)
   self.seats[seat] = { seat }
   self:after("300ms", "remind", seat)
   return true
 end
+function S.command:store(name)
+  self.files[name] = ("x"):rep(500000) .. name
+  return true
+end
+function S.command:discard(name)
+  self.files[name], self.last = nil, { discarded = name }
+  return true
+end
+function S.query:has(name) return self.files[name] ~= nil end
 function S.command:cancel(seat) self.seats[seat] = nil return true end
 function S.timer:remind(seat)
   if self.seats[seat] then self.seats[seat].is_reminded = true end
@@ -26,22 +35,24 @@ function S.query:seats() return self.seats end
 return S]]
 
 describe("sim: a full memory", function ()
-  local path, cluster
+  local path, cluster, client
 
-  local function open(options)
+  local function open(options, memory)
     options.members, options.calm_us = 3, 0
-    cluster = sim.of(sim.open(sim.read_options(options, 1), { machine = path }),
-      3)
+    cluster = sim.of(sim.open(sim.read_options(options, 1),
+      { machine = path, memory = memory, memory_step = memory }), 3)
     cluster:start_all()
+    client = cluster:client()
   end
 
   -- Returns the result, or the code of a refusal.
   local function call(method, ...)
-    local client = cluster:client()
     client[method](client, { ... })
     local done = assert(client:wait(), "no answer")
-    return done.ok and done.result
-      or assert(done.message:match "^refused%((%a+)%)", done.message)
+    if done.ok then
+      return done.result
+    end
+    return assert(done.message:match "^refused%((%a+)%)", done.message)
   end
 
   lazy_setup(function () path = workshop.write(SOURCE) end)
@@ -67,6 +78,58 @@ describe("sim: a full memory", function ()
     assert.is_true(call("propose", "cancel", "a"))
     cluster:fill_memory(heir, "off")
     assert.is_true(call("propose", "book", "b"))
+  end)
+
+  -- The members have 4, 6 and 8 MiB, and each burst stores 10 MB.
+  it("carries unequal members through bursts and restarts", function ()
+    for seed in helper.seeds(helper.full and 20 or 2) do
+      if cluster then
+        cluster:close()
+      end
+      open({ seed = seed }, 2 * 1024 * 1024)
+      local random, outcomes = random_numbers.new(seed), {}
+      local function fill(state)
+        for id = 1, 3 do
+          cluster:fill_memory(id, state)
+        end
+      end
+      local clients = {}
+      for name = 1, 20 do
+        clients[name] = cluster:client()
+      end
+      for _ = 1, 3 do
+        fill "off"
+        for name, sender in ipairs(clients) do
+          sender:propose { "store", name }
+        end
+        assert(clients[1]:wait().ok)
+        fill "on"
+        local stored = { true }
+        for name = 2, #clients do
+          stored[name] = assert(clients[name]:wait()).ok or false
+        end
+        outcomes[call("propose", "store", 0)] = true
+        local id = random:number(3)
+        if random:number(2) == 1 then
+          cluster:snapshot(id)
+          cluster:run_for(SECOND)
+        end
+        cluster:crash(id)
+        cluster:start(id)
+        fill "on"
+        for name, is_stored in ipairs(stored) do
+          assert.equal(is_stored, call("query", "has", name))
+          assert.is_true(call("propose", "discard", name))
+        end
+      end
+      cluster:run_for(5 * SECOND)
+      assert.same({ full = true }, outcomes)
+      for id = 2, 3 do
+        assert.equal(cluster:status(1).result_hash,
+          assert(cluster:status(id).result_hash))
+      end
+      assert.is_nil(cluster:result().violation)
+    end
   end)
 
   it("leaves all members with what the clients were told", function ()

@@ -25,7 +25,8 @@ end
 -- temporary file, which is already removed; or nil, message, code.
 function workshop.open(source, options)
   local path = workshop.write(source)
-  local given = { machine = path }
+  -- A spec that sets a limit on memory usually wants to see it hold.
+  local given = { machine = path, no_credit = (options or {}).memory ~= nil }
   for key, value in pairs(options or {}) do
     given[key] = value
   end

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "bindings/machine/common/since.h"
 #include "bindings/machine/inside.h"
 
 #define IS_5_1 (LUA_VERSION_NUM == 501) /* or LuaJIT */
@@ -538,7 +539,8 @@ struct pattern_span machine_pattern_capture (
 uint64_t machine_pattern_push (lua_State *L,
                                const struct pattern_search *search,
                                const struct pattern_match *match, int count) {
-  uint64_t steps = 0;
+  struct lua_machine *machine = search->dialect->machine;
+  uint64_t steps = 0, bytes = 0;
   if (count > 2) { /* fewer fit into LUA_MINSTACK */
     luaL_checkstack (L, count, "too many captures");
   }
@@ -547,6 +549,10 @@ uint64_t machine_pattern_push (lua_State *L,
     if (span.end == NULL) {
       lua_pushinteger (L, span.start - search->subject + 1);
     } else {
+      bytes += (uint64_t)(span.end - span.start);
+      if (machine->semantics >= SINCE_BOUNDED_STRINGS) { /* they may overlap */
+        machine_steps_admit (L, &machine->steps, bytes, STEP_COPIED_BYTES);
+      }
       lua_pushlstring (L, span.start, (size_t)(span.end - span.start));
       steps += (uint64_t)(span.end - span.start) / STEP_COPIED_BYTES;
     }

@@ -5,21 +5,25 @@
 ** Strings and fields have their own weight. A table may have several holders,
 ** so its references are counted first: a young table that has gained one is
 ** added, an old table that has lost one is freed, and one that has only moved
-** weighs nothing. */
+** weighs nothing. From revision 10 on, long strings are counted likewise. */
 
 #include "bindings/machine/call/growth.h"
 
 #include <string.h>
 
+#include "bindings/machine/call/call.h"
 #include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/since.h"
 #include "bindings/machine/compact/value.h"
 #include "bindings/machine/inside.h"
 #include "bindings/value/value.h"
 
 #define FIELD_BYTES 32
 #define TABLE_BYTES 64
+#define SCALAR_BYTES 9 /* the longest encoding of a number */
 /* Shorter strings weigh as much, so that "open" can become "cancelled". */
 #define SHORT_BYTES 40
+#define NOTE_BYTES 1024 /* that a unit which removes something may add */
 /* Lua 5.1 and LuaJIT do not tell the allocator what a block is for. */
 #define TABLE_BLOCK_MIN 32
 #define TABLE_BLOCK_MAX 256
@@ -30,19 +34,14 @@ enum note {
   ** a compact map that is a weight, and otherwise the inner table itself stands
   ** for nil. */
   NOTE_OLD = 1,
-  NOTE_COUNTS /* by table or compact map: the references that it has gained */
+  NOTE_COUNTS /* by container or long string: the references it has gained */
 };
 
-/* All numbers are stack indexes. */
+/* Both numbers are stack indexes. */
 struct scale {
   struct machine_growth *growth;
   int old, counts;
-};
-
-/* The notes can outgrow the room that a full state has left, and must not stop
-** the very command that frees some. So the limit on memory grows with them. */
-struct exemption {
-  uint64_t limit, bytes; /* before */
+  bool is_strict; /* revision 10 or later */
 };
 
 /* ---- young tables ------------------------------------------------------ */
@@ -70,7 +69,6 @@ static void forget_notes (struct lua_machine *self) {
 void machine_growth_end (struct lua_machine *self) {
   if (self->growth.is_marked) {
     self->growth.is_marked = false;
-    self->limit = self->options.memory_bytes;
     forget_young (&self->growth);
     forget_notes (self);
   }
@@ -112,8 +110,25 @@ static int64_t weight_of_map (const struct compact_map *map) {
          + (int64_t)compact_map_count (map) * (FIELD_BYTES + SHORT_BYTES);
 }
 
+/* Unlike its size, this stays the same if a number or a short string changes.
+** room.lua weighs records alike. */
+static int64_t weight_of_encoding (struct wire_view encoding) {
+  struct wire_cursor cursor = { encoding.data, encoding.size, 0 };
+  struct wire_value part;
+  int64_t weight = 0;
+  while (wire_cursor_next (&cursor, &part) == RAFT_OK) {
+    if (part.type == WIRE_STRING) {
+      weight += weight_of_text (part.count);
+    } else {
+      weight += SCALAR_BYTES;
+    }
+  }
+  return weight > SHORT_BYTES ? weight : SHORT_BYTES;
+}
+
 /* Returns the weight of a key with its value in a compact map, or 0. */
-static int64_t weight_of_pair (lua_State *L, int map, int key) {
+static int64_t weight_of_pair (lua_State *L, const struct scale *scale, int map,
+                               int key) {
   struct compact_key sought = { .integer = 0 };
   const struct tree_record *found;
   if (lua_type (L, key) == LUA_TSTRING) {
@@ -127,6 +142,9 @@ static int64_t weight_of_pair (lua_State *L, int map, int key) {
   found = compact_map_find (machine_compact_test (L, map), &sought);
   if (found == NULL) {
     return 0;
+  } else if (scale->is_strict) {
+    return FIELD_BYTES + weight_of_string (L, key)
+           + weight_of_encoding (tree_record_value (found));
   }
   return FIELD_BYTES + weight_of_string (L, key)
          + weight_of_text (found->value_size);
@@ -147,8 +165,12 @@ static bool has (lua_State *L, int set, int key) {
 /* Counts a value that a field gains, if 'sign' is 1, or loses, if it is -1. */
 static void count_value (lua_State *L, const struct scale *scale, int at,
                          int sign) {
-  scale->growth->bytes += sign * weight_of_string (L, at);
-  if (is_container (L, at)) {
+  int64_t weight = weight_of_string (L, at);
+  bool is_counted = scale->is_strict && weight > SHORT_BYTES;
+  if (!is_counted) {
+    scale->growth->bytes += sign * weight;
+  }
+  if (is_counted || is_container (L, at)) {
     lua_pushvalue (L, at);
     lua_pushvalue (L, at);
     lua_rawget (L, scale->counts);
@@ -181,13 +203,19 @@ static void count_changes (lua_State *L, const struct scale *scale, int holder,
       lua_rawget (L, holder);
       count_field (L, scale, key, old, -1);
       count_field (L, scale, key, new, 1);
+      if (scale->is_strict && lua_isnil (L, old) != lua_isnil (L, new)) {
+        scale->growth->has_removed |= lua_isnil (L, new);
+        machine_slack_note (L, machine_of (L), holder);
+      }
     } else if (lua_isfunction (L, holder)) {
       (void)lua_getupvalue (L, holder, (int)lua_tointeger (L, key));
       count_value (L, scale, old, -1);
       count_value (L, scale, new, 1);
     } else {
-      scale->growth->bytes
-        += weight_of_pair (L, holder, key) - (int64_t)lua_tonumber (L, old);
+      int64_t gain = weight_of_pair (L, scale, holder, key)
+                     - (int64_t)lua_tonumber (L, old);
+      scale->growth->mapped += gain;
+      scale->growth->has_removed |= gain < 0;
     }
   }
 }
@@ -196,28 +224,16 @@ static void count_changes (lua_State *L, const struct scale *scale, int holder,
 
 void machine_growth_enter (struct lua_machine *self) {
   forget_notes (self);
-  self->growth.bytes = self->growth.accounted = 0;
-  self->growth.has_extras = false;
-}
-
-static struct exemption begin_exemption (lua_State *L,
-                                         struct lua_machine *self) {
-  struct exemption before = { self->limit, self->bytes };
-  luaL_checkstack (L, 2 * LUA_MINSTACK, "too many results");
-  self->limit = UINT64_MAX;
-  return before;
-}
-
-static void end_exemption (struct lua_machine *self, struct exemption before) {
-  self->limit = before.limit;
-  if (self->bytes > before.bytes && before.limit != UINT64_MAX) {
-    self->limit += self->bytes - before.bytes;
-  }
+  self->growth.bytes = self->growth.mapped = 0;
+  self->growth.has_removed = false;
+  self->growth.reports = (struct growth_reports){ 0 };
 }
 
 /* Pushes the notes and their fields. */
-static struct scale push_scale (lua_State *L, struct machine_growth *growth) {
+static struct scale push_scale (lua_State *L, struct lua_machine *self) {
+  struct machine_growth *growth = &self->growth;
   int notes = lua_gettop (L) + 1;
+  luaL_checkstack (L, 2 * LUA_MINSTACK, "too many results");
   if (growth->notes == 0) {
     lua_pushboolean (L, false);
     growth->notes = luaL_ref (L, LUA_REGISTRYINDEX);
@@ -235,7 +251,8 @@ static struct scale push_scale (lua_State *L, struct machine_growth *growth) {
   }
   lua_rawgeti (L, notes, NOTE_OLD);
   lua_rawgeti (L, notes, NOTE_COUNTS);
-  return (struct scale){ growth, notes + NOTE_OLD, notes + NOTE_COUNTS };
+  return (struct scale){ growth, notes + NOTE_OLD, notes + NOTE_COUNTS,
+                         self->semantics >= SINCE_SHORT_NOTES };
 }
 
 /* Pushes a new table of old values for a holder. */
@@ -260,7 +277,7 @@ static void note_old (lua_State *L, const struct scale *scale, int holder) {
   }
   lua_pushvalue (L, key);
   if (lua_isuserdata (L, holder)) {
-    lua_pushnumber (L, (lua_Number)weight_of_pair (L, holder, key));
+    lua_pushnumber (L, (lua_Number)weight_of_pair (L, scale, holder, key));
   } else {
     lua_pushvalue (L, lua_isnil (L, old) ? olds : old);
   }
@@ -303,7 +320,6 @@ static bool is_library_writing (lua_State *L) {
 void machine_growth_note (lua_State *L, struct lua_machine *self) {
   int top = lua_gettop (L), first = top - JOURNAL_RECORD_VALUES + 1;
   bool is_shift = lua_type (L, first) == LUA_TNUMBER;
-  struct exemption exemption;
   struct scale scale;
   /* An upvalue may be a local variable of a running function. */
   if (lua_isfunction (L, first) || lua_isnil (L, first + 1)
@@ -311,35 +327,44 @@ void machine_growth_note (lua_State *L, struct lua_machine *self) {
       || is_library_writing (L)) {
     return;
   }
-  exemption = begin_exemption (L, self);
-  scale = push_scale (L, &self->growth);
+  scale = push_scale (L, self);
   if (is_shift) {
     note_shift (L, &scale, first);
   } else {
     note_old (L, &scale, first);
   }
-  end_exemption (self, exemption);
   lua_settop (L, top);
 }
 
 void machine_growth_note_variable (lua_State *L, struct lua_machine *self,
                                    int number) {
   int function = lua_gettop (L);
-  struct exemption exemption = begin_exemption (L, self);
   struct scale scale;
   lua_pushinteger (L, number);
   (void)lua_getupvalue (L, function, number);
-  scale = push_scale (L, &self->growth);
+  scale = push_scale (L, self);
   note_old (L, &scale, function);
-  end_exemption (self, exemption);
   lua_settop (L, function);
+}
+
+void machine_growth_undo (struct lua_machine *self,
+                          const struct growth_reports *before) {
+  if (self->semantics >= SINCE_SHORT_NOTES) {
+    self->growth.reports = *before;
+  }
 }
 
 int machine_growth_report (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
-  self->growth.accounted += (int64_t)lua_tonumber (L, 1);
-  self->growth.has_extras |= lua_toboolean (L, 2);
-  return 0;
+  struct growth_reports *reports = &self->growth.reports;
+  reports->accounted += (int64_t)lua_tonumber (L, 1);
+  reports->has_freed |= lua_tonumber (L, 1) < 0;
+  reports->extras += (int64_t)lua_tonumber (L, 2);
+  /* Earlier libraries pass true, which only needs to count for something. */
+  reports->extras += lua_isboolean (L, 2) && lua_toboolean (L, 2);
+  lua_pushboolean (L, self->semantics >= SINCE_SHORT_NOTES
+                        && self->journal.units > 0);
+  return 1;
 }
 
 /* ---- the verdict ------------------------------------------------------- */
@@ -396,7 +421,7 @@ static struct pending push_pending (lua_State *L, const struct scale *scale,
   int key = pending.list + 1;
   lua_newtable (L);
   for (lua_pushnil (L); lua_next (L, scale->counts) != 0; lua_pop (L, 1)) {
-    if (lua_tointeger (L, -1) * sign > 0
+    if (lua_tointeger (L, -1) * sign > 0 && is_container (L, key)
         && counts_whole (L, scale, key, sign)) {
       add_pending (L, scale, &pending, key);
     }
@@ -486,36 +511,60 @@ static int refuse (lua_State *L) {
   return lua_error (L);
 }
 
+/* The verdict of revision 9, for which a table that loses a holder is freed. */
+static bool outweighs_freed (lua_State *L, const struct scale *scale) {
+  struct machine_growth *growth = scale->growth;
+  growth->bytes += growth->mapped;
+  /* The library itself refuses what its accounts must not gain. */
+  if (growth->reports.accounted < 0) {
+    growth->bytes += growth->reports.accounted;
+  }
+  weigh_containers (L, scale, 1);
+  weigh_containers (L, scale, -1);
+  return growth->bytes > 0
+         || (growth->bytes == 0 && growth->reports.extras > 0);
+}
+
+static bool outweighs_note (lua_State *L, const struct scale *scale) {
+  struct machine_growth *growth = scale->growth;
+  const struct growth_reports *reports = &growth->reports;
+  bool has_removed = growth->has_removed || reports->has_freed;
+  /* Removed fields pay only for others, so that values can move. */
+  if (growth->bytes < 0) {
+    growth->bytes = 0;
+  }
+  weigh_containers (L, scale, 1);
+  for (lua_pushnil (L); lua_next (L, scale->counts) != 0; lua_pop (L, 1)) {
+    int64_t gained = (int64_t)lua_tointeger (L, -1);
+    if (gained > 0) {
+      growth->bytes += gained * weight_of_string (L, -2);
+    }
+    has_removed |= gained < 0;
+  }
+  return growth->bytes + growth->mapped + reports->accounted + reports->extras
+         > (has_removed ? NOTE_BYTES : 0);
+}
+
 void machine_growth_check (lua_State *L, struct lua_machine *self) {
-  struct machine_growth *growth = &self->growth;
   int top = lua_gettop (L), holder;
-  struct exemption exemption;
   struct scale scale;
+  bool has_grown;
   if (self->journal.units != 1) {
     return;
   }
-  exemption = begin_exemption (L, self);
-  scale = push_scale (L, growth);
+  scale = push_scale (L, self);
   holder = lua_gettop (L) + 1;
   for (lua_pushnil (L); lua_next (L, scale.old) != 0; lua_pop (L, 1)) {
     count_changes (L, &scale, holder, holder + 1);
   }
-  /* The library itself refuses what its accounts must not gain. */
-  if (growth->accounted < 0) {
-    growth->bytes += growth->accounted;
-  }
-  weigh_containers (L, &scale, 1);
-  weigh_containers (L, &scale, -1);
+  has_grown = scale.is_strict ? outweighs_note (L, &scale)
+                              : outweighs_freed (L, &scale);
   lua_settop (L, top);
   forget_notes (self);
-  if (self->bytes > self->options.memory_bytes) {
-    machine_collect (L, self); /* Lua 5.1 and LuaJIT would not */
-  }
-  end_exemption (self, exemption);
-  if (growth->bytes > 0 || (growth->bytes == 0 && growth->has_extras)) {
+  if (has_grown) {
     (void)refuse (L);
   }
-  forget_young (growth);
+  forget_young (&self->growth);
 }
 
 void machine_growth_check_pair (lua_State *L, const struct tree_record *old,

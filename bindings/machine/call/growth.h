@@ -11,6 +11,10 @@
 ** bookkeeping of a command that frees room. The library reports what matters
 ** through machine_growth_report.
 **
+** From revision 10 on, only a value of a compact map and the accounts of a
+** service are freed by their weight, because anything else may have further
+** holders. A unit that removes anything may add a short note instead.
+**
 ** Rule: a weight depends on values alone, never on what the allocator counts.
 **       Weights belong to the revision of the sandbox. */
 
@@ -28,6 +32,13 @@ struct tree_record;
   "refused(full): the state has nearly used up the memory, and this command "  \
   "would add to it; delete something, or give the members more --memory"
 
+/* What the service library has reported. */
+struct growth_reports {
+  int64_t accounted; /* what the accounts have gained */
+  int64_t extras;    /* the weight of further timers and events */
+  bool has_freed;    /* some account has shrunk */
+};
+
 /* A zeroed struct describes an entry that is not marked. */
 struct machine_growth {
   bool is_marked;
@@ -39,13 +50,18 @@ struct machine_growth {
   /* The rest is about the outermost unit. */
   int notes;         /* their key in the registry (growth.c); 0: none */
   int64_t bytes;     /* of the changes that are no longer among the notes */
-  int64_t accounted; /* what the accounts of a service have gained */
-  bool has_extras;   /* a service has more timers or events */
+  int64_t mapped;    /* what compact maps have gained */
+  bool has_removed;  /* a field, or a reference to a table or a long string */
+  struct growth_reports reports;
 };
 
 /* Call these around each entry. The second may be repeated. */
 void machine_growth_begin (struct lua_machine *self, const void *instance);
 void machine_growth_end (struct lua_machine *self);
+
+/* Call this when a unit is rolled back, with the reports from before it. */
+void machine_growth_undo (struct lua_machine *self,
+                          const struct growth_reports *before);
 
 /* The other functions are only for a marked entry. */
 
@@ -61,8 +77,9 @@ void machine_growth_note (lua_State *L, struct lua_machine *self);
 ** variable of a file, may be about to change. */
 void machine_growth_note_variable (lua_State *L, struct lua_machine *self,
                                    int number);
-/* The Lua function report (accounted, has_extras), for the service library. Its
-** upvalue is the struct lua_machine. */
+/* The Lua function report (accounted, extras), for the service library. Its
+** upvalue is the struct lua_machine. It returns whether the verdict covers the
+** accounts, so that the library need not refuse each write. */
 int machine_growth_report (lua_State *L);
 /* Raises GROWTH_REFUSAL if the outermost unit has added to the state. */
 void machine_growth_check (lua_State *L, struct lua_machine *self);

@@ -38,5 +38,5 @@ void machine_fetch_slot (struct lua_machine *self, int slot) {
   lua_pushnil (L);
   lua_rawseti (L, -2, slot);
   lua_settop (L, MACHINE_SLOT_COUNT);
-  self->limit = self->options.memory_bytes;
+  self->limit = self->usual_limit;
 }

@@ -27,7 +27,7 @@ int binding_machine_from_lua (lua_State *L, int index,
   table = field_open (L, lua_absindex (L, index), "machine options",
                       "machine options sandbox memory instructions unsteady "
                       "commands unversioned semantics describes repairs "
-                      "interpreted lines paced ");
+                      "interpreted lines paced no_credit memory_step ");
   options.machine = field_string (&table, "machine");
   options.unversioned = field_boolean (&table, "unversioned");
   options.describes = field_boolean (&table, "describes");
@@ -40,6 +40,8 @@ int binding_machine_from_lua (lua_State *L, int index,
                    "path of a Lua file, got nothing");
   }
   options.memory_bytes = field_number (&table, "memory", 0, RAFT_INDEX_MAX);
+  options.memory_step = field_number (&table, "memory_step", 0, UINT32_MAX);
+  options.no_credit = field_boolean (&table, "no_credit");
   options.instructions
     = field_number (&table, "instructions", 0, RAFT_INDEX_MAX);
   options.unsteady = field_number (&table, "unsteady", 0, RAFT_INDEX_MAX);

@@ -18,7 +18,8 @@ local atomic = {}
 function atomic.limit(steps) end
 
 --- At the top of a file, lowers the limit on the results of `string.gsub`,
---- `string.format`, `string.pack`, `string.rep` and `table.concat` in handlers.
+--- `string.format`, `string.pack`, `string.rep` and `table.concat` in handlers,
+--- and from semantics 10 on of `..` and of a match's captures.
 --- A longer one is the error `resulting string too large`.
 ---@param bytes integer? from 1 MiB to 64 MiB; default 64 MiB
 function atomic.limit_strings(bytes) end

@@ -32,10 +32,11 @@ local HOARD = [[
 describe("the memory of a machine", function ()
   local cluster, client
 
-  local function start(machine, memory)
+  local function start(machine, memory, top)
     cluster = Cluster.new { count = 1 }
     cluster:start(1, nil, { memory = memory,
-      machine = machine or web.write(cluster.dir .. "/hoard.lua", HOARD) })
+      machine = machine
+        or web.write(cluster.dir .. "/hoard.lua", (top or "") .. HOARD) })
     client = cluster:client()
   end
 
@@ -96,7 +97,7 @@ describe("the memory of a machine", function ()
   end)
 
   it("can be raised after it has stopped the member #once", function ()
-    start(nil, "16MiB")
+    start(nil, "16MiB", 'require "raft.no_rollback"\n') -- which has no credit
     assert(client:propose { "keep", 1 })
     client:propose({ "keep", 20 }, { timeout = "200ms" })
     cluster:wait_end(1)

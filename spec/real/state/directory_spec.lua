@@ -269,7 +269,8 @@ describe("luaraft state", function ()
 
   it("names the entry at which the copy stops", function ()
     serve { machine = write("grow.lua", "%s",
-      workshop.around 'self.held[1] = ("x"):rep(command)') }
+      workshop.around('self.held[1] = ("x"):rep(command)',
+        workshop.NO_ROLLBACK)) }
     propose(1)
     propose(2e7)
     local _, message, code = raft.state.read { dir = dir, memory = "8MiB" }

@@ -184,8 +184,10 @@ describe("a member with interim snapshots #slow", function ()
   end)
 
   for name, mistake in pairs { fails = "error 'no'", overflows = FILL } do
+    local opt_out = mistake == FILL and workshop.NO_ROLLBACK or "" -- no credit
     it("starts from its log if restore() " .. name, function ()
-      serve(("function M:restore() self.count = -9 %s end"):format(mistake))
+      serve(opt_out
+        .. ("function M:restore() self.count = -9 %s end"):format(mistake))
       work()
       close()
       open()
@@ -194,7 +196,7 @@ describe("a member with interim snapshots #slow", function ()
 
     for _, base in ipairs { "the log", "a regular one" } do
       it(("replays from %s if restore() %s"):format(base, name), function ()
-        serve(([[
+        serve(opt_out .. ([[
           function M:restore(n) self.count = n if n > 40 then %s end end
           function M:query() %s end]]):format(mistake, FILL))
         propose(40)

@@ -109,7 +109,10 @@ describe("a dry run with background work #once #long", function()
 
   it("says that a task has stopped the machine", function()
     check(1, "\nnot tried: everything after the machine has stopped\n$",
-      task { each = 'ad.title = ("x"):rep(1024):rep(40000)' },
+      -- Together the records exceed the credit, which these limits lower.
+      'local atomic = require "raft.atomic" local kept = {}'
+        .. " atomic.limit(1.5e6) atomic.limit_strings(2 ^ 23) "
+        .. task { each = 'kept[ad.id] = ("x"):rep(1024):rep(8000 + ad.id)' },
       "--strict --memory 32MiB")
   end)
 

@@ -9,6 +9,7 @@ local semantics = require "raft.machine.semantics"
 local workshop = require "spec.support.workshop"
 
 local SECOND = 1000000
+local NOTES_SINCE = semantics.SINCE.short_notes
 local LONG, HUGE = ("x"):rep(1000), ("y"):rep(500000)
 
 local TOP = [[
@@ -22,8 +23,9 @@ function S:init()
     self.users[i] = { name = ("n"):rep(1000), owner = self }
     self.list[i] = ("l"):rep(100 * i)
     self.map[i] = { name = ("m"):rep(1000) }
-    self.orders:put { note = ("o"):rep(100) }
+    self.orders:put { note = ("o"):rep(100), views = 127, state = "open" }
   end
+  self.visits = ordered.compact { { views = 127, by = ("v"):rep(100) }, 1 }
   self.users[1].next, self.users[2].previous = self.users[2], self.users[1]
   self.users[2].photo = ("p"):rep(600000)
   self.head = { text = ("h"):rep(2000) }
@@ -33,6 +35,11 @@ function S.timer:remind(key) self.archive[key] = true end
 function S.timer:expire(key) self.users[key] = nil end
 function S.timer:empty() self.archive = {} end
 function S.timer:beat() self.count = self.count + 1 self:after("1s", "beat") end
+function S.query:values()
+  local all = {}
+  for _, value in pairs(self.archive) do table.insert(all, value) end
+  return all
+end
 function S.query:get(field, key)
   return key == nil and self[field] or self[field][key] ~= nil
 end
@@ -43,7 +50,6 @@ local ADDS = {
   "self.status = x",
   "self.users[3] = { name = x .. x }",
   "table.insert(self.list, 1, 'a')",
-  "table.remove(self.list, 1) table.insert(self.list, 1, x)",
   "rawset(self.archive, 1, 1)",
   "self.map.new = 1",
   "self.map[1] = { name = x .. x }",
@@ -60,7 +66,7 @@ local ADDS = {
   "self.users[3] = nil self.archive[1] = huge",
   "self.map[3] = nil self.archive[1] = huge",
   "self.orders:delete(1) self.archive[1] = huge",
-  "self.archive[1], self.users[3] = { self.users[3] }, nil",
+  "self.archive[1] = { x }",
   "self.users[2].previous, self.users[1] = nil, nil self.archive[1] = huge",
 }
 
@@ -73,7 +79,8 @@ local PASSES = {
   "self.users[3] = nil self.archive[3] = { id = 3, why = 'left' }",
   "self.archive[3], self.users[3] = self.users[3], nil",
   "self.archive[1] = x self.archive[1] = nil",
-  "self.users[2].photo = nil self.archive[1] = huge",
+  "self.list[1], self.list[20] = self.list[20], nil",
+  "for i = 1, 20 do self.archive[i], self.list[i] = self.list[i], nil end",
   "table.remove(self.list, 1) table.remove(self.list, 1)",
   "table.insert(self.list, 1, table.remove(self.list))",
   "self.list[2] = 'a' table.remove(self.list, 1) table.insert(self.list, 'b')",
@@ -87,8 +94,33 @@ local PASSES = {
   "local all = {} for i = 1, 99 do all[i] = { x } end",
   "local kept local function keep() kept = x end keep()",
   -- The bookkeeping of a command that frees room.
-  "self.users[3] = nil self:publish('left', { x, x })",
+  "self.users[3] = nil self:publish('left', { 3 })",
   "self.orders:delete(1) self:after('1h', 'remind', 1)",
+}
+
+-- Semantics 10 refuses these, and semantics 9 does not.
+local MAY_BE_HELD = {
+  "self.users[2].photo = nil self.archive[1] = huge",
+  "self.users[2] = { name = x .. x }",
+  "self.map = nil self.archive[1] = x .. x:sub(900)",
+  "self.users[3] = nil self:publish('left', { x, x })",
+  "self.users[3] = nil for i = 1, 20 do self:after('1h', 'remind', i) end",
+  "for i = 1, 20 do self.list[i] = nil end self.archive[1] = x .. x:sub(900)",
+}
+
+-- Semantics 9 refuses these, and semantics 10 does not.
+local NOTES = {
+  "table.remove(self.list, 1) table.insert(self.list, 1, x)",
+  "self.orders:put { note = 'deleted' } self.orders:delete(1)",
+  "self.users[3] = nil self.orders:put { note = 'left' }",
+  "self.orders:delete(1) self.orders:put { note = x:sub(600) }",
+  "self.count = nil self.archive[1] = { why = 'left' }",
+  "self.list[1] = 'cut' self.archive[1] = { why = 'left' }",
+  "self.visits[2] = nil self.archive[1] = { why = x:sub(500) }",
+  "self.orders:update(1, { views = 128 })",
+  "self.orders:update(1, { state = 'cancelled' })",
+  "self.orders:add(1, 'views', 1)",
+  "local one = self.visits[1] one.views = 128 self.visits[1] = one",
 }
 
 describe("an entry that is marked as full", function()
@@ -155,9 +187,71 @@ describe("an entry that is marked as full", function()
     end
   end)
 
+  for _, case in ipairs {
+    { "frees no bytes by what others may hold", MAY_BE_HELD, "full" },
+    { "takes a short note of a removal, and a longer number", NOTES, true },
+  } do
+    it(case[1] .. ", unlike semantics 9", function()
+      local function outcomes(number)
+        local options, found = { semantics = number }, {}
+        local rig = open_service(case[2], options)
+        local fresh = open_service(case[2], options)
+        for i, body in ipairs(case[2]) do
+          assert(rig:restore(fresh))
+          local result, code = marked(rig, "c" .. i, LONG, HUGE)
+          found[body] = result or code
+        end
+        return found
+      end
+      local old, new = outcomes(NOTES_SINCE - 1), outcomes(NOTES_SINCE)
+      for _, body in ipairs(case[2]) do
+        assert.same({ body, case[3], case[3] == true and "full" or true },
+          { body, new[body], old[body] })
+      end
+    end)
+  end
+
+  it("frees nothing by a deletion that was rolled back", function()
+    local rig = open_service { [[
+      require("raft").atomic._call("write", tostring, function()
+        self.orders:delete(1)
+        error "no"
+      end)
+      self.archive[1] = true]] }
+    assert_full(rig, "c1")
+  end)
+
+  it("gives back the slots of emptied tables", function()
+    local COUNT = 50000
+    for _, key in ipairs { "i", "-i", "i + 0.5" } do
+      local function loop(value)
+        return ("for i = x, huge, -1 do self.archive[%s] = %s end"):format(key,
+          value)
+      end
+      local rig = open_service { loop "i", loop "nil", "" }
+      -- Garbage can only make this larger.
+      local function least_bytes()
+        local least = math.huge
+        for size = 50001, 50600 do
+          rig:run("c3", HUGE:sub(1, size))
+          least = math.min(least, rig.machine:status().bytes)
+        end
+        return least
+      end
+      local empty = least_bytes()
+      assert(rig:run("c1", COUNT, 1))
+      local filled = least_bytes()
+      for last = COUNT, 5000, -5000 do
+        assert(marked(rig, "c2", last, math.max(last - 4999, 2)))
+      end
+      assert.is_true(least_bytes() - empty < (filled - empty) / 4, key)
+      assert.same({ 1 }, rig:ask "values")
+    end
+  end)
+
   it("gives the same verdicts after a restart", function()
     local bodies = {}
-    for _, list in ipairs { ADDS, PASSES } do
+    for _, list in ipairs { ADDS, PASSES, MAY_BE_HELD, NOTES } do
       for _, body in ipairs(list) do
         table.insert(bodies, body)
       end
@@ -201,7 +295,7 @@ describe("an entry that is marked as full", function()
     local rig = open_service({
       "for i = x, x + 999 do self.archive[i] = { true } end",
       "for i = 1, x do self.archive[i][1] = nil end",
-    }, { memory = mebibytes * 1024 * 1024 })
+    }, { memory = mebibytes * 1024 * 1024, no_credit = false })
     for first = 1, 20000, 1000 do
       assert(rig:run("c1", first))
     end
@@ -241,6 +335,71 @@ describe("an entry that is marked as full", function()
     assert.is_true(rig:ask("get", "archive", 7))
   end)
 
+  it("tries only some of many postponed timers each second", function()
+    local rig = open_service {
+      "for i = 1, 900 do self:after('1s', 'remind', i) end",
+      "self.archive[x] = false" }
+    assert(rig:run "c1")
+    local function steps_of_second()
+      local before = rig.machine:status().steps
+      pass_full(rig, SECOND)
+      return rig.machine:status().steps - before
+    end
+    local first = steps_of_second()
+    assert.is_true(steps_of_second() < first / 4)
+    assert.equal(SECOND, rig.next_tick)
+    assert(rig:run("c2", 500)) -- that timer no longer adds a field
+    for _ = 1, 9 do
+      pass_full(rig, SECOND)
+    end
+    assert.same({ true }, rig:ask "values")
+    rig:apply { elapsed = SECOND }
+    assert.equal(900, #rig:ask "values")
+    assert.is_nil(rig.next_tick)
+  end)
+
+  it("lets a task keep a note of each record", function()
+    local rig = open(Rig.file_of [[
+      local records = require "raft.records"
+      records.define(S, "users", {})
+      records.task(S, "archive", function(self, user)
+        self.photos[user.id], self.notes[user.id] = nil, ("n"):rep(600)
+      end)
+      function S:init()
+        self.photos, self.notes = {}, {}
+        for _ = 1, 8 do self.photos[self.users:put({}).id] = {} end
+      end
+      function S.command:start() records.start(self, "archive", nil, self.users)
+      end
+      function S.query:count() return #self.notes end]])
+    marked(rig, "start")
+    for _ = 1, 5 do
+      pass_full(rig, SECOND)
+    end
+    assert.equal(8, rig:ask "count")
+  end)
+
+  it("rebuilds an index", function()
+    local source = [[
+      local records = require "raft.records"
+      local function start_of(title) return title:sub(1, %d) end
+      records.define(S, "ads",
+        { indexes = { start = { records.from("title", start_of) } } })
+      function S.command:add(title) self.ads:put { title = title } end
+      function S.query:count(start) return self.ads:by("start", start):count()
+      end]]
+    local rig = open(Rig.file_of(source:format(1)))
+    for n = 100, 199 do
+      rig:run("add", n .. LONG)
+    end
+    rig:upgrade(source:format(200))
+    assert.is_nil((rig:ask("count", "")))
+    for _ = 1, 20 do
+      pass_full(rig, SECOND)
+    end
+    assert.equal(1, rig:ask("count", 199 .. LONG:sub(1, 197)))
+  end)
+
   it("postpones a timer that adds to the table of the one before", function()
     local rig = open_service {
       "self:after('1s', 'empty') self:after('2s', 'remind', 7)" }
@@ -255,7 +414,7 @@ describe("an entry that is marked as full", function()
       records.define(S, "notes", {})
       records.define(S, "drafts", {})
       records.task(S, "grow", function(self, note)
-        self.notes:update(note.id, { text = note.text .. " and more" })
+        self.notes:update(note.id, { text = note.text .. ("!"):rep(40) })
       end)
       records.task(S, "purge", records.delete)
       function S:init()
@@ -280,7 +439,7 @@ describe("an entry that is marked as full", function()
     assert.same({}, rig:ask("timers.failed").timers)
     rig:pass(SECOND)
     rig:pass(SECOND)
-    assert.same({ "a and more", 0 }, rig:ask "look")
+    assert.same({ "a" .. ("!"):rep(40), 0 }, rig:ask "look")
   end)
 
   it("holds for the commands and ticks of a plain machine", function()
@@ -321,6 +480,13 @@ describe("an entry that is marked as full", function()
     assert.equal(LONG, marked(rig, "get", "a"))
     assert.equal(LONG, marked(rig, "set", "a", "short"))
     assert.equal("short", marked(rig, "delete", "a"))
+  end)
+
+  it("lets the store of a service with rollback shorten a value", function()
+    local rig = open 'return (require "raft.services")'
+    assert(rig:run("set", "a", LONG:rep(9)))
+    assert_full(rig, "set", "a", LONG:rep(9))
+    assert(marked(rig, "set", "a", LONG:rep(8)))
   end)
 
   it("lets the users of raft.services finish their work", function()

@@ -88,7 +88,8 @@ describe("an atomic machine", function()
     local path = workshop.write(workshop.around("return s" .. (" .. s"):rep(19),
       ATOMIC .. "atomic.limit(9) local s = ('x'):rep(1e6)"))
     finally(function() os.remove(path) end)
-    local machine = assert(core.machine_open { machine = path, memory = 16e6 })
+    local machine = assert(core.machine_open { machine = path, memory = 6e6,
+      no_credit = true })
     assert.is_nil(machine:apply { { command = 1 } })
     workshop.write(workshop.NO_ROLLBACK .. workshop.around [[
       rawset(self.held, #self.held + 1, #("x"):rep(800))

@@ -45,6 +45,49 @@ describe("a string that the memory cannot hold", function()
     end)
   end
 
+  it("is not built by .., captures or a reader, from semantics 10 on",
+    function()
+      for body, error in pairs {
+        ["s" .. (" .. s"):rep(49)] = "resulting string too large$",
+        ["1 < 2 == s .. 1 + 1" .. (" .. s"):rep(49) .. " == 1"] = "too large$",
+        ["s:match(('('):rep(32) .. '.*' .. (')'):rep(32))"] = "too large$",
+        ["load(function() n = n + 1 return n < 50 and s or nil end)"]
+          = "^more than 10000000 steps",
+      } do
+        body = "local s, n = s:rep(20), 0 local _ = " .. body .. " return ''"
+        local small, top = { memory = 30e6 }, "atomic.limit_strings(2 ^ 20)"
+        assert.matches(error, outcome(body, top, small))
+        small.semantics = 9
+        assert.not_matches(error, outcome(body, top, small))
+      end
+    end)
+
+  it("leaves a long chain of .. its meaning", function()
+    local body = [[
+      local function two() return "t", "u" end
+      local meta = {}
+      function meta.__concat(left, right)
+        return "(" .. (left.name or left) .. (right.name or right) .. ")"
+      end
+      local o = setmetatable({ name = "o" }, meta)
+      local function joined(...)
+        return { %s }
+      end
+      return joined("v", "w")]]
+    local chains = {}
+    for count = 5, 16 do
+      local start = ("'a' .. "):rep(count)
+      for _, last in ipairs { "two()", "...", "o .. 'b'", "1 + 2 .. #{ 1 }",
+        "'b' .. 'c' < 'b' .. 'c'", "'b' .. 'c' == 'x' or 7" } do
+        table.insert(chains, start .. last)
+      end
+    end
+    body = body:format(table.concat(chains, ",\n"))
+    local joined = outcome(body)
+    assert.equal(#chains, #joined)
+    assert.same(outcome(body, "", { semantics = 9 }), joined)
+  end)
+
   it("is not built by rep, or from a metamethod", function()
     for _, body in ipairs { "s:rep(1000)", [[table.concat(
       setmetatable({}, { __index = function() return s end }), "", 1, 5000)]],
@@ -60,6 +103,7 @@ describe("atomic.limit_strings", function()
     "('ab'):gsub('.', { a = half, b = more })", "table.concat { half, more }",
     "table.concat({ half, '' }, more)", "('%s%s'):format(half, more)",
     "(half .. '%s%.0s'):format(more, half)", "('x'):rep(#half + #more)",
+    "(half .. more)",
   } do
     it("allows exactly its bytes for " .. call, function()
       local body = [[local half = ("x"):rep(2 ^ 20)
