@@ -174,7 +174,7 @@ describe("a costly invariant in a dry run #long", function()
   local COMMANDS = 1000
 
   -- The commands share one state, as they do on a large one, unless 'is_small'.
-  local function try(costly, cheap, is_small)
+  local function check(costly, cheap, is_small)
     local rig = Rig.new(([[local checks = 0
       function S:init() self.n = 0 self:after("1s", "ring") end
       function S.command:add() self.n = self.n + 1 end
@@ -213,38 +213,38 @@ describe("a costly invariant in a dry run #long", function()
   end
 
   it("is mostly skipped, but checked after the last command", function()
-    assert.matches('"add"}: n is 999', (try("self.n < 999", "true")))
+    assert.matches('"add"}: n is 999', (check("self.n < 999", "true")))
   end)
 
   it("is named, and not forced if that would take too long", function()
     local costly_us = trial.COSTLY_US
     finally(function() trial.COSTLY_US = costly_us end)
     trial.COSTLY_US = 0
-    local _, report, forced = try("true", "true")
+    local _, report, forced = check("true", "true")
     assert.same({ 0, "costly" }, { forced, report.costly_invariants[1].name })
     assert.matches("its own copy", report.untried[1].text)
     assert.matches("costly invariants", report.untried[2].text)
   end)
 
   it("is checked on the converted state", function()
-    assert.matches("after a restore: n is 0", (try("self.n > 0", "true")))
+    assert.matches("after a restore: n is 0", (check("self.n > 0", "true")))
   end)
 
   it("says that an earlier command may have broken it", function()
-    assert.matches("%(an earlier", (try("self.n < 700", "true")))
+    assert.matches("%(an earlier", (check("self.n < 700", "true")))
   end)
 
   it("is checked after the timers #full", function()
     -- Its budget of CPU time decides after which tick.
     assert.matches('"costly" is broken .*: n is 0',
-      (try("not self.has_rung", "true")))
+      (check("not self.has_rung", "true")))
   end)
 
   it("is checked for each name, on separate states #full", function()
-    assert.matches('"rare"', (try("not self.is_rare", "true", true)))
+    assert.matches('"rare"', (check("not self.is_rare", "true", true)))
   end)
 
   it("lets a cheap one be checked after each command", function()
-    assert.matches('"cheap" is broken', (try("true", "self.n ~= 950")))
+    assert.matches('"cheap" is broken', (check("true", "self.n ~= 950")))
   end)
 end)
