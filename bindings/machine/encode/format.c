@@ -48,6 +48,20 @@ int links_read_mark (struct wire_cursor *cursor, struct links_mark *mark) {
   return RAFT_OK;
 }
 
+int links_skip (struct wire_cursor *cursor) {
+  for (uint64_t left = 1; left > 0; left--) {
+    struct links_mark mark;
+    struct wire_value head = { .type = WIRE_NIL };
+    if (links_read_mark (cursor, &mark) != RAFT_OK
+        || (mark.repeats == 0 && wire_cursor_next (cursor, &head) != RAFT_OK)) {
+      return RAFT_EMALFORMED;
+    } else if (head.type == WIRE_ARRAY || head.type == WIRE_MAP) {
+      left += (uint64_t)head.count * (head.type == WIRE_MAP ? 2 : 1);
+    }
+  }
+  return RAFT_OK;
+}
+
 /* ---- unfolding --------------------------------------------------------- */
 
 /* Where the output has a shared table. 'size' is 0 until the table ends. */

@@ -57,6 +57,8 @@ int links_write_repeat (struct raft_buffer *out, uint32_t number);
 /* Reads the mark at the cursor. Without one, the cursor stays, and *mark is
 ** that of an ordinary table. Errors: RAFT_EMALFORMED. */
 int links_read_mark (struct wire_cursor *cursor, struct links_mark *mark);
+/* Moves past one value with its marks. Errors: RAFT_EMALFORMED. */
+int links_skip (struct wire_cursor *cursor);
 
 /* Appends the value without its marks, and with a copy of the table in place of
 ** each repeat. Errors: RAFT_EMALFORMED, RAFT_ENOMEM, and RAFT_ETOO_LARGE if the

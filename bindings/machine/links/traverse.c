@@ -19,7 +19,7 @@ int machine_links_traverse (lua_State *L, struct lua_machine *self,
     .heap = &self->heap, .keeps_floats = self->links.keeps_floats,
     .repeats_max = (double)self->options.memory_bytes,
     .may_borrow = traversal->may_borrow, .is_graph = traversal->is_graph,
-    .refused = traversal->refused,
+    .is_packed = traversal->is_packed, .refused = traversal->refused,
   };
   int top = lua_gettop (L), status;
   luaL_checkstack (L, 4, "links");

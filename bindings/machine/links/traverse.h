@@ -14,8 +14,8 @@ struct links_traversal {
   struct machine_copy *out; /* NULL: the value is only surveyed */
   struct copy_survey *survey;
   struct raft_detail *detail; /* may be NULL */
-  bool may_borrow;            /* these three as in struct copy_rules */
-  bool is_graph;
+  bool may_borrow;            /* these four as in struct copy_rules */
+  bool is_graph, is_packed;
   const void *refused;
 };
 

@@ -34,6 +34,7 @@ struct graph_job {
 ** garbage afterwards, so they never count against the limit on memory. */
 static int traverse_nodes (lua_State *L) {
   struct graph_job *job = lua_touserdata (L, 1);
+  struct links_traversal packed = *job->traversal;
   lua_call (L, lua_gettop (L) - 2, 2);
   if (lua_isnil (L, -2)) {
     job->status = raft_fail (job->traversal->detail, RAFT_EINVALID, "%s",
@@ -41,6 +42,20 @@ static int traverse_nodes (lua_State *L) {
     return 0;
   }
   lua_pop (L, 1);
+  packed.detail = NULL; /* it would describe the raft.machine.Packed */
+  packed.is_graph = packed.is_packed = true;
+  job->status = machine_links_traverse (L, job->self, &packed);
+  if (job->status == RAFT_EINVALID) {
+    (void)raft_fail (job->traversal->detail, RAFT_EINVALID,
+                     "it holds a userdata that cannot be encoded");
+  }
+  return 0;
+}
+
+/* Takes the job and the result of Whole.wrap. That has a copy of the changed
+** tables of the files, which must not count against the limit either. */
+static int traverse_wrapped (lua_State *L) {
+  struct graph_job *job = lua_touserdata (L, 1);
   job->status = machine_links_traverse (L, job->self, job->traversal);
   return 0;
 }
@@ -64,19 +79,24 @@ static int try_tree (lua_State *L, struct lua_machine *self,
                      struct links_traversal attempt, bool is_upgrade) {
   int state = lua_gettop (L), status;
   bool is_instance = lua_rawequal (L, state, MACHINE_SLOT_INSTANCE);
+  struct graph_job job = { self, &attempt, RAFT_OK };
+  luaL_checkstack (L, 2, "links");
+  lua_pushcfunction (L, traverse_wrapped);
+  lua_pushlightuserdata (L, &job);
   push_method (L, "wrap");
   lua_pushvalue (L, state);
   lua_pushboolean (L, is_upgrade);
   machine_links_call_unlimited (L, self, 4, 1);
   attempt.detail = NULL;
   if (lua_isnil (L, -1)) {
-    lua_pop (L, 1);
+    lua_settop (L, state);
+    status = machine_links_traverse (L, self, &attempt);
   } else {
     attempt.is_graph = true;
     attempt.refused = lua_topointer (L, MACHINE_SLOT_INSTANCE);
+    machine_links_call_unlimited (L, self, 2, 0);
+    status = job.status;
   }
-  status = machine_links_traverse (L, self, &attempt);
-  lua_settop (L, state);
   if (status != RAFT_OK || !self->links.keeps_all || !is_instance) {
     return status;
   } else if (attempt.survey->has_unnamed) {
@@ -98,7 +118,6 @@ int machine_whole_traverse (lua_State *L, struct lua_machine *self,
   } else if (traversal->out != NULL) {
     machine_copy_free (traversal->out);
   }
-  traversal->is_graph = true;
   lua_pushcfunction (L, traverse_nodes);
   lua_pushlightuserdata (L, &job);
   push_method (L, "take_apart");

@@ -28,6 +28,18 @@ function maps.mark(pattern, places)
   end
 end
 
+-- This leaves garbage, which Lua 5.1 would not collect at the memory limit.
+local function plain_copy(map, host)
+  local plain = {}
+  for key, value in compact.next, map do
+    if type(value) == "table" then
+      value = host.restored_copy(value)
+    end
+    plain[key] = value
+  end
+  return plain
+end
+
 --- Makes a plain table of each compact map that a restart would make one of.
 ---@param instance table
 ---@param expected table<userdata, true> the maps at the places of init
@@ -53,11 +65,8 @@ function maps.unpack_others(instance, expected, host, ends, variables)
     end, is_done)
   end
   for map, place in next, places do
-    local plain = {}
-    for key, value in compact.next, map do
-      plain[key] = value
-    end
-    rawset(place.parent.value, place.key, plain)
+    rawset(place.parent.value, place.key,
+      host.call_unlimited(plain_copy, map, host))
   end
 end
 
