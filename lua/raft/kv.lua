@@ -15,7 +15,7 @@
 --   { "keys", after, count }    the keys after 'after' (default: all keys), in
 --                               order; at most 'count' (default 1000)
 -- A key is a string or an integer, a value any value; null (raft.null) stands
--- for no value. 'cas' never finds two tables equal.
+-- for no value. 'cas' refuses a table as 'old'.
 --
 -- A command checks before it writes, so this machine needs no rollback.
 --
@@ -127,6 +127,11 @@ function commands.cas(self, key, old, new)
       .. " not exist", 0)
   elseif new == nil then
     error("cas: expected a new value, got none; null deletes the key", 0)
+  elseif type(old) == "table" or old ~= old then
+    -- Neither equals any value, so a loop of get and cas would never end.
+    error("cas: expected an old value that can be compared, got "
+      .. (old ~= old and "NaN" or "a table") .. "; store the value as a string,"
+      .. " or use transact of raft.services", 0)
   end
   old = without_null(old)
   if self.map[key] ~= old then

@@ -17,7 +17,8 @@
 /* The source hashes (lua_machine.source_hash) by which an unmodified
 ** lua/raft/kv.lua and its predecessors in lua/raft/machine are recognised. They
 ** differ only for commands that are left to Lua. */
-#define KV_SOURCE_HASH UINT64_C (0xe41c2d8b432c6ff3)
+#define KV_SOURCE_HASH UINT64_C (0xf0bc74383619ddf1)
+#define KV_4_SOURCE_HASH UINT64_C (0xe41c2d8b432c6ff3)
 #define KV_3_SOURCE_HASH UINT64_C (0xb18f5ac6cddb9fae)
 #define KV_2_SOURCE_HASH UINT64_C (0xce406edff647d05c)
 
@@ -39,6 +40,7 @@ static int new_compact (lua_State *L) {
 
 void machine_compact_opened (lua_State *L, struct lua_machine *self) {
   self->compact.is_kv = (self->source_hash == KV_SOURCE_HASH
+                         || self->source_hash == KV_4_SOURCE_HASH
                          || self->source_hash == KV_3_SOURCE_HASH
                          || self->source_hash == KV_2_SOURCE_HASH)
                         && !self->given->commands && !self->given->describes;
@@ -65,7 +67,8 @@ struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self) {
 
 void machine_kv_refuse_unreadable (lua_State *L, const struct lua_machine *self,
                                    size_t size) {
-  if (self->source_hash == KV_SOURCE_HASH) {
+  if (self->source_hash == KV_SOURCE_HASH
+      || self->source_hash == KV_4_SOURCE_HASH) {
     char message[120];
     snprintf (message, sizeof message,
               "expected a value of at most 1 MiB, so that it can be read back,"

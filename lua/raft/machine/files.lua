@@ -17,7 +17,7 @@ local math_min = math.min
 -- change: a log that stores no machine code is replayed with the oldest, and
 -- the log of an unsandboxed machine refers to one of them by its hash.
 files.KV_MODULES = { "raft.machine.kv_1", "raft.machine.kv_2",
-  "raft.machine.kv_3", "raft.kv" }
+  "raft.machine.kv_3", "raft.machine.kv_4", "raft.kv" }
 
 -- The raft.kv that a file gets while the log stores no machine code, by the
 -- number of the file's semantics. Each number must keep its text, and the

@@ -82,6 +82,16 @@ describe("raft.kv", function()
     assert.equal(0, query("size"))
   end)
 
+  it("refuses a cas whose old value equals nothing", function()
+    for got, old in pairs { ["a table"] = { replicas = 2 }, NaN = 0 / 0 } do
+      apply("set", "x", old)
+      assert.matches("^cas: expected an old value that can be compared, got "
+        .. got, (select(2, apply("cas", "x", old, 1))))
+    end
+    assert.is_true(apply("cas", "y", null, { 1 }))
+    assert.is_false(apply("cas", "y", 1, 2))
+  end)
+
   it("takes null for no value", function()
     assert.is_true(apply("cas", "x", null, 1))
     assert.same({ "x" }, query("keys", null, null))
@@ -154,6 +164,10 @@ describe("raft.kv", function()
   it("keeps the rules of a version's source until an upgrade", function()
     local newest = kv:code()
     for _, repairs in ipairs { 0, 1 } do
+      begin_with("raft.machine.kv_4", repairs)
+      assert.is_false(apply("cas", "x", {}, 1))
+      assert.matches("at most 1 MiB",
+        (select(2, apply("set", "long", { ("x"):rep(2 ^ 20) }))))
       begin_with("raft.machine.kv_2", repairs)
       assert.matches("^set: expected a value", (select(2, apply("set", "x"))))
       begin_with("raft.machine.kv_3", repairs)

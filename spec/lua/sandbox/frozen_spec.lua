@@ -9,11 +9,12 @@ local files = require "raft.machine.files"
 local input = require "raft.support.input"
 
 local FROZEN = {
-  ["kv"] = "b4b85d0bedd69a63",
+  ["kv"] = "3b717b1b5f0da946",
   ["machine/guard"] = "d1ff072e53fbb33b",
   ["machine/legacy/kv_1"] = "1c99d866ef199b36",
   ["machine/legacy/kv_2"] = "b7de5ed0a9fca352",
   ["machine/legacy/kv_3"] = "bfc840178a0b52bd",
+  ["machine/legacy/kv_4"] = "b4b85d0bedd69a63",
   ["machine/legacy/sandbox"] = "537e595ed3e46944",
   ["machine/patterns"] = "405ffa39fdeaee22",
   ["machine/sandbox/time"] = "8abc2f6420b8cd2e",

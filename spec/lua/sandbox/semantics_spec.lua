@@ -59,7 +59,7 @@ describe("the released texts of raft.kv", function()
       hashes[i] = core.machine_hash(files.installed(name, package.path))
     end
     assert.same({ "1c99d866ef199b36", "b7de5ed0a9fca352", "bfc840178a0b52bd",
-      "b4b85d0bedd69a63" }, hashes)
+      "b4b85d0bedd69a63", "3b717b1b5f0da946" }, hashes)
   end)
 
   it("stay with their semantics while the log has no version", function()

@@ -58,7 +58,8 @@ These names are for the option 'machine', and not for 'require'.
 - raft.machines.set, raft.machines.queue, raft.machines.bank,
   raft.machines.lists and raft.machines.rooms are
   [machines for tests](docs/reference/nemeses.md#workloads).
-- raft.machine.kv_1, raft.machine.kv_2 and raft.machine.kv_3 are
+- raft.machine.kv_1, raft.machine.kv_2, raft.machine.kv_3 and
+  raft.machine.kv_4 are
   [stored sources](docs/reference/machines.md#raftkv) of raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
