@@ -145,17 +145,17 @@ describe("a member of a service #slow", function ()
     await(function (s) return not s.troubles[1] end)
   end)
 
-  it("adds up the gauges of its parts, and omits one that fails", function ()
+  it("shows the built-in gauges, and no user's of the same names", function ()
     serve { machine = workshop.write([[
       local service = require "raft.service"
       local Own = service.new((require "raft.services.lock"))
       service.gauge(Own, "locks", function () return 10 end)
-      service.gauge(Own, "jobs", error)
+      service.gauge(Own, "jobs", function () return 4711 end)
       return Own]], dir .. "/own.lua") }
     assert(client:propose { "acquire", "a", "ann", "1h" })
-    local status = await(function (s) return s.service_locks == 11 end)
+    local status = await(function (s) return s.service_locks == 1 end)
     assert.same({}, { status.service_jobs, status.service_keys })
-    assert.matches("\nraft_service_locks%b{} 11\n", (select(2, node:metrics())))
+    assert.matches("\nraft_service_locks%b{} 1\n", (select(2, node:metrics())))
   end)
 
   it("is the only kind of machine that gets timers.retry", function ()

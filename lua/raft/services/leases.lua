@@ -5,6 +5,7 @@
 -- A service has one set of leases. Each of its parts may act on their end.
 
 local forms = require "raft.service.forms"
+local gauges = require "raft.service.gauges"
 local ordered = require "raft.ordered"
 local service = require "raft.service"
 local standard = require "raft.services.standard"
@@ -170,7 +171,7 @@ function leases.add(part, account)
       service.default(handlers, name)
     end
   end
-  service.gauge(part, "leases", leases.count)
+  gauges.add_public(part, "leases", leases.count)
 end
 
 --- Says what a part does in the entry that ends a lease.

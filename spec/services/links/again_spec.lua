@@ -235,7 +235,8 @@ describe("a gauge or an invariant, which only some members call,", function()
     function S.command:act() return WEAK.__mode end ]]
 
   it("does not remove __mode for a member's status", function()
-    local rig = steps.open(SOURCE .. "service.gauge(S, 'keys', count)")
+    local rig = steps.open(SOURCE
+      .. "require('raft.service.gauges').add_public(S, 'keys', count)")
     assert(rig.machine:usage())
     assert.equal("k", rig:run "act")
   end)
