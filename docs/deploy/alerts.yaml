@@ -134,6 +134,14 @@ groups:
         annotations:
           summary: "The service of {{ $labels.cluster }} may soon refuse commands ({{ $labels.trouble }}): see luaraft status."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#{{ $labels.trouble }}"
+      - alert: RaftGaugeFails
+        # This metric comes from /metrics/service, which has no label for the cluster.
+        expr: raft_metric_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gauge {{ $labels.metric }} at {{ $labels.instance }} fails, so some or all of its series are missing."
+          runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#a-gauge-fails"
       - alert: RaftSyncSlow
         expr: histogram_quantile(0.99, rate(raft_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -54,13 +54,41 @@ describe("the gauges of a service", function()
       { key = "\\xFF\\x00" }))
   end)
 
+  it("take numbers and booleans as keys", function()
+    local unit = open ""
+    for _, key in ipairs { "north", 7, "7", true } do
+      assert(unit:propose { "set", key, 1 })
+    end
+    assert.same({ { north = 1, ["7"] = 2, ["true"] = 1 }, false },
+      { read(unit).values.by, read(unit).failed.by })
+  end)
+
+  it("keep their other series beside a bad key, and report it", function()
+    for key, value in pairs { [("k"):rep(129)] = 1, a = "1", b = 1 / 0 } do
+      local unit = open ""
+      assert(unit:propose { "set", key, value })
+      assert(unit:propose { "set", "north", 1 })
+      assert.same({ { north = 1 }, true },
+        { read(unit).values.by, read(unit).failed.by })
+    end
+  end)
+
+  it("keep 100 series of 101, and report that", function()
+    local unit, wanted = open "", {}
+    for n = 101, 200 do
+      assert(unit:propose { "set", "k" .. n, n })
+      wanted["k" .. n] = n
+    end
+    assert.is_false(read(unit).failed.by)
+    assert(unit:propose { "set", "k201", 1 })
+    assert.same({ wanted, true },
+      { read(unit).values.by, read(unit).failed.by })
+  end)
+
   for how, body in pairs {
     ["raises an error"] = "error 'no'",
     ["returns a string"] = "return '1'",
-    ["returns no finite number"] = "return { a = 1 / 0 }",
-    ["has a long key"] = "return { [('k'):rep(129)] = 1 }",
-    ["has 101 keys"] = "local t = {} for i = 1, 101 do t['k' .. i] = i end"
-      .. " return t",
+    ["returns no finite number"] = "return 1 / 0",
     ["never returns"] = "while true do end",
   } do
     it("leave out one that " .. how, function()

@@ -18,6 +18,7 @@ tests:
       - {series: 'raft_idempotency_key_limit_bytes', values: 100x50}
       - {series: 'raft_slow{part="disk"}', values: 0x20 1x30}
       - {series: 'raft_overloaded', values: 0x20 1x30}
+      - {series: 'raft_metric_failed{metric="orders"}', values: 0x20 1x30}
       - {series: 'raft_apply_stalled', values: 0x20 1x30}
       - {series: 'raft_sync_stalled', values: 0x50}
       - {series: 'raft_disk_free_bytes', values: 50x20 5x30}
@@ -40,6 +41,7 @@ tests:
           - {labels: '{alertname="RaftCommandsFail"}', value: 1}
           - {labels: '{alertname="RaftOverloaded"}', value: 1}
           - {labels: '{alertname="RaftKeysAlmostFull"}', value: 1}
+          - {labels: '{alertname="RaftGaugeFails"}', value: 1}
           - {labels: '{alertname="RaftSyncSlow"}', value: 1}
           - {labels: '{alertname="RaftMemberSlow"}', value: 1}
           - {labels: '{alertname="RaftStalled"}', value: 1}

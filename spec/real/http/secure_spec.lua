@@ -128,7 +128,8 @@ describe("HTTPS", function ()
       "raft_service_waiters_limit", "raft_service_timers_limit",
       "raft_service_failed_timers", "raft_service_locks", "raft_service_jobs",
       "raft_service_dead_jobs", "raft_service_keys", "raft_service_leases",
-      "raft_handler_calls_total", "raft_handler_seconds_total" } do
+      "raft_handler_calls_total", "raft_handler_seconds_total",
+      "raft_metric_failed" } do
       served[name] = true -- absent, since this machine is no service
     end
     for _, file in ipairs { "deploy/alerts.yaml", "deploy/grafana.json",
