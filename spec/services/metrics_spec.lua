@@ -54,6 +54,17 @@ describe("the gauges of a service", function()
       { key = "\\xFF\\x00" }))
   end)
 
+  it("tell a byte from the text of its escape", function()
+    local unit = open ""
+    assert(unit:propose { "set", "\255", 1 })
+    assert(unit:propose { "set", "\\xFF", 2 })
+    local families = exposition.read(metrics.gauges(read(unit)))
+    for value, key in ipairs { "\\xFF", "\\x5CxFF" } do
+      assert.equal(value,
+        exposition.value(families, "service_by", { key = key }))
+    end
+  end)
+
   it("take numbers and booleans as keys", function()
     local unit = open ""
     for _, key in ipairs { "north", 7, "7", true } do

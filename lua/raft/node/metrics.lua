@@ -29,8 +29,9 @@ local ESCAPES = { ["\\"] = "\\\\", ['"'] = '\\"', ["\n"] = "\\n" }
 local function label_text(labels)
   local parts = {}
   for i, pair in ipairs(labels) do
-    parts[i] = ('%s="%s"'):format(pair[1],
-      (printable.text(tostring(pair[2])):gsub('[\\"\n]', ESCAPES)))
+    -- The text \xFF must not look like the escape of that byte.
+    local text = printable.text((tostring(pair[2]):gsub("\\x", "\\x5Cx")))
+    parts[i] = ('%s="%s"'):format(pair[1], (text:gsub('[\\"\n]', ESCAPES)))
   end
   if not parts[1] then
     return ""
@@ -256,6 +257,19 @@ local function trouble_samples(out, list)
   end
 end
 
+-- The format forbids a repeated series, but a member may have answered at two
+-- addresses. The first line of each series stays.
+local function without_repeats(lines)
+  local kept, is_seen = {}, {}
+  for _, line in ipairs(lines) do
+    local series = line:match "^([^#].*) " or line
+    if not is_seen[series] then
+      kept[#kept + 1], is_seen[series] = line, true
+    end
+  end
+  return kept
+end
+
 --- Formats the metrics of one or more members.
 ---@param list table[] the status of each member that answered
 ---@param up table[]? { { "127.0.0.1:7101", true }, … }: each address and
@@ -278,7 +292,7 @@ function metrics.text(list, up)
     peers(out, list)
     handlers(out, list)
   end
-  return table.concat(out, "\n") .. "\n"
+  return table.concat(without_repeats(out), "\n") .. "\n"
 end
 
 --- Formats the gauges of a service.

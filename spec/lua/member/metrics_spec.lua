@@ -129,4 +129,16 @@ describe("raft.node.metrics", function ()
       end)
     end
   end)
+
+  it("come once for a member that was reached under two names", function()
+    local one = status(1, { address = "a:1" })
+    local up = { { "a:1", true }, { "b:1", true } }
+    local once = metrics.text({ one }, up)
+    up[3] = up[1]
+    local twice = metrics.text({ one, status(1, { address = "b:1", term = 99 }),
+      one }, up)
+    assert.equal(once:match "# HELP raft_role.*",
+      twice:match "# HELP raft_role.*")
+    assert.equal(2, #exposition.read(twice).raft_up.samples)
+  end)
 end)
