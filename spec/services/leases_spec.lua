@@ -4,12 +4,14 @@
 
 local Cluster = require "spec.real.cluster"
 local Parameters = require "raft.fuzz.search.parameters"
+local Rig = require "spec.services.rig"
 local files = require "spec.lua.unit.files"
 local input = require "raft.support.input"
 local raft = require "raft"
 local random = require "raft.support.random"
 local search = require "raft.fuzz.search"
 local sim_command = require "spec.support.sim_command"
+local workshop = require "spec.support.workshop"
 
 local SHARDS, WORKER = assert(input.read "docs/services.md")
   :match "\n## Leases\n.-```lua\n(.-)```.-```lua\n(.-)```"
@@ -94,6 +96,18 @@ describe("a service with leases", function()
     unit:advance "11s"
     assert.same({ true, { revision = 0 } }, { unit:query { "get", "key" } })
     assert(unit:propose { "claim", "north", grant "1h" })
+  end)
+
+  it("does not load with a timer that has no handler", function()
+    local source = Rig.file_of [[require("raft.leases").define(S, "relase")
+      function S.timer:release() end]]
+    assert.matches("leases.define: expected a handler timer.relase",
+      (select(2, workshop.open(source))), 1, true)
+    assert(workshop.open(source, { unversioned = true, semantics = 9 })):close()
+    open [[local Part = require("raft.service").new(Shards)
+      Part.timer.release, Shards.timer.release = Shards.timer.release, nil
+      Shards = Part]]
+    assert(unit:propose { "lease.revoke", grant "10s" })
   end)
 
   it("has one set of them", function()

@@ -9,6 +9,7 @@ local classes = {
   by_name = {}, ---@type table<string, table>
   names = {}, ---@type table<table, string>
   is_closed = false, -- an instance has been made
+  check_leases = nil, ---@type fun(instance: table)? of raft/leases.lua
   standard = {}, -- the library's methods 'snapshot' and 'restore'
   is_standard = false, -- the instance has both
   -- Set by the member: the image that is being restored has each compact map
@@ -85,6 +86,9 @@ function classes.close(instance)
   if next(classes.by_name) and not classes.is_kept(instance) then
     error("service.class: expected the library's snapshot, got the service's"
       .. " own, which keeps no classes and no records; remove S:snapshot", 0)
+  end
+  if classes.check_leases then
+    classes.check_leases(instance)
   end
 end
 
