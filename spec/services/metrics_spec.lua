@@ -215,19 +215,22 @@ describe("a member of a service #slow", function()
     assert.matches("query (other)", table.concat(names, ","), 1, true)
   end)
 
-  it("counts the timers of a service without rollback", function()
-    start [[require "raft.no_rollback" return (require "raft.services")]]
-    assert(client:propose { "acquire", "door", "ann", "10ms" })
-    cluster:wait("the count of the timer", function()
-      local calls = exposition.read((get("token", "/metrics")))
-        .raft_handler_calls_total
-      for _, one in ipairs(calls and calls.samples or {}) do
-        if one.labels.handler == "unlock" and one.labels.outcome == "ok" then
-          return one.value == 1
+  for how, line in pairs { ["without rollback"] = 'require "raft.no_rollback"',
+    ["with computed indexes"] = 'require("raft.records").from "a"' } do
+    it("counts the timers of a service " .. how, function()
+      start(line .. ' return (require "raft.services")')
+      assert(client:propose { "acquire", "door", "ann", "10ms" })
+      cluster:wait("the count of the timer", function()
+        local calls = exposition.read((get("token", "/metrics")))
+          .raft_handler_calls_total
+        for _, one in ipairs(calls and calls.samples or {}) do
+          if one.labels.handler == "unlock" and one.labels.outcome == "ok" then
+            return one.value == 1
+          end
         end
-      end
+      end)
     end)
-  end)
+  end
 
   it("counts by handler, whatever names callers send", function()
     start [[

@@ -171,6 +171,10 @@ struct machine_calls *machine_counts_find_timer (const struct lua_machine *self,
   if (counts == NULL || !self->in_apply || self->job->request->now_ns == NULL) {
     return NULL;
   }
+  /* A handler's first argument is no function, so this is a wrapper of it. */
+  if (lua_isfunction (L, index + 1)) {
+    index++;
+  }
   return counts->slots[slot_of (counts, key_of_function (L, index))].row;
 }
 

@@ -25,6 +25,32 @@ if atomic then
   call_unit, describe = atomic._call, atomic._describe
 end
 
+local function unless_met(before, ...)
+  if running.met_index ~= before then
+    error(running.met_index.refusal, 0)
+  end
+  return ...
+end
+
+local function call_watching(handler, ...)
+  return unless_met(running.met_index, handler(...))
+end
+
+local function blame_index(before, ok, ...)
+  if not ok and running.met_index ~= before then
+    return false, running.met_index.refusal
+  end
+  return ok, ...
+end
+
+-- Like call_unit, but a unit that has met a closed index fails with that
+-- refusal. Its handler may have caught it, and gone on as if the index were
+-- empty.
+local function call_indexed(kind, text_of, ...)
+  return blame_index(running.met_index,
+    call_unit(kind, text_of, call_watching, ...))
+end
+
 --- Returns a function that does what 'call' does, as a unit. It passes on
 --- five results, which is what a guard may have.
 ---@generic F: function
@@ -40,8 +66,8 @@ function attempts.around(kind, call)
       return call(self, handler, list)
     end
     local woken = #running.woken
-    local ok, a, b, c, d, e = call_unit(kind, describe, call, self, handler,
-      list)
+    local run = running.has_indexes and call_indexed or call_unit
+    local ok, a, b, c, d, e = run(kind, describe, call, self, handler, list)
     if not ok then
       running.forget_woken(woken)
       error(a, 0)
@@ -64,6 +90,8 @@ function attempts.protected(kind, text_of)
       return pcall(handler, ...)
     elseif not atomic then
       return run_timer(pcall, handler, ...)
+    elseif running.has_indexes then
+      return call_indexed(kind, text_of or describe, handler, ...)
     end
     return call_unit(kind, text_of or describe, handler, ...)
   end

@@ -302,6 +302,37 @@ describe("a closed index #slow", function()
     assert.same({ "free", "b", "a", 1, 2, "end" }, rig:ask("seen", "log"))
   end)
 
+  it("is not hidden by a handler that catches its refusal", function()
+    local rig = closed [[
+      local function try(self, what) return (pcall(note, self, what)) end
+      S.command.tries, S.timer.note = try, try
+      function S.command:refuses() assert(try(self, "no")) end
+      function S.command:asks() end
+      function S.ready:asks() return not pcall(count, self), "items" end
+      function queries:tries() return (pcall(count, self)) end
+      records.task(S, "tries", function(self, item) try(self, item.id) end)
+      function S.command:try_all()
+        records.start(self, "tries", nil, self.items, { max = 1 })
+      end]]
+    for _, verb in ipairs { "tries", "refuses", "asks" } do
+      assert.same({ nil, "indexing" }, { rig:run(verb, "a") })
+    end
+    assert.same({ nil, "indexing" }, { rig:ask "tries" })
+    local ticket = rig:run("line.try", { "tries", "waiter" }).ticket
+    rig:run("remind", "timer")
+    rig:run "try_all"
+    tick(rig, 3)
+    assert.same({ "free" }, rig:ask("seen", "log"))
+    while is_closed(rig) do
+      tick(rig, 1)
+    end
+    assert.is_true(rig:run("line.try", { "tries", "waiter" }, ticket).result)
+    settle(rig)
+    local log = rig:ask("seen", "log")
+    table.sort(log, function(a, b) return tostring(a) < tostring(b) end)
+    assert.same({ 1, "free", "timer", "waiter" }, log)
+  end)
+
   it("holds them without ticks while its rebuild has failed", function()
     local rig = closed()
     rig:upgrade(source_of("assert(n ~= 5) and n", READERS))
@@ -366,8 +397,8 @@ describe("a closed index #slow", function()
   it("invites a repetition only of what was rolled back", function()
     local rig = closed()
     assert.matches("retry_ms=100]$", raw_error(rig, { "note", 1 }))
-    assert.matches("later$", raw_error(rig, { "kept" }))
-    assert.matches("later$", raw_error(rig, { "line.try", { "kept" } }))
+    assert.matches("retry_ms=100]$", raw_error(rig, { "kept" }))
+    assert.same({}, rig:ask("seen", "log"))
     assert.matches("%]%.$", raw_error(rig, { "forged" }))
     rig = closed("", 'require "raft.no_rollback"\n')
     assert.matches("later$", raw_error(rig, { "note", 1 }))
