@@ -34,6 +34,15 @@ def _special(value: dict[str, Any]) -> Any:
     return bytes.fromhex(item) if key == "$bytes" else float(item)
 
 
+class _Copy:
+    """Stands for a value as it is now, since its caller may reuse it."""
+
+    __slots__ = ("plain",)
+
+    def __init__(self, value: Any) -> None:
+        self.plain = _plain(value)
+
+
 def _plain(value: Any) -> Any:
     if isinstance(value, (str, int)):
         return value
@@ -51,7 +60,7 @@ def _plain(value: Any) -> Any:
             if isinstance(key, bool) or not isinstance(key, (str, int)):
                 raise TypeError(f"expected str or int as a key, got {key!r}")
         return {key: _plain(item) for key, item in value.items()}
-    return value
+    return value.plain if isinstance(value, _Copy) else value
 
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False)

@@ -261,6 +261,34 @@ assert.deepEqual((await client.query(["get", "kept"])).value, { a: 1 });
 await client.close();
 ]=] }
 
+local REUSE = [=[
+import asyncio
+from luaraft_client import AsyncClient
+async def main(client):
+    lease, tasks = await client.lease(ttl=60), []
+    value, command, question = [0], ["set", "", 0], ["get", ""]
+    async def start(call):
+        tasks.append(asyncio.create_task(call))
+        await asyncio.sleep(0)
+    for n in range(50):
+        value[0], command[1:] = n, [f"waits/{n}", [n]]
+        await start(client.propose(command, wait=60))
+        command[1] = f"plain/{n}"
+        await start(client.propose(command))
+        await start(lease.set(f"lease/{n}", value))
+        value[0] = command[2][0] = None
+    await asyncio.gather(*tasks)
+    tasks.clear()
+    for n in range(50):
+        for name in "waits", "plain", "lease":
+            question[1] = f"{name}/{n}"
+            await start(client.query(question))
+    got = [answer.get("value") for answer in await asyncio.gather(*tasks)]
+    await client.close()
+    print(got == [[n] for n in range(50) for _ in range(3)])
+asyncio.run(main(AsyncClient(timeout=60, batch=False)))
+]=]
+
 local function luaraft(cluster, name, ...)
   local printed = {}
   local function print(text)
@@ -372,6 +400,11 @@ describe("a value #once", function()
         rig.start(cluster, language, REFUSALS[language.ending], {})))
     end)
   end
+
+  it("is sent by asyncio as it was when its call began", function()
+    assert.equal("True\n",
+      rig.finish(rig.start(cluster, rig.LANGUAGES[1], REUSE, {})))
+  end)
 
   it("is refused by Lua with an option that a lease does not have", function()
     local client = cluster:client()

@@ -17,7 +17,7 @@ from ..errors import Refused, _has_met_index
 from ..keys import _GivenKey
 from ..streams import Watch, _Stream
 from ..threads import Cancel
-from ..values import _encode
+from ..values import _Copy, _encode
 
 _A = TypeVar("_A", bound="AsyncHold")
 
@@ -64,6 +64,7 @@ class AsyncLease(AsyncHold):
         self._hold, self.id, self._threads = lease, lease.id, threads
 
     async def set(self, key: str, value: Any) -> int:
+        value = _Copy(value)
         return await self._threads.run(
             0, lambda cancel: self._hold.set(key, value, cancel=cancel))
 
@@ -154,7 +155,7 @@ class AsyncClient:
 
     async def propose(self, command: Any, *, wait: float | None = None,
                       key: str | None = None) -> Any:
-        waits = wait
+        command, waits = _Copy(command), wait
         if key and _GivenKey(self._client._members, key).first_ticket:
             waits = self._client.timeout  # its earlier call has waited
         if self._may_join and waits is None:
@@ -170,6 +171,7 @@ class AsyncClient:
 
     async def query(self, question: Any, *, wait: float = 0,
                     read: str = "linear", max_age: float | None = None) -> Any:
+        question = _Copy(question)
         if self._may_join and not wait and max_age is None:
             try:
                 queue = self._batch_queue(read)
