@@ -16,6 +16,9 @@ void machine_push_view (lua_State *L, const struct machine_entry *entry,
 /* Raises a refusal if the query on top of the stack is one that shows a
 ** service's timers or gauges, and the service does not guard it. */
 void machine_guard_query (lua_State *L);
+/* Returns the operator commands that a service neither defines nor guards, as
+** in struct machine_signals. */
+unsigned machine_find_admin_commands (lua_State *L);
 /* Calls on_tick(), and pushes the result of the tick, which is nil. */
 void machine_call_tick (lua_State *L, struct lua_machine *self,
                         const struct machine_entry *entry, int wake);

@@ -234,6 +234,7 @@ void replica_machine_switched (struct replica *replica,
   replica->machine->version = version > 0 ? version : 1;
   replica->machine->hash = request->hash;
   replica_release (replica, ACTIVITY_SPOILED);
+  replica->machine->admin_commands = request->signals.admin_commands;
   replica->machine->ticks.is_supported = request->signals.has_ticks;
   replica_claim_if (replica, ACTIVITY_TIMED, request->signals.has_ticks);
   replica_ticks_forget (replica);
@@ -300,6 +301,10 @@ void replica_machine_describe (const struct replica *replica,
   meta->machine = replica_versions_stored (replica);
   meta->hash = replica->machine->digest.hash;
   meta->is_hash_partial = replica->machine->digest.is_partial;
+}
+
+unsigned replica_machine_admin_commands (const struct replica *replica) {
+  return replica->machine->admin_commands;
 }
 
 /* A version with these semantics shows that every member can read the mark. */

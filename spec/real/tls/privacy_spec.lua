@@ -57,6 +57,7 @@ describe("with TLS, what a machine writes", function()
     cluster, clients = Cluster.new { count = count, tls = true,
       steady = true }, {}
     tls, cluster.member.sandbox = cluster.member.tls, sandbox
+    cluster.member.forward = true
     cluster.member.machine = web.write(cluster.dir .. "/machine.lua", source)
     cluster.member.http_token_file = web.write(tls .. "/token", TOKEN)
     for _, role in ipairs { "read", "write", "admin" } do
@@ -166,6 +167,62 @@ describe("with TLS, what a machine writes", function()
       assert(clients.read:failed_timers())
     end)
   end
+
+  it("is retried and dropped only by an admin, in any form", function()
+    start(2, SERVICE:format "")
+    cluster:wait_slowly("the timer to fail", function()
+      return select(2, assert(clients.admin:failed_timers()))[1]
+    end)
+    for _, name in ipairs { "timers.retry", "timers.drop" } do
+      for _, command in ipairs { { name }, { name, { tasks = true } },
+        { name, [3] = core.null }, { "line.try", { name } },
+        { "line.try", { "line.try", { name, [3] = core.null } },
+          [4] = core.null } } do
+        local _, message, code = clients.write:propose(command)
+        assert.equal("denied", code)
+        assert.matches("the role admin.* for " .. name, message)
+      end
+    end
+    assert(clients.write:propose { "line.try", { "plant", "timers.drop" } })
+    assert.equal(1,
+      select(2, assert(clients.admin:drop_timers { kind = "lapse",
+        key = "MARKkey" })).count)
+  end)
+
+  it("is dropped only by an admin also through a follower", function()
+    start(2, SERVICE:format "")
+    for id = 1, 2 do
+      for role, wanted in pairs { admin = '"count":0', write = "role admin" } do
+        local stem = tls .. "/client-" .. role
+        local response = cluster:wait_slowly("an answer", function()
+          local got = web.post("https://" .. cluster.addresses[id]
+            .. "/propose", '["timers.drop",{"kind":"none"}]', "--cacert",
+            tls .. "/ca.crt", "--cert", stem .. ".crt", "--key", stem .. ".key",
+            "-H", "Luaraft-Forward: 1")
+          return got.status ~= 307 and got.status ~= 503 and got
+        end)
+        assert.matches(wanted, response.body)
+      end
+    end
+  end)
+
+  it("is dropped by those whom an access table allows", function()
+    start(1, SERVICE:format [[require("raft.callers").allow(S,
+      { plant = true, ["timers.drop"] = "write" })]])
+    assert(clients.write:propose { "timers.drop" })
+    assert.equal("denied",
+      select(3, clients.admin:propose { "timers.drop" }))
+  end)
+
+  it("is dropped as the active version says", function()
+    start(1, SERVICE:format 'S.command["timers.drop"] = function() end')
+    assert(clients.write:propose { "timers.drop" })
+    assert.equal("denied", select(3, clients.write:propose { "timers.retry" }))
+    assert(raft.admin(cluster:dir_of(1)):upgrade {
+      machine = web.write(cluster.dir .. "/next.lua", SERVICE:format ""),
+      backup_dir = cluster.dir })
+    assert.equal("denied", select(3, clients.write:propose { "timers.drop" }))
+  end)
 
   it("is listed by a service's own query in the library of 1.10", function()
     local rig = first_library.rig([[
