@@ -36,7 +36,8 @@ end)
 
 function S.command:start(key, index, value, options)
   self.met[key] = {}
-  records.start(self, "visit", key, self.ads:by(index, value), options or {})
+  records.start(self, "visit", key, self.ads:by(index, value),
+    options or { reverse = false })
 end
 
 function S.command:top_up()

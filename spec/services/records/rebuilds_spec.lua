@@ -23,7 +23,7 @@ local TASK = [[
   function S.command:start(key, by, options)
     self.seen[key] = {}
     records.start(self, "t", key, self.items:by(unpack(by or { "x" })),
-      options or {})
+      options or { reverse = false })
   end
   function S.command:trap(id) self.trap = id end
   function queries:seen(key) return self.seen[key] end

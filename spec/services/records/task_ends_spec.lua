@@ -128,7 +128,8 @@ describe("lint #long #all", function()
       define("costly", work) define("small", work, { batch = 1 })
       function S:start(kind, index, options)
         for n = 1, 3 do self[kind]:put { n = n } end
-        records.start(self, kind, nil, self[kind]:by(index), options or {})
+        records.start(self, kind, nil, self[kind]:by(index),
+          options or { reverse = false })
       end
       function S.command:go()
         if self.plain:count() > 0 then return end

@@ -31,7 +31,7 @@ local TASK = [[
     function(self) self.ends = self.ends + 1 %s end)
   function S.command:start(key, by, options, fails)
     records.start(self, "work", key, self.items:by(unpack(by or { "key" })),
-      options or {})
+      options or { reverse = false })
     assert(not fails)
   end
   function S.command:stop(key) return self:cancel("work", key) end
