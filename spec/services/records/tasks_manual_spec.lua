@@ -50,8 +50,8 @@ describe("the manual", function()
       for first = 1, 250, 125 do
         local some = {}
         for id = first, first + 124 do
-          issues[id] = { id = id, reporter = "Ann <a@example.org>",
-            imported = true }
+          issues[id] = { id = id, assignee = "bob",
+            reporter = "Ann <a@example.org>" }
           some[#some + 1] = issues[id]
         end
         assert(tracker:propose { "import", some })
@@ -64,7 +64,8 @@ describe("the manual", function()
     tracker:restart()
     tracker:upgrade(tracker_with("three.lua", more .. " -- while it converts"))
     local new = { id = 250, name = "Ann", mail = "a@example.org",
-      imported = true }
+      assignee = "bob", imported = true }
+    issues[250].imported = true
     assert.same({ issues[250], new },
       { ask(tracker, "stored", 250), ask(tracker, "issue", 250) })
     assert(tracker:propose { "purge", 249 })
@@ -81,9 +82,28 @@ describe("the manual", function()
     assert(tracker:propose { "leave", "ann" })
     tracker:advance "1s"
     assert(tracker:propose { "import", { { id = 1, assignee = "ann" } } })
-    assert.is_nil((tracker:propose { "import", { { id = 2 } } }))
+    assert.equal("duplicate", select(3,
+      tracker:propose { "import", { { id = 2, assignee = "ann" } } }))
     assert.same({ "nobody", "live" },
       { ask(tracker, "issue", 1).assignee, ask(tracker, "issue", 2).assignee })
+  end)
+
+  it("refuses a missing, surplus or mistyped argument", function()
+    for _, more in ipairs { "", blocks[CONVERT] } do
+      local tracker = raft.unit(tracker_with("one.lua",
+        blocks[PURGE] .. blocks[IMPORT] .. more))
+      local issue = { assignee = "ann" }
+      assert(tracker:propose { "add", issue })
+      for _, call in ipairs { { "add" }, { "add", issue, 1 }, { "add", "ann" },
+        { "add", { id = 1, assignee = "bob" } }, { "leave" }, { "leave", 1 },
+        { "leave", "ann", "lee" }, { "purge" }, { "purge", raft.null },
+        { "purge", 1, 2 }, { "purge", "0" }, { "import" }, { "import", {}, 1 },
+        { "import", { issue } } } do
+        assert.equal("invalid", select(3, tracker:propose(call)))
+      end
+      tracker:advance "1s"
+      assert.same({ id = 1, assignee = "ann" }, ask(tracker, "issue", 1))
+    end
   end)
 
   it("has a monthly timer", function()

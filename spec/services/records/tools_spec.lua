@@ -44,6 +44,26 @@ describe("the market of docs/records.md", function()
     assert.equal(4, count)
   end)
 
+  it("refuses a missing, surplus or mistyped argument", function()
+    local market = raft.unit(file_with("market.lua",
+      blocks[STOCK] .. blocks[LEAVE] .. blocks[ADS]))
+    local ad = { seller = "ann", title = "Poire", text = "", tags = {},
+      address = { city = "Nice" } }
+    for _, call in ipairs { { "offer", "ann", "pear", 1 }, { "buy", "pear", 1 },
+      { "deliver", "ann", "pear", 1 }, { "leave", "ann" }, { "advertise", ad }
+    } do
+      assert(market:propose(call))
+      local last = table.remove(call)
+      assert.equal("invalid", select(3, market:propose(call)))
+      table.insert(call, true)
+      assert.equal("invalid", select(3, market:propose(call)))
+      call[#call], call[#call + 1] = last, last
+      assert.equal("invalid", select(3, market:propose(call)))
+    end
+    ad.id = 1
+    assert.equal("invalid", select(3, market:propose { "advertise", ad }))
+  end)
+
   it("sells, lists and migrates", function()
     local market = raft.unit(file_with("market.lua", ""))
     for price = 29, 9, -1 do
