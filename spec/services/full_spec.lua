@@ -98,7 +98,7 @@ local function empty(rig)
     assert(rig:run("set_max_length", "n" .. n, null))
   end
   assert(rig:run("purge", "q") and rig:run("purge", "q/dead"))
-  assert(rig:run("delete_prefix", ""))
+  assert(rig:run("delete_prefix", "", { all = true }))
   rig:pass(7200 * S)
   rig:pass(0)
   assert.same({ 0, 0 }, { rig:ask "bytes", (rig:ask "timers") })

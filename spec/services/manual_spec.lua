@@ -111,7 +111,7 @@ end
 -- A value for each name of an argument.
 local function samples()
   return { name = "free", owner = "ann", ttl = "1h", count = 2, token = 1,
-    known = 0, every = "1h", id = "id", prefix = "", after = raft.null,
+    known = 0, every = "1h", id = "id", prefix = "k", after = raft.null,
     queue = "mail", value = true, values = { true }, receipt = 1,
     receipts = { 1 }, attempt = 1, length = 100, period = "1h", key = "key",
     lease = "none", cursor = raft.null, scale = 1 }

@@ -223,7 +223,7 @@ describe("the store", function()
     assert.same({ nil, "too_many_timers" }, { rig:run("lease.grant", "1h") })
     rig = Rig.new(STORE, { timers = 0 })
     fill(rig)
-    assert.is_true(rig:run("delete_prefix", "").more)
+    assert.is_true(rig:run("delete_prefix", "", { all = true }).more)
     assert.same({}, rig:ask("list").items)
   end)
 

@@ -28,7 +28,7 @@ describe("a user's store", function()
     "command.delete", "timer.expire" } do
     it("loses no keys behind the back of its " .. handler, function()
       local rig = assert(Rig.new(STORE .. wrap(handler)))
-      assert.same(UNSUPPORTED, { rig:run("delete_prefix", "") })
+      assert.same(UNSUPPORTED, { rig:run("delete_prefix", "a") })
       assert.same(UNSUPPORTED, { rig:run("lease.grant", "1h") })
       assert.same(UNSUPPORTED, { rig:run("lease.revoke", "1@1") })
       assert(rig:run("set", "k", 1) and rig:run("delete", "k"))

@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests that delete_prefix takes the empty prefix only if a call asks for it.
+
+local Rig = require "spec.services.rig"
+local null = require("raft").null
+local workshop = require "spec.support.workshop"
+
+local SOURCE = [[
+  S = service.new((require "raft.services.store"))
+  function S.command:wipe(tenant) self.command.delete_prefix(self, tenant) end]]
+
+describe("the empty prefix", function()
+  local rig
+
+  local function open(options)
+    rig = Rig.of(assert(workshop.open(Rig.file_of(SOURCE), options)))
+    assert(rig:run("set", "color", "red"))
+  end
+
+  after_each(function() rig.machine:close() end)
+
+  it("deletes all keys only with the option all", function()
+    open()
+    assert.same({ nil, "invalid" }, { rig:run("delete_prefix", "") })
+    assert.same({ nil, "invalid" }, { rig:run("wipe", "") })
+    for _, all in ipairs { false, null, "false", 1 } do
+      assert.same({ nil, "invalid" },
+        { rig:run("delete_prefix", "", { all = all }) })
+    end
+    assert.equal(1, rig:run("delete_prefix", "", { all = true }).count)
+  end)
+
+  it("needs no option in a log without a version", function()
+    open { unversioned = true, semantics = 9 }
+    assert.same({ nil, "invalid" },
+      { rig:run("delete_prefix", "", { all = true }) })
+    assert.equal(1, rig:run("delete_prefix", "").count)
+  end)
+end)
