@@ -35,6 +35,15 @@ describe("a duration that ends after the last possible time", function()
     end
   end)
 
+  it("is not called no integer where a user's handler passes it on", function()
+    local rig = assert(Rig.new [[function S.timer:ring() end
+      function S.command:set() self:at(self:time "36500d", "ring") end]])
+    assert.matches("expected an integer below 2^52 as the time",
+      rig.machine:apply { { index = 1, time = rig.time, command = { "set" } } }
+        [1].value, 1, true)
+    rig.machine:close()
+  end)
+
   it("keeps its message in a log without a version", function()
     for command in pairs(calls_with "36500d") do
       assert.matches("expected an integer as the",

@@ -3,7 +3,11 @@
 -- Tests that delete_prefix takes the empty prefix only if a call asks for it.
 
 local Rig = require "spec.services.rig"
+local core = require "raft.core"
 local null = require("raft").null
+local objections = require "raft.upgrade.objections"
+local ordered = require "raft.ordered"
+local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local SOURCE = [[
@@ -29,6 +33,20 @@ describe("the empty prefix", function()
         { rig:run("delete_prefix", "", { all = all }) })
     end
     assert.equal(1, rig:run("delete_prefix", "", { all = true }).count)
+  end)
+
+  it("is a form of its own, which the trial of an upgrade sees", function()
+    open()
+    assert.same({ nil, "invalid" },
+      { rig:ask("ready", { "delete_prefix", "" }) })
+    assert.is_true(version.decode(
+      (rig.machine:look(version.encode { malformed = true }))).malformed)
+    local sent = {}
+    for _, prefix in ipairs { "", "a", "b" } do
+      objections.note_command(sent, { time = core.wall(),
+        payload = version.encode { "delete_prefix", prefix } })
+    end
+    assert.equal(2, #ordered.keys(sent))
   end)
 
   it("needs no option in a log without a version", function()
