@@ -40,6 +40,7 @@ local arguments = {}
 ---@field names string[]? of those fields, sorted
 ---@field is_optional boolean?
 ---@field is_nullable boolean?
+---@field keeps_nulls boolean? within a value of the kind "any"
 ---@field default any
 
 local EXACT_MAX = 9007199254740991 -- every Lua has all whole numbers up to this
@@ -168,10 +169,19 @@ function arguments.boolean()
   return { kind = "boolean", expected = "true or false" }
 end
 
---- Accepts any value of up to 32 nested tables.
+--- Accepts any value of up to 32 nested tables. It drops a null in an object,
+--- and refuses one in a list.
 ---@return raft.arguments.Type
 function arguments.any()
   return { kind = "any", expected = "a value" }
+end
+
+--- Accepts any value as the store does: each null arrives as raft.null, also
+--- if it is the whole value.
+---@return raft.arguments.Type
+function arguments.raw()
+  return { kind = "any", expected = "a value, or null", is_nullable = true,
+    keeps_nulls = true }
 end
 
 --- Accepts a list, by default of up to 1000 items.

@@ -26,12 +26,12 @@ function S.command:order(n)
   for i = 1, 10 do lines[i] = { item = "item " .. i, count = n } end
   self.orders[n %% 1000 + 1] = { lines = lines }
 end
-function S.command:sum()
+function S.command:sum(_)
   local sum = 0
   for _, balance in ipairs(self.balances) do sum = sum + balance end
   return sum
 end
-function S.command:interest()
+function S.command:interest(_)
   local balances = self.balances
   for n = 1, 1000 do balances[n] = balances[n] + 1 end
 end

@@ -11,6 +11,7 @@ local INVALID = { nil, "invalid" }
 local ALL = [[
   S = service.new((require "raft.services"))
   function S.query:duration(text) return service.duration(text) end
+  function S.query:negated(number) return service.duration(-number) end
   function S.query:warnings()
     return self["service.report"](self).warnings
   end
@@ -80,12 +81,13 @@ describe("an argument", function()
   end)
 
   it("is warned of if a handler makes a duration of seconds", function()
-    for _, ttl in ipairs { 0, 10000, "5ms", "31us" } do
+    for _, ttl in ipairs { 0, "5ms", "31us" } do
       rig:ask("duration", ttl)
     end
+    rig:ask("negated", -10000)
     assert.same({}, rig:ask "warnings")
-    assert.equal(30, rig:ask("duration", 30))
-    rig:ask("duration", 9999)
+    assert.equal(30, rig:ask("negated", -30))
+    rig:ask("negated", -9999)
     local warnings = rig:ask "warnings"
     assert.equal(1, #warnings)
     assert.matches('write "30s"', warnings[1].text)

@@ -76,7 +76,7 @@ describe("the dispatch of a service", function()
   end)
 
   it("finds the arguments behind a hole", function()
-    assert.same({ "3", "7", "7", "echo" }, apply {
+    assert.same({ "3", "7", "7", "refused(invalid)" }, apply {
       { command = { "echo", 1 } }, { command = { "echo", 1, 2, 3, 4 } },
       { command = { "echo", [7] = 1 } },
       { command = { "echo", 1, 2, 3, 4, 5, 6, 7, 8 } },

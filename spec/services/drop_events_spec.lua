@@ -65,7 +65,7 @@ end
   end)
 
   it("gives way to a user's handler", function()
-    open 'S.command["topics.drop"] = function() return "own" end'
+    open 'S.command["topics.drop"] = function(_, _, _) return "own" end'
     assert.equal("own", drop "a")
     assert.is_false(send("query", { "topics.last", "a" }).can_drop)
   end)

@@ -113,9 +113,11 @@ describe("a built-in handler", function()
     assert.same({ revision = 0 }, rig:ask("get", "k"))
   end)
 
-  it("takes microseconds from an override, which gets all as sent", function()
-    rig = assert(Rig.new([[S = require "raft.services.store"
+  it("takes microseconds from an override with other arguments", function()
+    rig = assert(Rig.new(ARGS .. [[S = require "raft.services.store"
       local set = S.command.set
+      args.command(S, "set", { key = args.any() }, { seconds = args.any() },
+        { remark = args.any() }, { more = args.any() })
       function S.command:set(key, seconds, remark, more)
         return set(self, key, { remark, more }, seconds * 1000000)
       end]]))

@@ -38,7 +38,7 @@ describe("raft.service", function()
     local rig = Rig.new(TIMERS)
     for _, timer in ipairs { { 1, "a" }, { 4, "a" }, { 2, 1 }, { 3, "1" },
                              { 1, "gone" }, { 0.5, "bad" } } do
-      rig:run("after", timer[1] * S, timer[2])
+      rig:run("after", timer[1] .. "s", timer[2])
     end
     rig:run("at", "2s", "wall")
     assert.same({ true, false },

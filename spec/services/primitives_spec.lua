@@ -40,6 +40,10 @@ local SOURCE = [[
   end
   function S.query:peek(key, count) return { peek(self.map, key, count) } end
   function S.query:sortable(...) return primitives.sortable(...) end
+  local args = require "raft.arguments"
+  for _, name in ipairs { "put", "assign", "record" } do
+    args.command(S, name, { box = args.raw() })
+  end
 ]]
 
 local function encoded(value)

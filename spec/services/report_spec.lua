@@ -11,12 +11,12 @@ local workshop = require "spec.support.workshop"
 
 local SECONDS = 'the duration 30 is in microseconds; for seconds, write "30s"'
 
-local overriding -- the file of a service whose override passes a number on
+local overriding -- the file of a service whose override passes a number
 
 setup(function ()
   overriding = workshop.write [[local Lock = require "raft.services.lock"
     local acquire = Lock.command.acquire
-    function Lock.command:acquire(...) return acquire(self, ...) end
+    function Lock.command:acquire(name) return acquire(self, name, "", 30) end
     return (require "raft.services")]]
 end)
 
@@ -165,9 +165,9 @@ describe("a member of a service #slow", function ()
 
   it("logs a warning once, and none of the default limits", function ()
     serve { machine = overriding }
-    assert(client:propose { "acquire", "a", "ann", 30 })
+    assert(client:propose { "acquire", "a", "ann", "1h" })
     await(function () return warnings[1] end)
-    assert(client:propose { "acquire", "b", "ann", 30 })
+    assert(client:propose { "acquire", "b", "ann", "1h" })
     assert.equal(SECONDS, warnings_so_far())
   end)
 
@@ -180,12 +180,16 @@ describe("a member of a service #slow", function ()
   end
 
   it("does not judge bytes if the service has no account", function ()
-    serve { machine = "docs/examples/locks.lua", memory = "64MiB" }
+    serve { memory = "64MiB", machine = workshop.write([[
+      local S = require("raft.service").new()
+      function S.command:hold(name, ttl) self:after(ttl or 30, "end", name) end
+      S.timer["end"] = function() end
+      return S]], dir .. "/holds.lua") }
     for count = 1, 2 do -- the second report is surely of the present state
-      assert(client:propose { "acquire", "lock " .. count, "ann", "1h" })
+      assert(client:propose { "hold", count, "1h" })
       await(function (status) return status.service_timers == count end)
     end
-    assert(client:propose { "acquire", "last", "ann", 30 })
+    assert(client:propose { "hold", "last" })
     await(function () return warnings[#warnings] == SECONDS end)
     assert.same({ SECONDS }, warnings)
   end)
@@ -243,7 +247,7 @@ describe("a service's warning", function ()
   it("outlives the simulated members that had it", function ()
     local result = raft.scenario { machine = overriding, settle = false,
       members = 1, run = function (cluster)
-        cluster:client():propose { "acquire", "a", "ann", 30 }
+        cluster:client():propose { "acquire", "a", "ann", "1h" }
         cluster:kill(1)
       end }:run()
     assert.same({ SECONDS }, result.warnings)
@@ -263,11 +267,11 @@ describe("a service's warning", function ()
     folder:write("m.lua", [[
       local service = require "raft.service"
       local Own = service.new()
-      function Own.command:nap(time) return service.duration(time) end
-      function Own.commands() return { "nap", 30 } end
+      function Own.command:nap() return service.duration(30) end
+      function Own.commands() return { "nap" } end
       return Own]])
     folder:write("s.lua", [[return require "raft".scenario { machine = "m.lua",
-      run = function (cluster) cluster:client():propose { "nap", 30 } end }]])
+      run = function (cluster) cluster:client():propose { "nap" } end }]])
     local code, out, err = folder:sim "s.lua --seeds 1..4 --jobs 2"
     assert.same({ 0, "warning: m.lua:3: " .. SECONDS .. " (4 times)" },
       { code, err:match "^[^\n]*" })

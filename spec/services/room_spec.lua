@@ -15,6 +15,8 @@ local ALL = [[
   function S.query:report() return self["service.report"](self) end
   function S.query:slices() return service.map(self, "slices") end
   function S.query:size(value) return service.size(value) end
+  local args = require "raft.arguments"
+  args.query(S, "size", { value = args.raw() })
 ]]
 
 local function usage(rig, name)

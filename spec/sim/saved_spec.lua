@@ -211,7 +211,7 @@ describe("the shrinker #slow", function()
     local _, attempts = of_calls(machine [[
       function S.commands(random) return { "put", random(1000000) } end
       function S.timer:ring() self.has_rung = true end
-      function S.command:put()
+      function S.command:put(_)
         if not self.is_set then self:after("50ms", "ring") end
         self.is_set, self.bad = true, self.has_rung
       end]])

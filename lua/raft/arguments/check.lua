@@ -98,7 +98,7 @@ end
 
 function KINDS.duration(wanted, value)
   if is_within(wanted, check.microseconds(value)) then
-    return values.duration(value) -- warns of a number that looks like seconds
+    return values.duration(value, values.DECLARED) -- which may warn
   end
 end
 
@@ -197,14 +197,14 @@ function KINDS.map(wanted, value)
   end
 end
 
-local function without_nulls(value)
+local function copy_any(value, keeps_nulls)
   if type(value) ~= "table" then
     return value
   end
   local copy, is_object = {}, getmetatable(value) ~= nil
   for key, inner in pairs(value) do
-    if inner ~= null then
-      local kept, problem = without_nulls(inner)
+    if inner ~= null or keeps_nulls then
+      local kept, problem = copy_any(inner, keeps_nulls)
       if problem then
         return nil, step_to(key) .. problem
       end
@@ -219,9 +219,9 @@ local function without_nulls(value)
   return is_object and raft.map(copy) or copy
 end
 
-function KINDS.any(_, value)
+function KINDS.any(wanted, value)
   values.size(value) -- refuses what is nested too deeply
-  return without_nulls(value)
+  return copy_any(value, wanted.keeps_nulls)
 end
 
 ---@param wanted raft.arguments.Type

@@ -11,10 +11,20 @@ local in_c = select(2, ...)
 if type(in_c) ~= "table" then
   in_c = {}
 end
+local for_calls = select(4, ...) or {}
 
 return {
   --- From semantics 9 on; see old_names.lua.
   has_only_new_names = select(3, ...) == true,
+
+  --- These two are nil before semantics 10. They take no steps, and only
+  -- forms.lua may use them. See machine/sandbox/parameters.lua.
+  ---@type (fun(fn: any): number)?
+  count_parameters = for_calls.count_parameters,
+
+  --- Lua's own 'next', whose order differs between members.
+  ---@type fun(t: table, key: any): any, any
+  unordered_next = for_calls.next,
 
   --- Does `map[key] = { ... }` for a compact map, without making the table. A
   -- nil before the last value becomes null. Returns the bytes of the encoding.

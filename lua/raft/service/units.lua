@@ -11,6 +11,9 @@ local units = {}
 
 local LENGTH_MAX = 40
 
+--- A client's bare number from 1 to this is not taken for microseconds.
+units.BARE_MAX = 999999
+
 --- Microseconds by unit.
 units.DURATIONS = { us = 1, ms = 1e3, s = 1e6, min = 6e7, h = 36e8, d = 864e8 }
 
@@ -36,6 +39,16 @@ function units.read(text, factors)
   end
   -- A product of integers could wrap around.
   return math.floor((tonumber(digits) + 0.0) * factors[unit] + 0.5)
+end
+
+--- Returns why a client's number is refused as a duration. Tests that repeat
+--- saved calls know that refusal by this text.
+---@param number number
+---@return string
+function units.missing_unit(number)
+  return ('expected a duration with a unit, such as "30s" or "500ms", got'
+    .. " %.14g; if that is the handler's own number, which only equals an"
+    .. " argument, declare the arguments"):format(number)
 end
 
 return units

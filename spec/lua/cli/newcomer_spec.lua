@@ -81,8 +81,8 @@ describe("a first service", function()
   end)
 
   it("has its null arguments named in a warning", function()
-    write [[function S.command:go() error "oops" end
-      function S.commands() return { "go", { labels = raft.null } } end]]
+    write [[function S.command:go(_) error "oops" end
+      function S.commands() return { "go", { { labels = raft.null } } } end]]
     local _, out, err = dir:shell "luaraft lint s.lua --commands 5"
     assert.matches("labels=raft.null", out .. err, 1, true)
   end)

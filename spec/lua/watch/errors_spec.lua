@@ -61,7 +61,7 @@ describe("an error in a watched service", function ()
   it("has a traceback, which the client does not get", function ()
     local machine = watched.open(service [[
       local function price() error "no price" end
-      function S.command.buy() price() end]])
+      function S.command.buy(_, _) price() end]])
     assert.matches("^[^\n]*:1: no price$", machine:propose("buy", 7).value)
     local warning = machine:warnings()[1]
     assert.matches(":1%f[%D].*:2%f[%D]", warning.traceback)

@@ -171,7 +171,7 @@ describe("a write that a schema refuses", function()
         end
       end
       function S.commands(random)
-        return { random(2) == 1 and "book" or "try", random(2) }
+        return random(2) == 1 and { "book" } or { "try", random(2) }
       end]]))
     for _, words in ipairs { "lint --commands 30", "sim --seed 1" } do
       local _, out = command:shell("luaraft " .. words .. " s.lua --json")

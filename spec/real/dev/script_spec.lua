@@ -49,7 +49,7 @@ describe("luaraft dev #long", function ()
 
   it("warns of further words, and skips a byte order mark", function ()
     local code, out = pipe "\239\187\191echo Ann Lee\nwrong\n"
-    assert.matches('warning: echo has no parameter for "Lee".-\n"Ann"', out)
+    assert.matches('warning: echo has no parameter for "Lee".-\nrefused', out)
     assert.equal(0, code)
   end)
 

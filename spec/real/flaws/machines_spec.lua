@@ -13,7 +13,7 @@ function S.command:add()
   if FLAW == "refuses" then self:refuse("no", "never") end
   if FLAW == "exceeds" or self.n < 2 then self.n = self.n + 1 end
 end
-function S.command:reset()
+function S.command:reset(_)
   if FLAW == "raises" then return self.none.x end
   self.n = 0
 end

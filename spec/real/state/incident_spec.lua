@@ -12,7 +12,7 @@ local QUOTA = [[
 local service = require "raft.service"
 local S = service.new()
 function S:init() self.quota = 0 end
-function S.command:set(n) self.quota = n end
+function S.command:set(n, _padding) self.quota = n end
 service.invariant(S, "small", function (self) return self.quota < 9, "big" end)
 service.invariant(S, "timed", function (self) assert(self:time() > 0) end)
 %s

@@ -53,7 +53,8 @@ describe("a conversion of shared tables", function()
       election_timeout = "20ms", election_spread = "1ms" } }
     client, dir, version = cluster:client(), cluster:dir_of(1), 1
     cluster:start(1, nil, { machine = file("old.lua", "") })
-    assert(client:propose { "fill", { raft.core.null, raft.core.map {} } })
+    assert(client:propose { "fill",
+      { { raft.core.null }, raft.core.map {} } })
   end)
 
   after_each(function()

@@ -202,7 +202,7 @@ describe("a declaration", function()
       function S.command:outer(n) return S.command.inner(self, n) end
       function S.command:own(n) return args.check(args.integer(), n, "n") end]]
     assert.same({ nil, "invalid" }, { rig:run("inner", -1) })
-    assert.same({ a = core.null }, rig:run("alias", { a = core.null }))
+    assert.same({ a = -1 }, rig:run("alias", { a = -1 }))
     assert.equal(-1, rig:run("outer", -1))
     assert.same({ nil, "invalid" }, { rig:run("own", -1) })
   end)

@@ -14,6 +14,8 @@ local VALUES = { -1e300, -65536, -1.5, -1, 0, 2 ^ -30, 1, 1.25, 255, 256, 65536,
   2 ^ 53 - 1, math.huge, "", "\0", "\0\0", "\1", "a", "a\0", "ab", "a\255",
   "\255", false, true }
 local COMMANDS = [[
+args.command(S, "fail", { name = args.string() }, { first = args.raw() },
+  { second = args.optional(args.raw()) })
 function S.command:fail(name, ...)
   S.command[name](self, ...)
   error("failed", 0)

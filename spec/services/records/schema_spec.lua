@@ -17,6 +17,8 @@ require("raft.records").define(S, "items", { schema = %s,
   indexes = { n = { %q } } })
 ]]
 local CALLS = [[
+args.command(S, "put", { record = args.raw() })
+args.command(S, "update", { id = args.raw() }, { changes = args.raw() })
 function S.command:put(record) return self.items:put(record) end
 function S.command:update(id, changes) return self.items:update(id, changes) end
 function S.command:page(options) return self.items:by("n"):page(options) end

@@ -31,6 +31,13 @@ function queries:range(by, options)
   end
   return list
 end
+local has_args, args = pcall(require, "raft.arguments")
+if has_args and args.raw then -- so that nulls reach the collection
+  local RAW = args.optional(args.raw())
+  args.command(S, "put", { record = RAW })
+  args.command(S, "update", { key = RAW }, { changes = RAW })
+  args.query(S, "page", { by = RAW }, { options = RAW })
+end
 ]]
 
 local function text_of(value)

@@ -86,6 +86,8 @@ describe("a schema that is taken for a wider one", function()
       return Schema.new("items", build(plan).fields, items.key, {})
     end
     local encode = require("raft.records.signature").encode
+    args.command(S, "compare", { old = args.raw() }, { new = args.raw() },
+      { records = args.raw() })
     function S.command:compare(old_plan, new_plan, records)
       local items, limits, count = self.items, {}, 0
       local is_old, old = pcall(schema_of, items, old_plan)

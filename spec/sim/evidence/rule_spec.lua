@@ -53,8 +53,8 @@ end
 
 local REFUSES = [[
 local S = require("raft.service").new()
-function S.command:set() self:refuse("sold_out", "sold out") end
-function S.query:get() return 0 end
+function S.command:set(_, _) self:refuse("sold_out", "sold out") end
+function S.query:get(_) return 0 end
 return S
 ]]
 

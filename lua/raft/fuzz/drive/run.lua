@@ -8,6 +8,7 @@
 local Script = require "raft.fuzz.save.script"
 local Subject = require "raft.fuzz.drive.subject"
 local drive_steps = require "raft.fuzz.drive.steps"
+local durations = require "raft.fuzz.save.durations"
 local faults = require "raft.fuzz.drive.faults"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
@@ -141,7 +142,14 @@ local function send(self, call)
   end
   report.texts[number] = text
   self:in_background(function()
-    local ok, result, code = sender:try(verb, value, given)
+    local function try(sent) return sender:try(verb, sent, given) end
+    local ok, result, code
+    if drive_steps.is_call(call.given) then
+      value, ok, result, code = durations.send(call, value, try)
+      call.value = value
+    else
+      ok, result, code = try(value)
+    end
     call.is_ok, call.answer = ok == true and result ~= false, result
     self.pending[call.name or ""] = nil
     if drive_steps.is_call(call.given) then

@@ -24,10 +24,12 @@ Handlers.__index = Handlers
 
 local KEPT = 6 -- values in each list
 
--- Parameters whose names match a pattern get one of its values.
+-- Parameters whose names match a pattern get one of its values. A handler
+-- without a form may compute with a duration, which therefore gets no unit. So
+-- it is one of 'bare', which self:after does not refuse.
 local GUESSES = {
   { { "ttl", "period", "duration", "delay", "timeout", "lease" },
-    { 20000, 100000, 1000000 } },
+    { 20000, 100000, 1000000 }, bare = { 1000000, 2000000, 5000000 } },
   { { "count", "amount", "attempt", "limit", "^by$", "^n$" }, { 1, 2, 3 } },
   { { "options", "given" }, { {} } },
   { { "token", "^id$", "_id$", "receipt", "known",
@@ -197,14 +199,15 @@ local function guess_for(parameter)
 end
 
 -- A query asks about what commands have used.
-local function candidates_of(self, noun, parameter)
+local function candidates_of(self, noun, handler, parameter)
   if noun == "query" and self.used[parameter] then
     return self.used[parameter]
   elseif self.leases and leases.is_name(parameter) then
     return self.leases
   end
   guessed[parameter] = guessed[parameter] or guess_for(parameter)
-  return guessed[parameter][2] or self.numbers
+  local row = guessed[parameter]
+  return not handler.form and row.bare or row[2] or self.numbers
 end
 
 --- Returns a call of a random handler.
@@ -229,7 +232,7 @@ function Handlers:guess(noun, generator, mix)
     types = nil
   end
   for i, parameter in ipairs(handler.parameters) do
-    local values = candidates_of(self, noun, parameter)
+    local values = candidates_of(self, noun, handler, parameter)
     if types and types[i] > 0 then
       values = TYPES[types[i]] or self.numbers
     end

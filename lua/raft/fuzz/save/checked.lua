@@ -4,6 +4,7 @@
 
 local Handlers = require "raft.fuzz.generate.handlers"
 local Script = require "raft.fuzz.save.script"
+local durations = require "raft.fuzz.save.durations"
 local outdated = require "raft.fuzz.save.outdated"
 local quantity = require "raft.support.quantity"
 local stderr = require "raft.support.warnings"
@@ -32,7 +33,8 @@ function checked.wrap(unit)
     else
       value = handlers:with_units(value,
         verb == "query" and "query" or "command")
-      ok, answer, code, detail = unit[verb](unit, value, given)
+      value, ok, answer, code, detail = durations.send(step, value,
+        function(sent) return unit[verb](unit, sent, given) end)
       script:note(handlers, step, value, ok, answer)
     end
     is_lacking = false

@@ -4,6 +4,7 @@
 
 local Script = require "raft.fuzz.save.script"
 local backend_state = require "raft.backend.state"
+local durations = require "raft.fuzz.save.durations"
 local memory = require "raft.fuzz.generate.memory"
 local tables = require "raft.support.tables"
 local timers = require "raft.fuzz.save.timers"
@@ -21,9 +22,22 @@ local function await_timers(runner, step, script)
   end, function(us) runner:play(tables.copy(step, { value = us })) end)
 end
 
-local function play(runner, step, script, handlers)
+local function play_saved(runner, step)
+  local value, ok, answer = durations.send(step, step.value, function(sent)
+    return runner:play(tables.copy(step, { value = sent }))
+  end)
+  step.value = value
+  return ok, answer
+end
+
+local function play(runner, step, script, handlers, is_saved)
   local had_timer = runner.wanted
-  local ok, answer = runner:play(step)
+  local ok, answer
+  if is_saved and (step.verb == "propose" or step.verb == "query") then
+    ok, answer = play_saved(runner, step)
+  else
+    ok, answer = runner:play(step)
+  end
   if step.verb == "advance" then
     if step.fired then
       await_timers(runner, step, script)
@@ -72,7 +86,7 @@ function replay.run(runner, steps, handlers, reads_state, commands)
     if not is_skipped then
       copy.value = handlers:with_units(value,
         step.verb == "query" and "query" or "command")
-      play(runner, copy, script, handlers)
+      play(runner, copy, script, handlers, steps == runner.options.steps)
       if commands then
         memory.note(commands, copy)
       end

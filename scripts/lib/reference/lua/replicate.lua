@@ -241,15 +241,19 @@ A service defines some of these functions:
   command. It returns whether the command can run, and a topic to wait for.
 - S.timer:KIND(key) runs when a timer is due.
 
-A handler takes up to 7 arguments. A null argument arrives as nil. Within an
-object or a list, null arrives as raft.null, which **counts as true**. A handler
-that [declares its arguments](docs/records.md#declare-the-arguments) sees
-raft.null only where the type is args.nullable.]]),
+A handler takes up to 7 arguments. A null argument arrives as nil. A surplus
+argument, or a null as a field of one, is
+[refused](docs/reference/services.md#your-own-handlers). Nested deeper, null
+arrives as raft.null, which **counts as true**. A handler that
+[declares its arguments](docs/records.md#declare-the-arguments) sees raft.null
+only where the type is args.nullable or args.raw.]]),
   { heading = "Durations in a service", text = [[
 A duration is a string with the unit 'us', 'ms', 's', 'min', 'h' or 'd', such as
 `"30s"`. If a client sends a bare number other than 0 to a built-in handler, or
 for an argument that is declared as args.duration, the call is refused with
-'invalid'.
+'invalid'. A handler without a declaration
+[refuses](docs/reference/services.md#your-own-handlers) a client's number below
+1,000,000 when it uses that as a duration.
 
 Inside a handler, a duration may also be a number of microseconds. A number from
 1 to 9,999 causes a [warning](docs/debugging.md#warnings), since it was probably

@@ -8,7 +8,7 @@ function S.command:set(_, value)
   self.value = value
 end
 
-function S.query:get()
+function S.query:get(_)
   if self.value == "secret" then
     self:refuse("denied", "the right was withdrawn")
   end
