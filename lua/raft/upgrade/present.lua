@@ -28,6 +28,7 @@ local LATER_US = 1000 * 1000 -- so that a migrate which stores the time differs
 ---@field code string the new code
 ---@field open_old fun(): raft.upgrade.Player returns a copy of the state
 ---@field commands raft.upgrade.Command[] the recent ones, oldest first
+---@field sent table<string, raft.upgrade.Sent>? for a service: one of each form
 ---@field time integer of the upgrade
 ---@field given table as for rehearsal.run
 ---@field fields raft.upgrade.Fields? from present.convert
@@ -153,8 +154,7 @@ function present.use_up(report, attempt, new)
     end
   end
   attempt.given.on_step "trying the latest commands on the converted state"
-  recent.try_present(report, new, attempt.commands, attempt.open_old,
-    attempt.time + LATER_US)
+  recent.try_present(report, new, attempt, attempt.time + LATER_US)
 end
 
 return present

@@ -7,6 +7,7 @@
 local core = require "raft.core"
 local findings = require "raft.upgrade.findings"
 local json = require "raft.support.json"
+local objections = require "raft.upgrade.objections"
 local player = require "raft.upgrade.player"
 local private = require "raft.machine.private"
 local shorten = require "raft.support.shorten"
@@ -132,7 +133,7 @@ function recent.object(report, fault, command, where)
     call, command.index, where or "", fault.text)
 end
 
--- Applies the commands to the state of a player, and then closes its machine.
+-- Applies the commands to the state of a player.
 ---@return table<raft.upgrade.Command, raft.upgrade.Fault>
 local function try(one, groups, time)
   local machine, index, faults = one.machine, one.index + 4, {}
@@ -152,13 +153,11 @@ local function try(one, groups, time)
       if not results then
         faults[command] = { kind = "error", subject = "apply",
           text = "would stop the machine: " .. message }
-        machine:close()
         return faults
       end
       faults[command] = fault_of(command.bytes, results[1])
     end
   end
-  machine:close()
   return faults
 end
 
@@ -167,19 +166,23 @@ end
 --- reads. Not every command can be repeated, so the old code must pass too.
 ---@param report raft.upgrade.Report
 ---@param new raft.upgrade.Player has the converted state, and is closed
----@param commands raft.upgrade.Command[] oldest first
----@param open_old fun(): raft.upgrade.Player returns the present state
+---@param attempt raft.upgrade.Attempt
 ---@param time integer when the commands come
-function recent.try_present(report, new, commands, open_old, time)
-  local groups, all = recent.by_name(commands)
+function recent.try_present(report, new, attempt, time)
+  local groups, all = recent.by_name(attempt.commands)
   if #groups * new.machine:status().bytes > COPIES_BYTES then
     groups = { all }
   end
   local faults = try(new, groups, time)
+  objections.add_durations(report, new.machine, attempt.sent or {},
+    { index = new.index + 4 + #all, time = time + #all })
+  new.machine:close()
   if not next(faults) then
     return
   end
-  local old_faults = try(open_old(), groups, time)
+  local present = attempt.open_old()
+  local old_faults = try(present, groups, time)
+  present.machine:close()
   for _, command in ipairs(all) do
     local fault, old = faults[command], old_faults[command]
     if fault and not (old and old.kind == fault.kind) then

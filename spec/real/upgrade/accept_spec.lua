@@ -89,6 +89,54 @@ describe("an upgrade with findings #once #slow", function ()
     assert.same({ true }, { client:query { "price", "tea" } })
   end)
 
+  describe("of the form of calls", function ()
+    local HOLDS = [[
+      function S.command:hold(item, ttl, options)
+        if not self.prices[item] then
+          self.prices[item] = self:time(ttl)
+        end
+      end
+      S.command.keep = S.command.hold
+    ]]
+
+    local function start_with(...)
+      edit(HOLDS .. [[local args = require "raft.arguments"
+        for _, name in ipairs { "hold", "keep" } do
+          args.command(S, name, { a = args.any() }, { b = args.any() },
+            { c = args.optional(args.raw()) },
+            { d = args.optional(args.any()) })
+        end]])
+      start(...)
+      edit(HOLDS)
+    end
+
+    it("names a surplus argument and a null, once each", function ()
+      start_with({ "hold", "tea", 30, {}, "more" },
+        { "keep", "jam", "1s", { a = raft.null } })
+      local text = expect(1)
+      assert.matches("form:hold: [^\n]*at most 3 arguments", text)
+      assert.matches("form:keep: [^\n]*got null", text)
+      assert.equal(2, select(2, text:gsub("which would be refused", "")))
+    end)
+
+    it("names a bare duration that only the replay shows", function ()
+      start_with({ "hold", "tea", 30 }, { "hold", "tea", 2000000 },
+        { "keep", "jam", 2000000 })
+      assert.matches('form:hold: [^\n]*%["hold","tea",30%][^\n]*a unit.*'
+        .. "%-%-accept form:hold\n$", expect(1))
+      expect(0, "--accept form:hold")
+    end)
+
+    it("names one from before the commands that it compares", function ()
+      start_with({ "hold", "tea", 30 }, { "set", "tea" })
+      for _ = 1, 500 do
+        client:go(function () assert(client:propose { "ping" }) end)
+      end
+      client:run()
+      assert.matches("%-%-accept form:hold\n$", expect(1))
+    end)
+  end)
+
   it("takes --accept several times", function ()
     start_shop()
     edit(LOSES .. NO_PING)
