@@ -306,8 +306,8 @@ describe("a closed index #slow", function()
     local rig = closed [[
       local function try(self, what) return (pcall(note, self, what)) end
       S.command.tries, S.timer.note = try, try
-      function S.command:refuses() assert(try(self, "no")) end
-      function S.command:asks() end
+      function S.command:refuses(_) assert(try(self, "no")) end
+      function S.command:asks(_) end
       function S.ready:asks() return not pcall(count, self), "items" end
       function queries:tries() return (pcall(count, self)) end
       records.task(S, "tries", function(self, item) try(self, item.id) end)
