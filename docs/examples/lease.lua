@@ -11,7 +11,8 @@ function Lease.new() return setmetatable({ lease = {} }, Lease) end
 -- { "acquire", owner, microseconds } takes or renews the lease.
 function Lease:apply(command, entry)
   local owner, ttl = command[2], command[3]
-  assert(type(owner) == "string" and type(ttl) == "number",
+  assert(type(owner) == "string" and type(ttl) == "number" and ttl > 0
+    and command[1] == "acquire" and command[4] == nil,
     'expected { "acquire", owner, microseconds }')
   if (self.lease.owner or owner) ~= owner then return false end
   self.lease = { owner = owner, left = ttl, is_new = true }

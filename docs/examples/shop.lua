@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 -- A box office: a seat is held for 15 minutes, and sold if it is paid by then.
 
-local service = require "raft.service"
+local args, service = require "raft.arguments", require "raft.service"
 local Shop = service.new()
 function Shop:init() self.taken, self.orders = {}, {} end
 
@@ -13,6 +13,7 @@ function Shop.command:hold(seat)
   return id
 end
 
+args.command(Shop, "pay", { id = args.integer() })
 function Shop.command:pay(id)
   local order = self.orders[id]
   if not order or order.state ~= "held" then

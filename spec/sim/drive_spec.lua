@@ -62,7 +62,7 @@ describe("luaraft sim on a machine #once", function()
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
       .. "  queries: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
       .. "  search: not run; add %-%-search 10s\n"
-      .. "lines: 25 of 25 ran %(100%%%), 2 with an unmeasured branch\n"
+      .. "lines: 26 of 26 ran %(100%%%), 2 with an unmeasured branch\n"
       .. "2 seeds ran", out)
     code, out = command:sim "shop.lua --seed 1 --search-steps 50"
     assert.equal(0, code, out)
