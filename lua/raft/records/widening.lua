@@ -44,7 +44,9 @@ end
 
 -- Compares the values other than nil and null.
 local function widens_values(old, new)
-  if old.kind == "choice" then
+  if old.keeps_nulls and not new.keeps_nulls then
+    return false
+  elseif old.kind == "choice" then
     for _, choice in ipairs(old.choices) do
       if check.value(new, choice) ~= choice then
         return false

@@ -41,6 +41,8 @@ describe("an upgrade", function()
       "args.nullable(optional(integer(), 0))", "optional(integer(), 0)" },
     { "a default that was null",
       'optional(optional(args.any(), 0), require("raft").null)', "args.any()" },
+    { "nulls that a value may hold", "args.raw()",
+      "args.nullable(args.any())" },
     { "a choice that the signature may have rounded",
       "args.enum { 1, 2 ^ 60 }", "args.enum { 1, 2, 2 ^ 60 }" },
   } do
