@@ -38,9 +38,10 @@ return M
 
 --- Writes version 'number' of the machine, always to the same file.
 -- @param more Lua code to run at the start of the machine's function migrate
+-- @param top Lua code for the start of the file
 -- @return the path of the file
-function ledger.write(cluster, number, more)
-  return workshop.write(SOURCE:format(number, more or ""),
+function ledger.write(cluster, number, more, top)
+  return workshop.write((top or "") .. SOURCE:format(number, more or ""),
     cluster.dir .. "/ledger.lua")
 end
 

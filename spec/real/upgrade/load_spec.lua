@@ -164,8 +164,8 @@ describe("a new cluster #long", function ()
       cluster:start(id, nil, { machine = path })
     end
     ledger.await(cluster, 1)
-    assert(ledger.upgrade(cluster,
-      { machine = ledger.write(cluster, 2, "string.rep('x', 2^22)") }))
+    assert(ledger.upgrade(cluster, { machine = ledger.write(cluster, 2,
+      "string.rep('x', 2^22)", 'require "raft.no_rollback" ') })) -- no credit
     -- Member 3 reports its failure to the leader just before it exits. That
     -- message can be lost, so restart the member until the leader has it.
     cluster:wait("trouble in the status", function ()

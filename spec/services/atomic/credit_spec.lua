@@ -3,6 +3,7 @@
 -- A machine with rollback finishes a command that exceeds its memory.
 
 local Rig = require "spec.services.rig"
+local old_version = require "spec.support.old_version"
 local workshop = require "spec.support.workshop"
 
 local MIB = 1024 * 1024
@@ -57,6 +58,29 @@ describe("the credit", function()
     restarted:upgrade(SOURCE)
     assert.equal(40 * MIB, restarted:ask("size", "a"))
     assert.is_true(restarted:apply { command = { "delete", "a" }, full = true })
+  end)
+
+  -- Each of these closes the old state first, as the replay of a log does.
+  local function prepare(rig, source, is_trial)
+    local path = workshop.write(Rig.file_of(source))
+    local code = old_version { machine = path }
+    os.remove(path)
+    return rig.machine:prepare { code = code, number = 2, index = 9,
+      time = rig.time, closes_first = true, trial = is_trial }
+  end
+
+  it("carries a state through an upgrade that closes it first", function()
+    local rig = open ""
+    assert.is_true(rig:run("store", "a", 12))
+    assert(prepare(rig, SOURCE, true))
+  end)
+
+  it("is for each replay of an upgrade, which may have had it", function()
+    local source = SOURCE .. [[
+      function S:migrate() self.files.a = ("a"):rep(32 * 1024 * 1024) end]]
+    local _, _, code = prepare(open("", 24 * MIB), source, true)
+    assert.equal("no_memory", code)
+    assert(prepare(open("", 24 * MIB), source, false))
   end)
 
   it("lets a list double that takes three quarters #slow", function()
