@@ -475,6 +475,20 @@ static void free_part (lua_State *L, const struct scale *scale,
   count_value (L, scale, at, -1);
 }
 
+/* Adds what weight_of_map leaves out, until the verdict is certain. No note
+** tells of the pairs that a new compact map was made with. */
+static void weigh_long_pairs (struct machine_growth *growth,
+                              const struct compact_map *map) {
+  int64_t most = NOTE_BYTES - growth->mapped - growth->reports.accounted;
+  struct compact_key key;
+  const struct tree_record *pair = compact_map_next (map, NULL, &key);
+  while (pair != NULL && growth->bytes <= most) {
+    growth->bytes += weight_of_encoding (tree_record_value (pair)) - SHORT_BYTES
+                     + weight_of_text (key.text.size) - SHORT_BYTES;
+    pair = compact_map_next (map, &key, &key);
+  }
+}
+
 /* Weighs the containers that the unit has added or freed. Of the freed ones it
 ** needs only enough to show that the state has shrunk. */
 static void weigh_containers (lua_State *L, const struct scale *scale,
@@ -486,6 +500,9 @@ static void weigh_containers (lua_State *L, const struct scale *scale,
     lua_rawgeti (L, pending.list, pending.count--);
     if (!lua_istable (L, table)) {
       *bytes += sign * weight_of_map (machine_compact_test (L, table));
+      if (scale->is_strict) {
+        weigh_long_pairs (scale->growth, machine_compact_test (L, table));
+      }
       lua_settop (L, pending.list);
       continue;
     }
@@ -539,7 +556,7 @@ static bool outweighs_note (lua_State *L, const struct scale *scale) {
     if (gained > 0) {
       growth->bytes += gained * weight_of_string (L, -2);
     }
-    has_removed |= gained < 0;
+    has_removed |= gained < 0 && !has_got_young (L, scale, lua_gettop (L) - 1);
   }
   return growth->bytes + growth->mapped + reports->accounted + reports->extras
          > (has_removed ? NOTE_BYTES : 0);

@@ -10,7 +10,7 @@
 
 /* Keys in the registry, of tables whose keys are weak. */
 #define COUNTS_KEY "raft.slack.counts"
-#define DUE_KEY "raft.slack.due" /* the counts that have just doubled */
+#define DUE_KEY "raft.slack.due" /* the counts that have just become round */
 
 #define COUNT_MIN 16 /* a smaller table has too little to give */
 /* Beyond any array part. Lua 5.5 resizes that only for an integer key. */
@@ -39,6 +39,12 @@ static void set_count (lua_State *L, const char *key, int table,
   lua_pop (L, 1);
 }
 
+/* Eight counts between two powers of two are round. Only those are compared
+** with the fields of their table, since that takes a traversal. */
+static bool is_round (lua_Integer count) {
+  return count / (count & -count) < 16;
+}
+
 void machine_slack_note (lua_State *L, struct lua_machine *self, int table) {
   lua_Integer count;
   push_weak (L, COUNTS_KEY);
@@ -48,7 +54,7 @@ void machine_slack_note (lua_State *L, struct lua_machine *self, int table) {
   lua_pop (L, 2);
   self->slack.has_counts = true;
   set_count (L, COUNTS_KEY, table, count);
-  if (count >= COUNT_MIN && (count & (count - 1)) == 0) {
+  if (count >= COUNT_MIN && is_round (count)) {
     set_count (L, DUE_KEY, table, count);
   }
 }

@@ -62,6 +62,7 @@ local ADDS = {
   "self:publish('news', 1)",
   "self:token 'new'",
   "local new = { text = x } self.tail.next = new self.tail = new",
+  "local new = {} self.tail.next = new self.tail = new",
   -- What is removed does not pay for more than itself.
   "self.users[3] = nil self.archive[1] = huge",
   "self.map[3] = nil self.archive[1] = huge",
@@ -102,6 +103,7 @@ local PASSES = {
 local MAY_BE_HELD = {
   "self.users[2].photo = nil self.archive[1] = huge",
   "self.users[2] = { name = x .. x }",
+  "self.users[3] = nil self.archive[1] = ordered.compact { huge }",
   "self.map = nil self.archive[1] = x .. x:sub(900)",
   "self.users[3] = nil self:publish('left', { x, x })",
   "self.users[3] = nil for i = 1, 20 do self:after('1h', 'remind', i) end",
@@ -222,7 +224,7 @@ describe("an entry that is marked as full", function()
   end)
 
   it("gives back the slots of emptied tables", function()
-    local COUNT = 50000
+    local COUNT, KEPT = 40000, 10000 -- fewer than 2 ^ 15 are removed
     for _, key in ipairs { "i", "-i", "i + 0.5" } do
       local function loop(value)
         return ("for i = x, huge, -1 do self.archive[%s] = %s end"):format(key,
@@ -241,11 +243,11 @@ describe("an entry that is marked as full", function()
       local empty = least_bytes()
       assert(rig:run("c1", COUNT, 1))
       local filled = least_bytes()
-      for last = COUNT, 5000, -5000 do
-        assert(marked(rig, "c2", last, math.max(last - 4999, 2)))
+      for last = COUNT, KEPT + 1, -5000 do
+        assert(marked(rig, "c2", last, last - 4999))
       end
-      assert.is_true(least_bytes() - empty < (filled - empty) / 4, key)
-      assert.same({ 1 }, rig:ask "values")
+      assert.is_true(least_bytes() - empty < (filled - empty) * 0.6, key)
+      assert.equal(KEPT, #rig:ask "values")
     end
   end)
 
