@@ -22,6 +22,9 @@
 ** Lua 5.3. A finalizer counts as 50 objects, so at this pace the collector
 ** would fall behind a machine that has finalizers. The sandbox forbids them. */
 #define STEP_MULTIPLIER 4
+/* By default, Lua 5.3 marks only as many bytes as it allocates. A cycle then
+** never ends if each command is marked, as when an upvalue holds it. */
+#define STEP_PERCENT 300
 /* This file expects a cycle to begin when the memory use has doubled. Lua 5.5
 ** would wait until 250 percent. */
 #define PAUSE_PERCENT 200
@@ -31,6 +34,9 @@ void machine_collector_configure (lua_State *L, bool is_sandboxed) {
   if (is_sandboxed) {
     (void)lua_gc (L, LUA_GCINC, 0, STEP_MULTIPLIER, 0); /* 0: unchanged */
   }
+#elif LUA_VERSION_NUM == 503
+  (void)is_sandboxed;
+  (void)lua_gc (L, LUA_GCSETSTEPMUL, STEP_PERCENT);
 #elif LUA_VERSION_NUM >= 505
   (void)is_sandboxed;
   (void)lua_gc (L, LUA_GCPARAM, LUA_GCPPAUSE, PAUSE_PERCENT);

@@ -102,6 +102,14 @@ describe("the credit", function()
     assert.is_true(count >= 20, count)
   end)
 
+  it("is not taken for the garbage of long commands", function()
+    local rig, long = open("", 24 * MIB), ("x"):rep(50000)
+    for i = 1, 1000 do
+      assert(rig:run("delete", long .. i))
+    end
+    assert.is_true(rig.machine:status().peak < 24 * MIB)
+  end)
+
   it("is not for a query of a state that has room", function()
     local rig = open("", 24 * MIB)
     assert.is_true(rig:run("delete", "a"))
