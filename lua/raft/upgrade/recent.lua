@@ -174,7 +174,7 @@ function recent.try_present(report, new, attempt, time)
     groups = { all }
   end
   local faults = try(new, groups, time)
-  objections.add_durations(report, new.machine, attempt.sent or {},
+  objections.add_run_forms(report, new.machine, attempt.sent or {},
     { index = new.index + 4 + #all, time = time + #all })
   new.machine:close()
   if not next(faults) then

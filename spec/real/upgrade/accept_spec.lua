@@ -135,6 +135,30 @@ describe("an upgrade with findings #once #slow", function ()
       client:run()
       assert.matches("%-%-accept form:hold\n$", expect(1))
     end)
+
+    it("names a wrong id and a missing bound from before those", function ()
+      local RECORDS = [[
+        local args, records = require "raft.arguments", require "raft.records"
+        records.define(S, "plain", {})
+        records.define(S, "named", { key = { "name" },
+          schema = { name = args.string() } })
+        for name, use in pairs {
+          bound = function (self, max) self.plain:count { max = max } end,
+          empty = function (self, max) self.plain:range { max = max } end,
+          id = function (self, id) self.plain:get(id) end,
+          key = function (self, name) self.named:get(name) end } do
+          S.command[name] = %s
+        end]]
+      edit(RECORDS:format "function (_, _) end")
+      start({ "bound", "2" }, { "empty" }, { "id", "2" }, { "key", 0 })
+      for _ = 1, 500 do
+        client:go(function () assert(client:propose { "ping" }) end)
+      end
+      client:run()
+      edit(RECORDS:format "use")
+      assert.matches("%-%-accept form:id,form:key,form:bound,form:empty\n$",
+        expect(1))
+    end)
   end)
 
   it("takes --accept several times", function ()
@@ -246,7 +270,7 @@ describe("an upgrade with findings #once #slow", function ()
     local price = "function S.command:twice(x) return 2 * self.prices[x] end "
     edit(price)
     start({ "set", "tea", 5 }, { "twice", "tea" })
-    edit(price .. 'function S.command:set() self:refuse "closed" end')
+    edit(price .. 'function S.command:set(...) self:refuse "closed" end')
     expect(0)
   end)
 
