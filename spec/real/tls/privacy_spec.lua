@@ -160,7 +160,7 @@ describe("with TLS, what a machine writes", function()
     ["an access table"] = [[require("raft.callers").allow(S,
       { plant = true, ["timers.failed"] = "read" })]],
     ["its own query"] = [[
-      S.query["timers.failed"] = function() return { timers = {} } end]],
+      S.query["timers.failed"] = function(_, _) return { timers = {} } end]],
   } do
     it("is listed as failed timers if a service has " .. how, function()
       start(1, SERVICE:format(line))

@@ -147,3 +147,19 @@ describe("a collection in a log without a version", function()
     rig.machine:close()
   end)
 end)
+
+describe("a collection under semantics 9", function()
+  it("takes no more steps to miss a wrong id", function()
+    local source = SOURCE .. [[
+      local steps = require("raft.atomic").steps
+      function S.command:miss(id)
+        local before = steps()
+        self.plain:get(id)
+        return steps() - before
+      end]]
+    local rig = assert(Rig.new(source))
+    rig:upgrade(source, nil, 9)
+    assert.equal(assert(rig:run("miss", 99)), rig:run("miss", "2"))
+    rig.machine:close()
+  end)
+end)
