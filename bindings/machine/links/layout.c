@@ -12,11 +12,11 @@
 
 /* The bytes of a slot in each part. Only their ratio matters. */
 #if defined LUA_JITLIBNAME || LUA_VERSION_NUM >= 505
-enum { ITEM_BYTES = 8, PAIR_BYTES = 24 };
+enum { ARRAY_SLOT_BYTES = 8, HASH_SLOT_BYTES = 24 };
 #elif LUA_VERSION_NUM == 504
-enum { ITEM_BYTES = 16, PAIR_BYTES = 24 };
+enum { ARRAY_SLOT_BYTES = 16, HASH_SLOT_BYTES = 24 };
 #else
-enum { ITEM_BYTES = 16, PAIR_BYTES = 40 };
+enum { ARRAY_SLOT_BYTES = 16, HASH_SLOT_BYTES = 40 };
 #endif
 
 #define NO_KEY INT64_MAX
@@ -46,7 +46,7 @@ static int64_t hash_bytes (int64_t pairs, int64_t *slots) {
   while (*slots > 0 && *slots / 2 >= pairs) {
     *slots /= 2;
   }
-  return *slots * PAIR_BYTES;
+  return *slots * HASH_SLOT_BYTES;
 }
 
 bool machine_layout_choose (const struct lua_machine *self,
@@ -73,10 +73,10 @@ bool machine_layout_choose (const struct lua_machine *self,
     bool has_gap = key != ++listed;
     if (has_gap && !self->units.has_steady_length) {
       return false;
-    } else if (has_gap && key > least / ITEM_BYTES) {
+    } else if (has_gap && key > least / ARRAY_SLOT_BYTES) {
       break;
     }
-    bytes = key * ITEM_BYTES + hash_bytes (count - listed, &slots);
+    bytes = key * ARRAY_SLOT_BYTES + hash_bytes (count - listed, &slots);
     if (!has_gap || bytes < least) {
       best = (struct machine_layout){ (int)key, (int)(count - listed) };
       least = bytes;

@@ -52,7 +52,7 @@ local SYSTEM = "a machine's commands may not depend on the system"
 ---@field compile fun(source: string, name: string): function?, string?
 ---@field in_c table? the functions in C, from semantics 4 on
 ---@field resume function? guard.lua's coroutine.resume, from semantics 7 on
----@field package table? # that of sandbox/package.lua, from semantics 6 on
+---@field public package table? of sandbox/package.lua, from semantics 6 on
 ---@field hint string? why a file may have failed: it has read an absent global
 
 -- loading.lua adds 'require'. Only a machine that cannot do without it gets
