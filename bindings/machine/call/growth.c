@@ -189,6 +189,19 @@ static void count_field (lua_State *L, const struct scale *scale, int key,
   }
 }
 
+/* Returns whether a new table with contents has replaced a container. */
+static bool is_renewal (lua_State *L, const struct scale *scale, int old,
+                        int new) {
+  int top = lua_gettop (L);
+  bool has_contents = false;
+  if (is_container (L, old) && is_young (L, scale->growth, new)) {
+    lua_pushnil (L);
+    has_contents = lua_next (L, new) != 0;
+    lua_settop (L, top);
+  }
+  return has_contents;
+}
+
 /* Counts how a holder differs from its old values, which are at 'olds'. */
 static void count_changes (lua_State *L, const struct scale *scale, int holder,
                            int olds) {
@@ -203,6 +216,7 @@ static void count_changes (lua_State *L, const struct scale *scale, int holder,
       lua_rawget (L, holder);
       count_field (L, scale, key, old, -1);
       count_field (L, scale, key, new, 1);
+      scale->growth->has_renewed |= is_renewal (L, scale, old, new);
       if (scale->is_strict && lua_isnil (L, old) != lua_isnil (L, new)) {
         scale->growth->has_removed |= lua_isnil (L, new);
         machine_slack_note (L, machine_of (L), holder);
@@ -211,6 +225,7 @@ static void count_changes (lua_State *L, const struct scale *scale, int holder,
       (void)lua_getupvalue (L, holder, (int)lua_tointeger (L, key));
       count_value (L, scale, old, -1);
       count_value (L, scale, new, 1);
+      scale->growth->has_renewed |= is_renewal (L, scale, old, new);
     } else {
       int64_t gain = weight_of_pair (L, scale, holder, key)
                      - (int64_t)lua_tonumber (L, old);
@@ -225,7 +240,7 @@ static void count_changes (lua_State *L, const struct scale *scale, int holder,
 void machine_growth_enter (struct lua_machine *self) {
   forget_notes (self);
   self->growth.bytes = self->growth.mapped = 0;
-  self->growth.has_removed = false;
+  self->growth.has_removed = self->growth.has_renewed = false;
   self->growth.reports = (struct growth_reports){ 0 };
 }
 
@@ -545,21 +560,32 @@ static bool outweighs_freed (lua_State *L, const struct scale *scale) {
 static bool outweighs_note (lua_State *L, const struct scale *scale) {
   struct machine_growth *growth = scale->growth;
   const struct growth_reports *reports = &growth->reports;
-  bool has_removed = growth->has_removed || reports->has_freed;
+  int64_t others = growth->mapped + reports->accounted + reports->extras;
+  bool has_lost = false, has_lost_text = false, has_new_text = false;
+  bool has_only_values, may_add_note;
   /* Removed fields pay only for others, so that values can move. */
   if (growth->bytes < 0) {
     growth->bytes = 0;
   }
+  has_only_values = growth->bytes + others <= 0;
   weigh_containers (L, scale, 1);
   for (lua_pushnil (L); lua_next (L, scale->counts) != 0; lua_pop (L, 1)) {
     int64_t gained = (int64_t)lua_tointeger (L, -1);
-    if (gained > 0) {
-      growth->bytes += gained * weight_of_string (L, -2);
+    int64_t text_bytes = gained * weight_of_string (L, -2);
+    if (text_bytes > 0) {
+      growth->bytes += text_bytes;
     }
-    has_removed |= gained < 0 && !has_got_young (L, scale, lua_gettop (L) - 1);
+    has_new_text |= text_bytes > 0;
+    has_lost_text |= text_bytes < 0;
+    has_lost |= gained < 0 && !has_got_young (L, scale, lua_gettop (L) - 1);
   }
-  return growth->bytes + growth->mapped + reports->accounted + reports->extras
-         > (has_removed ? NOTE_BYTES : 0);
+  /* A value that gives way to a new one of its kind may free nothing, like the
+  ** latest entry of a history. So it pays for no field, record or event. */
+  if (growth->has_renewed || (has_lost_text && has_new_text)) {
+    has_lost = has_lost && has_only_values;
+  }
+  may_add_note = has_lost || growth->has_removed || reports->has_freed;
+  return growth->bytes + others > (may_add_note ? NOTE_BYTES : 0);
 }
 
 void machine_growth_check (lua_State *L, struct lua_machine *self) {

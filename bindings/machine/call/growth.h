@@ -51,7 +51,8 @@ struct machine_growth {
   int notes;         /* their key in the registry (growth.c); 0: none */
   int64_t bytes;     /* of the changes that are no longer among the notes */
   int64_t mapped;    /* what compact maps have gained */
-  bool has_removed;  /* a field, or a reference to a table or a long string */
+  bool has_removed;  /* a field, or a part of a compact map */
+  bool has_renewed;  /* it has replaced a table by a new one with contents */
   struct growth_reports reports;
 };
 

@@ -63,6 +63,8 @@ local ADDS = {
   "self:token 'new'",
   "local new = { text = x } self.tail.next = new self.tail = new",
   "local new = {} self.tail.next = new self.tail = new",
+  "self.users[3] = { name = x } self.archive[1] = self.users[3]",
+  "self.users[3] = { name = x } self.orders:put { note = 'a' }",
   -- What is removed does not pay for more than itself.
   "self.users[3] = nil self.archive[1] = huge",
   "self.map[3] = nil self.archive[1] = huge",
@@ -77,6 +79,7 @@ local PASSES = {
   "self.users[3] = nil",
   "self.users[3] = { name = 'short' }",
   "self.users = {}",
+  "self.users = {} self.archive[1] = { why = 'reset' }",
   "self.users[3] = nil self.archive[3] = { id = 3, why = 'left' }",
   "self.archive[3], self.users[3] = self.users[3], nil",
   "self.archive[1] = x self.archive[1] = nil",
