@@ -148,8 +148,8 @@ local function override(owner, parameters)
 end
 
 describe("an override", function()
-  it("keeps the checks of the built-in handler, and no others", function()
-    for _, source in ipairs { override("Store", "a"), override("Store", "..."),
+  it("keeps the checks of the built-in handler", function()
+    for _, source in ipairs { override("Store", "..."),
       override("Store", "a, b, c"), override("S", "prefix, options"),
       override("S", "...") } do
       local rig = assert(Rig.new(source))
@@ -160,7 +160,14 @@ describe("an override", function()
     end
   end)
 
-  it("does so for a query, and for a handler of leases", function()
+  it("refuses a condition for which it has no parameter", function()
+    local rig = assert(Rig.new(override("Store", "")))
+    assert.same(INVALID,
+      { rig:run("delete_prefix", "a", { expect = { a = 9 } }) })
+    assert.equal("mine", rig:run("delete_prefix", "a"))
+  end)
+
+  it("keeps them for a query, and for a handler of leases", function()
     local rig = assert(Rig.new [[S = require "raft.services.store"
       function S.query:get(...) return true end
       S.command["lease.grant"] = function(self, ttl, more) return true end]])
