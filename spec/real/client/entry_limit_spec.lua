@@ -54,7 +54,7 @@ describe("a command at the limit of an entry", function ()
     for n = 1, 1100000 do
       values[n] = 1
     end
-    assert.same({ true, false }, { client:propose { "cas", "k", values, 1 } })
+    assert.same({ true, false }, { client:propose { "cas", "k", 1, values } })
     assert.equal("too_large", (select(3, client:query { values, values })))
     client:close()
   end)
