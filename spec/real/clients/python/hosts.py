@@ -255,8 +255,8 @@ def newest_first():
         assert await place_of_last(50, 200) < 125
         assert await place_of_last(200, 20) > 125  # a burst and a few more
 
-    def propose(_client, number, **_):
-        began.append(number)
+    def propose(_client, command, **_):
+        began.append(command.plain)
         gate.wait()
         time.sleep(0.001)
 
