@@ -99,7 +99,7 @@ describe("luaraft lock --every #once", function ()
     rig:write("slow.lua", [[
       local S = require("raft.service").new((require "raft.services"))
       function S.ready.claim_period() return false, "lock/a" end
-      function S.command:forget_period(name) self.forgotten = name end
+      function S.command:forget_period(name, ...) self.forgotten = name end
       function S.query:forgotten() return self.forgotten end
       return S]])
     assert(raft.admin(rig.cluster:dir_of(1)):upgrade { backup = false,
