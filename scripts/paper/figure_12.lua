@@ -37,16 +37,16 @@ return require "raft".scenario {
     cluster:disk(server, { slow = "60ms" })
     cluster:snapshot(server, { wait = false })
     cluster:sleep "100ms"
-    cluster:note("it loses power before the snapshot is complete")
+    cluster:note("it loses power before the snapshot is complete, and restarts")
     cluster:crash(server)
     cluster:disk(server, { slow = false })
     cluster:restart(server)
+    cluster:note(("it takes the snapshot again, and removes its log up to index"
+      .. " %d; the others keep all entries"):format(last - 1))
     assert(has("applied", last), "entries are lost")
     cluster:snapshot(server)
     assert(has("snapshot_index", last), "no snapshot was taken")
     assert(has("log_base", last - 1), "the entries are still there")
-    cluster:note(("its log now begins after index %d; the others have all"
-      .. " entries"):format(last))
     assert(cluster:status(leader).log_base == 0)
     cluster:note("it loses power again, and restarts with x = 40")
     cluster:crash(server)

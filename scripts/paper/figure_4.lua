@@ -17,7 +17,7 @@ return require "raft".scenario {
   name = "Figure 4: a member goes through all roles",
   members = 3, sim_options = { check_quorum = "5s" },
   run = function(cluster)
-    cluster:note("all are followers in term 1, until an election timeout")
+    cluster:note("all are followers, until one times out and is elected")
     local leader = cluster:await_leader()
     for _, role in ipairs { "pre_candidate", "candidate", "leader" } do
       local seen = #cluster:events("raft.role.*to=" .. role)
@@ -25,15 +25,15 @@ return require "raft".scenario {
     end
     local term = cluster:status(leader).term
 
-    cluster:note(("member %d leads; now its process is suspended")
+    cluster:note(("leader %d is suspended, and the others elect a new one")
       :format(leader))
     cluster:pause(leader)
     cluster:await "to=leader"
-    cluster:note("another member leads; the first one continues as a leader")
+    cluster:note("the first one continues, and still acts as leader")
     cluster:resume(leader)
     assert(cluster:status(leader).role == "leader")
+    cluster:note("it receives the higher term, and is a follower again")
     cluster:await("to=follower.*received a higher term", leader, "5s")
-    cluster:note("it has received the higher term: it is a follower again")
     assert(cluster:status(leader).role == "follower")
     assert(cluster:status(leader).term > term)
   end,

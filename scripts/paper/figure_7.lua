@@ -36,6 +36,7 @@ return require "raft".scenario {
       cluster:partition({ leader }, cluster:others(leader))
       write(leader, count, true)
       gone[#gone + 1] = leader
+      cluster:note("the others elect a leader, which commits new entries")
       leader = select(2, cluster:await "to=leader")
     end
     write(leader, 4)

@@ -39,15 +39,13 @@ return require "raft".scenario {
     cluster:partition({ s5 }, { s3, s4 })
     cluster:sleep "30ms" -- S5 syncs its entry, which reaches no follower
     cluster:crash(s5)
-    cluster:note(("(c) S%d restarts; S%d or S%d is elected with the vote of"
-      .. " S%d"):format(s1, s1, s2, s3))
+    cluster:note(("(c) S%d restarts; S%d or S%d is elected, and copies x = 1 to"
+      .. " S%d: a majority, but not committed"):format(s1, s1, s2, s3))
     cluster:heal()
     cluster:partition({ s4 }, { s1, s2, s3 })
     cluster:restart(s1)
     local _, leader = cluster:await "to=leader"
     cluster:await("raft.append", s3)
-    cluster:note(("x = 1 is on S%d, S%d and S%d: a majority, but not"
-      .. " committed"):format(s1, s2, s3))
     cluster:sleep "30ms" -- the leader knows that S3 has stored x = 1
     cluster:note(("(d) S%d loses power and S%d restarts; S%d and S%d vote for"
       .. " S%d: its log is newer"):format(leader, s5, s3, s4, s5))
@@ -56,8 +54,9 @@ return require "raft".scenario {
     cluster:partition({ s1, s2 }, cluster:others(s1, s2))
     cluster:restart(s5)
     cluster:await("to=leader", s5)
-    cluster:await("raft.truncate", s3)
     cluster:note(("S%d deletes x = 1, which was never acknowledged"):format(s3))
+    cluster:await("raft.truncate", s3)
+    cluster:note("a read returns the old value, x = 0")
     assert(not call:try())
     assert(cluster:client():query { "get", "x" } == 0)
   end,

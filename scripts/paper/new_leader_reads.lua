@@ -27,17 +27,17 @@ return require "raft".scenario {
     cluster:partition({ old }, cluster:others(old))
     call:wait()
 
+    cluster:note("the leader is cut off, and a member with x = 2 is elected")
     local _, new = cluster:await "to=leader"
+    cluster:note(("member %d answers a read only after it has committed its own"
+      .. " empty entry, and x = 2 before it"):format(new))
     for _, id in ipairs(cluster:members()) do
       cluster:disk(id, { slow = "200ms" }) -- delays the leader's no-op
     end
-    cluster:note(("member %d is elected: it has x = 2 and receives a read")
-      :format(new))
     local reader = cluster:client(new, { only = true })
     local committed = cluster:status(new).commit
     local value = reader:query { "get", "x" }
     assert(value == 2, "an old answer: x = " .. tostring(value))
     assert(cluster:status(new).commit >= committed + 2)
-    cluster:note("its own empty entry is committed, and x = 2 before it")
   end,
 }

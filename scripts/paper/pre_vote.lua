@@ -40,8 +40,9 @@ return require "raft".scenario {
     cluster:sleep "200ms"
     cluster:crash(second)
     cluster:heal()
-    cluster:await_leader "5s"
     cluster:note("one of them is elected in spite of the old term")
+    cluster:await_leader "5s"
+    cluster:note("the cluster takes writes again")
     cluster:client():propose { "set", "x", 1 }
   end,
 }

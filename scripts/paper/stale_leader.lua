@@ -22,6 +22,7 @@ return require "raft".scenario {
     local friend = cluster:others(old)[1]
     local rest = cluster:others(old, friend)
     cluster:partition({ old, friend }, rest)
+    cluster:note("the other three elect a new leader")
     local _, new = cluster:await "to=leader"
     cluster:note(("member %d leads the others: x becomes 2"):format(new))
     cluster:client(new, { only = true }):propose { "set", "x", 2 }

@@ -158,7 +158,7 @@ describe("the paper's stories #long", function()
   for name, notes in ordered.pairs {
     figure_8 = "^%(a%) S1 writes .* S2\n%(b%) S1 .* S3 and S4 vote for S5:",
     figure_13 = "^S1 is cut off.*\nS2 leads",
-    membership_bug = "^S1 adds S5 .* elect S2; .* only S3\n",
+    membership_bug = "^S1 adds S5 .*\nS2 is asked .* only S3\n",
   } do
     it(name .. " has a seed that numbers members as the paper does", function()
       local texts = {}

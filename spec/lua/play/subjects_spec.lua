@@ -7,6 +7,7 @@ local film = require "raft.report.film"
 local json = require "raft.support.json"
 local learner = require "spec.lab.learner"
 local open = require "spec.lua.play.player"
+local ordered = require "raft.ordered"
 local requests = require "raft.play.requests"
 local scenario_file = require "raft.scenario.file"
 local sim = require "raft.sim"
@@ -94,21 +95,53 @@ describe("a story #once", function()
     assert.same(player.frames, ok and decoded)
   end)
 
-  it("ends each step at its point", function()
-    local points, step = {}, 0
-    for _, frame in ipairs(open { story = "figure_8" }.frames) do
-      if frame.note then
-        step = step + 1
-      elseif not (frame.quiet or frame.is_past_point) then
-        points[step] = frame.text
+  -- For each step: a part of its note, and of the event at which it stops.
+  for name, steps in ordered.pairs {
+    figure_8 = {
+      { "reaches only S2", "^2 appends entry 7" },
+      { "is elected, and loses power", "^5 loses power" },
+      { "not committed", "does not commit entry 7" },
+      { "vote for S5", "^5 becomes the leader" },
+      { "S3 deletes x = 1", "^3 discards entry 7" },
+      { "a read", "“get x” returns 0" } },
+    figure_4 = {
+      { "is elected", "^3 becomes the leader" },
+      { "elect a new one", "^1 becomes the leader" },
+      { "continues", "^3 continues" },
+      { "a follower again", "^3 steps down" } },
+    figure_7 = {
+      { "appends 2 entries", "“set x 62” ends with timeout" },
+      { "commits new entries", "“set x 22” returns" },
+      { "appends 3 entries", "“set x 23” ends with timeout" },
+      { "commits new entries", "“set x 12” returns" },
+      { "appends 5 entries", "“set x 15” ends with timeout" },
+      { "commits new entries", "“set x 54” returns" },
+      { "one follower misses them", "entry 19; it is not committed" },
+      { "seven logs equal", "committed up to index 19" } },
+    stale_leader = {
+      { "is cut off", "^The network separates" },
+      { "elect a new leader", "^4 becomes the leader" },
+      { "x becomes 2", "“set x 2” returns" },
+      { "a read at the old leader", "“get x” fails" },
+      { "the latest value", "“get x” returns 2" } },
+  } do
+    it("ends each step of " .. name .. " at the event of its note", function()
+      local found = {}
+      for _, frame in ipairs(open { story = name }.frames) do
+        if frame.note then
+          table.insert(found, { note = frame.note, stop = "" })
+        elseif found[1] and frame.text
+               and not (frame.quiet or frame.is_past_point) then
+          found[#found].stop = frame.text
+        end
       end
-    end
-    for i, point in ipairs { "^2 appends entry 7", "^5 loses power",
-      "^3 appends entry 7", "does not commit entry 7", "^3 discards entry 7",
-      "“get x” returns 0" } do
-      assert.matches(point, points[i])
-    end
-  end)
+      assert.equal(#steps, #found)
+      for i, step in ipairs(steps) do
+        assert.matches(step[1], found[i].note)
+        assert.matches(step[2], found[i].stop)
+      end
+    end)
+  end
 
   it("loses its later notes and faults if the player acts", function()
     local player = open { story = "figure_8" }

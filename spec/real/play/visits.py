@@ -165,7 +165,7 @@ def motion(page):
     page.click("[data-key=u]", "[data-bug=absent]")
     seen["bug"] = page.text(".status")
     page.click("[data-key=o]", "[data-story=figure_8]")
-    page.keys("n", "n", "n", "n", "n", "b")
+    page.keys("n", "n", "n", "n", "b")
     seen["step"] = page.text(".above")
     seen["copies"] = sorted(log[6] for log in page.logs().values() if log[6:])
     seen["overflows"] = []
