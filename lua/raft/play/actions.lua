@@ -164,6 +164,23 @@ end
 
 -- ---- commands ---------------------------------------------------------------
 
+-- A service would answer with all its names, such as line.try, which only
+-- clients call. raft.kv has more names than line.KV lists.
+local function check_unknown(handlers, name, only)
+  if handlers == line.KV or (handlers.closed or {})[name]
+     or not (handlers.command[1] or handlers.query[1]) then
+    return
+  end
+  local names = {}
+  for _, noun in ipairs(only and { only } or { "command", "query" }) do
+    for _, handler in ipairs(handlers[noun]) do
+      table.insert(names, handler.name)
+    end
+  end
+  refuse("Expected the name of a %s: %s.", only or "command or query",
+    names[1] and table.concat(names, ", ") or "the service has none")
+end
+
 -- Reads a line as luaraft dev does. Returns the call, and its kind, which the
 -- name of a query or a sign may change.
 local function call_of(handlers, typed, kind)
@@ -177,7 +194,10 @@ local function call_of(handlers, typed, kind)
   local ok, value = line.parse(text, handler and handler.types)
   if not ok then
     refuse("%s", value)
-  elseif (forced or noun) ~= "query" then
+  elseif not handler and sign == "" then
+    check_unknown(handlers, line.name(text), forced)
+  end
+  if (forced or noun) ~= "query" then
     return value, "write"
   end
   return value, kind == "write" and "read" or kind

@@ -33,6 +33,7 @@ local tables = require "raft.support.tables"
 ---@field busy number? the share of a replay that is done; 'look' continues it
 ---@field go { frame: integer, t: integer }? the moment that the page must show
 ---@field ended string? why the film cannot grow
+---@field left integer? see Film
 ---@field error string? why the request was refused
 ---@field setup table? what is being played; only if 'keep' is 0
 
@@ -223,7 +224,7 @@ function Play:answer(request)
   local answer = { take = self.take, keep = keep, frames = {}, busy = busy,
     error = message, more = last < #frames or nil, ended = run.ended,
     to = last < #frames and frames[last].t or run:now(),
-    setup = keep == 0 and setup_of(self) or nil }
+    left = self.session.left, setup = keep == 0 and setup_of(self) or nil }
   for i = keep + 1, last do
     answer.frames[i - keep] = frames[i]
   end

@@ -13,6 +13,7 @@ local replay = require "raft.play.replay"
 ---@field subject PlaySubject
 ---@field run PlayReplay
 ---@field clients PlayClient[] the clients that commands were sent with
+---@field left integer? how many frames of a story precede the first action
 ---@field breathe fun(done: number) is called often during long work
 local Session = {}
 Session.__index = Session
@@ -30,7 +31,7 @@ end
 function Session:film()
   local subject = self.subject
   local film = self.run.reader:film(subject.title, self.run:now())
-  film.about = subject.about
+  film.about, film.left = subject.about, self.left
   film.challenge = subject.challenge
     and { title = subject.challenge.title, goal = subject.challenge.goal }
   return film
@@ -157,6 +158,9 @@ function Session:act(request, count, time)
     kept = common(run.reader.frames, frames)
     self.run:close()
     self.run = run
+  end
+  if self.subject.notes and self.subject.notes[1] then
+    self.left = math.min(self.left or kept, kept)
   end
   run:forget()
   perform()

@@ -18,6 +18,8 @@ local reader = require "raft.report.film.reader"
 ---@field cut true? the beginning of the run is left out
 ---@field names_from integer? see Run
 ---@field about string? what a story shows
+---@field left integer? the frames after this number are a player's, and no longer
+--- the story's
 ---@field challenge { title: string, goal: string }?
 
 ---@class Frame

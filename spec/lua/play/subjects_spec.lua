@@ -151,6 +151,8 @@ describe("a story #once", function()
     assert.equal(1, #notes_of(player.frames))
     assert.is_nil(player:find "loses power")
     assert.truthy(player:find "“set y 1” succeeds")
+    assert.equal(first, player:act("crash", 1).left)
+    assert.equal(first, player.play:film().left)
     player:replay()
   end)
 
@@ -206,6 +208,10 @@ describe("a machine", function()
     assert.same({ "refused", "taken: " .. ("no"):rep(200) },
       { refused.outcome, refused.result })
     assert.equal("write", player:call "!owners".kind)
+    assert.equal("Expected the name of a command or query: book, owners.",
+      player:refusal("command", { text = "bok 7" }))
+    assert.equal("Expected the name of a query: owners.",
+      player:refusal("command", { text = "book 7 x", kind = "stale" }))
   end)
 
   it("says why a service does not load", function()

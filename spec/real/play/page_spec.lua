@@ -86,6 +86,7 @@ describe("the page of luaraft play #once #all", function()
       has(seen.message, "append", "term 2: set colour red")
       has(seen.delayed, "is delayed by 50 ms")
       has(seen.dropped, "is dropped")
+      has(seen.lost, "state%s+lost%s*$")
       has(seen.members, "voters%s+1 2 3%s+learners%s+4")
       has(seen.entry, "Entry 6", "configuration")
       assert.same({ "true", "2", "Keys" }, seen.modes)
@@ -129,6 +130,13 @@ describe("the page of luaraft play #once #all", function()
       for i = 1, 6 * 3 + 2 do
         assert.is_true(visits.narrow.in_view[i], i)
       end
+    end)
+
+    it("says that an action has left the story", function()
+      local after, before = visits.narrow.left[1], visits.narrow.left[2]
+      has(after, "^You have left the story%s+2 loses power")
+      has(before, "^Step 2 %(b%)")
+      assert.not_matches("The end", after .. before)
     end)
 
     it("plays on after a refused action", function()

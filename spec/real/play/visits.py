@@ -120,6 +120,7 @@ def keyboard(page):
     seen["delayed"] = page.text(".sentence")
     page.keys("x")
     seen["dropped"] = page.text(".sentence")
+    seen["lost"] = page.text(".choice dl")
     page.keys("v", "Tab", "Tab", "Tab", "Tab", "l", "Tab", "Tab", "Enter")
     page.until("answer|done|learner")
     page.keys(str(leader))
@@ -203,6 +204,11 @@ def narrow(page):
     page.value("stage.act({ do: 'command', text: '[1' })")
     page.idle()
     seen["in_view"] += page.all(".status.error, [data-key=c]", IN_VIEW)
+    page.play("figure_8")
+    page.keys("n", "n", "2", "c")
+    seen["left"] = [page.text(".sentence")]
+    page.keys("ArrowLeft")
+    seen["left"].append(page.text(".sentence"))
     page.screen(1280, 720)
     return seen
 

@@ -37,6 +37,7 @@ class LiveStage extends Stage {
     film.keep(keep);
     film.append(listOf(frames));
     film.to = answer.more ? film.timeAt(film.frames.length) : to;
+    film.left = answer.left;
     this.ended = answer.ended;
     this.progress = answer.busy;
     this.go = answer.go || this.go || setup && { frame: Infinity, t: Infinity };

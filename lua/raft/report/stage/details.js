@@ -36,9 +36,10 @@ function describeMessage(player, { id }) {
     return ["entry " + index,
       `term ${term}: ${textOf(entry.text || entry.kind)}`];
   });
+  const loss = m.lost === "lost" ? "lost" : "lost: " + m.lost;
   return { title: `${m.from} → ${m.to}: ${messageName(m)}`, pairs: [
     ["kind", m.kind], ...listOf(m.fields),
-    ...entries, m.lost ? ["lost", m.lost] : ["arrives", m.due >= player.t
+    ...entries, m.lost ? ["state", loss] : ["arrives", m.due >= player.t
       ? "in " + milliseconds(m.due - player.t) : "when the member resumes"]] };
 }
 

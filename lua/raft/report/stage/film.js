@@ -110,6 +110,7 @@ class Film {
     this.setup = data;
     this.from = data.from || 0;
     this.to = data.to || this.from;
+    this.left = data.left;
     this.clear();
     this.append(listOf(data.frames));
     this.delay = data.delay || this.usualDelay();
@@ -218,10 +219,10 @@ class Film {
   }
 
   /** Where the step of a story ends: at its point, or else before the next
-   *  note or the violation. */
+   *  note, the player's first action or the violation. */
   stepEnd(number) {
-    if (this.points[number]) return this.points[number];
-    return number + 1 < this.notes.length ? this.notes[number + 1] - 1
+    const end = number + 1 < this.notes.length ? this.notes[number + 1] - 1
       : this.frames.length - Number(this.violated > this.notes[number]);
+    return Math.min(this.points[number] || end, this.left || Infinity);
   }
 }

@@ -31,10 +31,14 @@ function drawSentence(stage) {
   } else if (solved) {
     above = [h("b", "Solved"), " ", textOf(solved)];
     text = textOf(frame.text);
+  } else if (player.count > film.left) {
+    above = h("b", "You have left the story");
   } else if (step >= 0) {
-    above = [h("b", `Step ${step + 1} of ${film.notes.length}`), " ",
+    // A story that was left has lost its later steps.
+    const total = film.left ? "" : ` of ${film.notes.length}`;
+    above = [h("b", `Step ${step + 1}${total}`), " ",
       textOf(film.frames[film.notes[step] - 1].note),
-      player.isStoryOver() && h("b.end", "The end")];
+      !film.left && player.isStoryOver() && h("b.end", "The end")];
     text = textOf(frame.text);
   }
   return h("div.sentence", { role: "status",
