@@ -6,6 +6,7 @@
 local charts = require "raft.report.charts"
 local printable = require "raft.support.printable"
 local statistics = require "raft.trace.statistics"
+local tables = require "raft.support.tables"
 
 local report_calls = {}
 
@@ -94,18 +95,34 @@ local function errors_table(measured)
   return rows[2] and table_of(rows, 2) or ""
 end
 
-local function summary(measured)
+-- Measures a run as if each refused call had succeeded: a service that refuses
+-- is available. The figures of 'expect' differ, so these have other labels.
+local function answers_of(run)
+  local calls = {}
+  for i, call in ipairs(run.calls) do
+    calls[i] = call
+    if call.is_refused then
+      calls[i] = tables.update(tables.copy(call), { outcome = "ok" })
+    end
+  end
+  return statistics.of(calls, run.faults or {})
+end
+
+local function summary(measured, answers)
   local parts = { ("%.0f successful calls per second"):format(measured.rate) }
-  local percent = statistics.percent(measured.writes)
-  parts[#parts + 1] = percent and ("%.1f%% of the writes acknowledged"):format(
+  local percent = statistics.percent(answers.writes)
+  parts[#parts + 1] = percent and ("%.1f%% of the writes answered"):format(
     math.floor(percent * 10) / 10)
   if measured.writes.refused then
-    table.insert(parts, ("%d refused"):format(measured.writes.refused))
+    table.insert(parts, ("%d with a refusal"):format(measured.writes.refused))
   end
-  for _, name in ipairs { "outage", "recovery" } do
-    local us = measured[name .. "_us"]
-    parts[#parts + 1] = us and ("longest %s %s"):format(name,
-      statistics.time_text(us))
+  if answers.outage_us then
+    table.insert(parts, "longest time without an answer "
+      .. statistics.time_text(answers.outage_us))
+  end
+  if answers.recovery_us then
+    table.insert(parts, ("or %s after the end of a fault"):format(
+      statistics.time_text(answers.recovery_us)))
   end
   return table.concat(parts, ", ")
 end
@@ -118,7 +135,7 @@ function report_calls.section(run)
     return ""
   end
   local measured = statistics.of(run.calls, run.faults or {})
-  local remarks = "An outage lasts until a write succeeds."
+  local remarks = "An answer is a success, or a refusal by the service."
   if statistics.periods(run.calls)[2] then
     remarks = remarks .. " Pauses of the clients are left out, at the dotted"
       .. " lines."
@@ -126,7 +143,8 @@ function report_calls.section(run)
   return ('<section class="box" id="calls" aria-labelledby="callshead">\n'
     .. '<h2 id="callshead">Clients <small>%s. %s Faults are shaded; click a'
     .. " chart to see that time in the lanes.</small></h2>\n<div>%s</div>\n"
-    .. "<div>%s%s</div></section>"):format(summary(measured), remarks,
+    .. "<div>%s%s</div></section>"):format(
+    summary(measured, answers_of(run)), remarks,
     charts.figures(run.calls, run.faults or {}, run.fates),
     counts_table(measured), errors_table(measured))
 end

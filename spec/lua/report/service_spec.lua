@@ -55,8 +55,9 @@ describe("the page of a service's run #once", function()
 
   it("has figures for the time of the calls, and shows refusals", function()
     local page, out = view "C"
-    local rate, outage = page:match("(%d+) successful calls per second, 52.3%%"
-      .. " of the writes acknowledged, 10 refused, longest outage (%S+) ms")
+    local rate, outage = page:match("(%d+) successful calls per second, 100.0%%"
+      .. " of the writes answered, 10 with a refusal, longest time without an"
+      .. " answer (%S+) ms")
     assert.is_true(tonumber(rate) > 10 and tonumber(outage) < 500)
     assert.matches(">book</td><td>11</td><td>10</td><td>0</td><td>0</td>", page)
     assert.matches('"outcome":"fail","refusal":"taken: A1 is taken"', page)

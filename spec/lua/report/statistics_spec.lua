@@ -94,8 +94,20 @@ describe("the section on clients", function()
       '<rect class="shade" x="262" y="22" width="208"', "")))
     assert.matches('<path class="marks fail" d="M262 ', page, 1, true)
     assert.matches('<path class="marks write" d="M54 ', page, 1, true)
-    assert.matches("50.0% of the writes acknowledged", page, 1, true)
+    assert.matches("50.0% of the writes answered", page, 1, true)
     assert.not_matches('id="calls"', page_of(19, "kill"), 1, true)
+  end)
+
+  it("takes a refusal for an answer, unlike expect.outage", function()
+    local calls = {}
+    for i = 1, 40 do
+      calls[i] = write(i * 250000, i * 250000 + 2000, "fail")
+      calls[i].is_refused = true
+    end
+    assert.matches("100.0% of the writes answered, 40 with a refusal, longest"
+      .. " time without an answer 2.0 ms.", select(2,
+      report.html { nodes = 1, records = {}, calls = calls }), 1, true)
+    assert.equal(9752000, statistics.of(calls, {}).outage_us)
   end)
 
   it("charts the time before and after a pause side by side", function()
