@@ -18,8 +18,10 @@ local reader = require "raft.report.film.reader"
 ---@field cut true? the beginning of the run is left out
 ---@field names_from integer? see Run
 ---@field about string? what a story shows
----@field left integer? the frames after this number are a player's, and no longer
---- the story's
+---@field left integer? how many frames belong to a story that a player has
+--- left
+---@field gaps integer[][]? the times to fold, each as { from, to }
+---@field verdict string? the name of Run.verdict
 ---@field challenge { title: string, goal: string }?
 
 ---@class Frame

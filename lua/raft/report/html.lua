@@ -111,7 +111,21 @@ local function messages_json(run, encode)
   return "[" .. table.concat(parts, ",\n") .. "]"
 end
 
-local function data_json(run)
+local GAP_US = 5000000 -- much longer than any usual timeout
+
+-- Lists the long times without a record, each as { from, to }. A simulation
+-- records even heartbeats, so it has skipped these, or nothing has happened.
+local function gaps_of(run)
+  local gaps, records = {}, run.steps and run.records or {}
+  for i = 2, #records do
+    if records[i].time - records[i - 1].time > GAP_US then
+      table.insert(gaps, { records[i - 1].time, records[i].time })
+    end
+  end
+  return gaps
+end
+
+local function data_json(run, gaps)
   local encode, kinds = encoder(), { count = 0 }
   local first, last = trace.span(run)
   local records = records_json(run, encode, kinds)
@@ -123,6 +137,7 @@ local function data_json(run)
     '"title":' .. encode(run.title or "run"),
     '"nodes":' .. (run.nodes or 0),
     ('"from":%d,"to":%d'):format(first, last),
+    '"gaps":' .. json.encode(gaps),
     '"kinds":' .. kinds_json(kinds, encode),
     '"records":' .. records,
     '"messages":' .. messages_json(run, encode),
@@ -149,7 +164,7 @@ local SCRIPTS = { "data.js", "draw.js", "arrow.js", "notes.js", "list.js",
 
 local BODY = [==[
 $stage
-<header>$heading<div id="sum"></div>$tour$violation
+<header>$heading<div id="sum"></div>$tour$violation$verdict
 <ol id="marked" class="story" aria-label="operations of the counterexample"
  hidden></ol>
 <ol id="story" class="story" aria-label="notes" hidden></ol></header>
@@ -187,13 +202,27 @@ $data</script>
 $script</script>
 ]==]
 
+local function verdict_html(verdict)
+  local parts = { "<b>This run " .. (verdict.name == "passed" and "" or "is ")
+    .. verdict.name .. ".</b>" }
+  for i, text in ipairs(verdict.remarks) do
+    parts[i + 1] = escape(text)
+  end
+  return ('<p id="verdict">%s</p>'):format(table.concat(parts, "<br>"))
+end
+
 --- Makes the HTML page of a run.
 ---@param run Run see lua/raft/trace.lua
 ---@return string
 function report_html.page(run)
   local violation, title = run.violation, run.title or "run"
   local frames = film.of(run) or report_logs.film(run)
+  local gaps = gaps_of(run)
+  if frames then
+    frames.gaps, frames.verdict = gaps, run.verdict and run.verdict.name
+  end
   local values = {
+    verdict = run.verdict and verdict_html(run.verdict) or "",
     stage = frames and stage.ELEMENT or "",
     heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",
     anomalies = report_anomalies.section(run),
@@ -202,8 +231,9 @@ function report_html.page(run)
     violation = violation and ('<button id="bad" type="button"><b>&#9873; '
       .. escape(violation.name) .. "</b><span>" .. escape(violation.text)
       .. "</span></button>") or "",
-    data = data_json(run),
-    script = input.installed(LANES, SCRIPTS),
+    data = data_json(run, gaps),
+    script = input.installed(stage.DIRECTORY, { "folds.js" })
+      .. input.installed(LANES, SCRIPTS),
   }
   local top = ""
   if run.story then -- it would fold the anomalies away with the body

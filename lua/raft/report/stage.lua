@@ -15,8 +15,8 @@ local stage = {}
 stage.DIRECTORY = input.here() .. "stage/"
 
 local STYLES = { "theme.css", "layout.css", "shapes.css" }
-local SCRIPTS = { "dom.js", "film.js", "player.js", "ring.js", "logs.js",
-  "details.js", "story.js", "transport.js", "stage.js" }
+local SCRIPTS = { "dom.js", "folds.js", "film.js", "player.js", "ring.js",
+  "logs.js", "details.js", "story.js", "transport.js", "stage.js" }
 
 -- support/output.lua recognises a page by its second line.
 local FRAME = [==[

@@ -9,6 +9,7 @@ return [==[
 header { padding: 14px 20px 8px; }
 #stage + header { padding-top: 6px; border-top: 1px solid var(--faint); }
 #sum { color: var(--soft); margin-top: 2px; }
+#verdict { margin: 6px 0 0; overflow-wrap: anywhere; }
 #bad { display: flex; gap: 10px; align-items: baseline; text-align: left;
   width: 100%; margin: 10px 0 0; padding: 8px 12px; border-radius: 8px;
   border: 1px solid var(--bad); background: var(--fault);
@@ -35,10 +36,11 @@ nav svg { flex: none; }
 #lanes { position: relative; margin: 0 20px; border-radius: 10px;
   border: 1px solid var(--faint); background: var(--panel); flex: none;
   overflow: hidden; }
-#view { display: block; width: 100%; cursor: grab; touch-action: none; }
+#view { display: block; width: 100%; cursor: grab; }
 #view:active { cursor: grabbing; }
 #map { display: block; width: 100%; height: 44px; cursor: pointer;
-  border-top: 1px solid var(--faint); touch-action: none; }
+  border-top: 1px solid var(--faint); }
+#view, #map { touch-action: pan-y pinch-zoom; }
 #playhead { position: absolute; top: 26px; bottom: 44px; width: 2px;
   background: var(--pick); opacity: .6; pointer-events: none; }
 #tip { position: absolute; pointer-events: none; max-width: 380px;

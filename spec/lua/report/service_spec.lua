@@ -4,6 +4,8 @@
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
+local picture = require "raft.scenario.result.picture"
+local report = require "raft.report"
 local whole_file = require "spec.support.whole_file"
 
 local SERVICE = [[
@@ -63,6 +65,15 @@ describe("the page of a service's run #once", function()
     assert.matches('"outcome":"fail","refusal":"taken: A1 is taken"', page)
     assert.matches("“book A1” is refused %(taken: A1 is taken%)", page)
     assert.matches("answer: refused: taken: A1 is taken", out)
+  end)
+
+  it("has a verdict, unless the run has failed", function()
+    assert.matches('<p id="verdict"><b>This run passed.</b>', (view "C"))
+    assert.not_matches('<p id="verdict">', (view "B"))
+    local run = { nodes = 1, records = {}, now = 1 }
+    picture.add_verdict(run, { unknown = "<no> answer" })
+    assert.matches("This run is inconclusive.</b><br>&lt;no&gt; answer",
+      select(2, report.html(run)), 1, true)
   end)
 
   it("shows a refusal whose message is no text", function()

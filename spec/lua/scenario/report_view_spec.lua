@@ -8,6 +8,7 @@ local Cluster = require "spec.real.cluster"
 local Simulation = require "raft.sim.simulation"
 local guilty = require "raft.scenario.result.guilty"
 local json = require "raft.support.json"
+local picture = require "raft.scenario.result.picture"
 local raft = require "raft"
 local report = require "raft.report"
 local trace = require "raft.trace"
@@ -313,6 +314,36 @@ describe("the HTML report in a browser #once #all", function()
       out.middle = (view.from + view.to) / 2;]])
     assert.same({}, complaints)
     assert.near(9e9 + 5e5, tonumber(found.middle), 2e4)
+  end)
+
+  it("folds skipped time, says that the run passed, and scrolls", function()
+    local run = picture.again("a day", function(watch)
+      return require "raft.drive".scenario { machine = "raft.kv", steps = {
+        { "propose", { "set", "x", 1 } }, { "sleep", "25h", "leap" },
+        { "propose", { "set", "x", 2 } },
+      } }:run { seed = 1, keep_steps = 20000, watch = watch }
+    end)
+    local found, complaints = open(run, [[
+      const slider = document.querySelector(".timeline input");
+      out.sum = byId("sum").textContent;
+      out.verdict = document.querySelector(".verdict").textContent + ", "
+        + byId("verdict").textContent;
+      out.slider = slider.max;
+      slider.value = slider.max - 1000;
+      slider.dispatchEvent(new Event("input"));
+      out.early = D.to - stage.player.t;
+      press("0"); await later();
+      const [from, to] = D.gaps[0];
+      out.share = (X(to) - X(from)) / W;
+      out.error_us = Math.abs(T(X(to + 1000)) - to - 1000).toFixed(0);
+      out.touch = getComputedStyle(canvas).touchAction;]])
+    assert.same({}, complaints)
+    assert.matches("^3 members, %d%d?%d?%d?%d?%.%d+ ms and 25 h skipped, ",
+      found.sum)
+    assert.equal("passed, This run passed.", found.verdict)
+    assert.is_true(found.slider < 1e8 and found.share < 0.5)
+    assert.near(1000, found.early, 2)
+    assert.same({ 0, "pan-y pinch-zoom" }, { found.error_us, found.touch })
   end)
 
   it("a link leads to its moment, and moving renews the link", function()

@@ -130,6 +130,7 @@ local function completed(run, result, cluster)
     picture.mark(run, found, result.history)
   end
   guilty.show(run, result)
+  picture.add_verdict(run, result)
   return run
 end
 

@@ -3,7 +3,7 @@
 // calls.js - joins the charts of report/calls.lua with the lanes. A bar below
 // each chart marks the time that the lanes show, and a click moves the lanes.
 
-/* global view, setView, canvas */
+/* global view, viewWidth, place, canvas */
 /* exported markCharts */
 
 /* A chart joins the periods in which clients called, each as [from, to]. */
@@ -30,8 +30,7 @@ for (const c of CHARTS) {
     const [start] = c.periods.findLast(
       ([from]) => chartedBefore(c, from) <= charted) || c.periods[0];
     const t = start + charted - chartedBefore(c, start);
-    const half = Math.min(view.to - view.from, length / 10) / 2;
-    setView(t - half, t + half);
+    place(t, .5, Math.min(viewWidth(), length / 10));
     canvas.scrollIntoView({ block: "nearest" });
   });
 }

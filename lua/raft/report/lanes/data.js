@@ -6,15 +6,17 @@
 // Visible items are found by binary search, so the cost of drawing does not
 // grow with the length of the run.
 
+/* global Folds */
 /* exported byId, D, FAMILIES, R, DELAY, A, hidden, passes, shows, lower,
    arrowsIn, recordsIn, MEMBERS, STATES, CLIENTS, MARKED, FAULTROWS, word,
    requestOf, answerOf, outcomeOf, ms, describeArrow, describe, laneOf,
-   clientOf, targetsOf, NEXT_FAULT, isLogLine, CROWDED, ownName */
+   clientOf, targetsOf, NEXT_FAULT, isLogLine, CROWDED, ownName, folds */
 
 const byId = id => document.getElementById(id);
 window.addEventListener("error", e => {
   document.body.dataset.error = e.message; });
 const D = JSON.parse(byId("data").textContent);
+const folds = new Folds(D.gaps);
 const FAMILIES = { pre_vote: "pre-vote", vote: "vote", append: "append",
   heartbeat: "heartbeat", ack: "ack", other: "other" };
 

@@ -7,10 +7,10 @@
 /* global laneOf, clientOf, targetsOf,
    D, byId, NOTEROWS, FAULTROWS, MEMBERS, CLIENTS, lower, STATES, hidden,
    recordsIn, requestOf, answerOf, MARKED, arrowsIn, drawDensity, drawArrow,
-   labelArrows, drawNotes, NEXT_FAULT, CROWDED */
+   labelArrows, drawNotes, NEXT_FAULT, CROWDED, folds, Folds */
 /* exported GUTTER, AXIS, RIGHT, view, canvas, ctx, colours, haloed, W, H,
    picked, drawn, ticks, X, T, readColours, lanes, layOut, fitCanvas, FONT,
-   text, fitted, line, draw */
+   text, fitted, line, draw, viewWidth */
 
 const DENSE = 4000, GUTTER = 112, AXIS = 26, RIGHT = 14;
 const view = { from: D.from, to: Math.max(D.to, D.from + 1) };
@@ -18,10 +18,11 @@ const canvas = byId("view"), ctx = canvas.getContext("2d");
 const colours = {};
 let haloed = false, W = 0, H = 0, picked = null;
 let drawn = [], ticks = [];
-const X = t => GUTTER + (t - view.from) / (view.to - view.from)
+const viewWidth = () => folds.between(view.from, view.to);
+const X = t => GUTTER + folds.between(view.from, t) / viewWidth()
   * (W - GUTTER - RIGHT);
-const T = x => view.from + (x - GUTTER) / (W - GUTTER - RIGHT)
-  * (view.to - view.from);
+const T = x => folds.after(view.from,
+  (x - GUTTER) / (W - GUTTER - RIGHT) * viewWidth());
 
 function readColours() {
   const style = getComputedStyle(document.documentElement);
@@ -44,7 +45,7 @@ function layOut() {
   for (const id of MEMBERS) { lanes[id] = y; y += gap; }
   y += -gap + 46;
   for (const c of CLIENTS) { c.y = y; y += c.rows * 20 + 8; }
-  H = y + 6;
+  H = y + (folds.us ? 20 : 6);
   W = canvas.parentElement.clientWidth;
   fitCanvas(canvas, ctx, W, H);
 }
@@ -119,17 +120,34 @@ function stepFor(span) {
   return 10 * power;
 }
 function timeText(t, step) {
-  if (view.to - view.from >= 4e6) {
+  if (viewWidth() >= 4e6) {
     return (t / 1e6).toFixed(step >= 1e6 ? 0 : 1) + " s";
   }
   return (t / 1000).toFixed(step >= 1000 ? 0 : step >= 100 ? 1 : 3) + " ms";
 }
+function drawGaps() {
+  let free = 0;
+  for (const [from, to] of folds.gaps) {
+    const [x0, x1] = span({ from, to }), label = Folds.text(to - from);
+    if (x1 <= x0) continue;
+    hatch(x0, AXIS, x1 - x0, H, colours.faint);
+    if (x0 < free || x0 > W - 100) continue;
+    text(label + " skipped", x0 + 2, H - 6, colours.soft, 11);
+    free = x0 + 100;
+  }
+}
 function drawAxis() {
-  const step = Math.max(1, stepFor(view.to - view.from));
+  const step = Math.max(1, stepFor(viewWidth()));
+  let free = 0;
   for (let t = Math.ceil(view.from / step) * step; t <= view.to; t += step) {
+    const gap = folds.gaps.find(([from, to]) => from < t && t < to);
+    if (gap) t = Math.floor((gap[1] - 1) / step) * step;
+    if (gap || X(t) < free) continue;
     line(X(t), AXIS, X(t), H, colours.grid, 1);
     text(timeText(t, step), X(t), 17, colours.soft, 11, "center");
+    free = X(t) + 70;
   }
+  drawGaps();
   line(GUTTER, AXIS, W, AXIS, colours.faint, 1);
 }
 

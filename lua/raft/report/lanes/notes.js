@@ -5,7 +5,7 @@
 // axis.
 
 /* global D, AXIS, view, X, W, RIGHT, line, H, colours, ctx, text, FONT,
-   fitted, byId, MARKED, button, headOf, pick, setView */
+   fitted, byId, MARKED, button, headOf, pick, place */
 /* global haloed:writable */ // eslint-disable-line no-unused-vars
 /* exported NOTEROWS, drawNotes, listMarked, listNotes */
 
@@ -45,9 +45,7 @@ function listNotes() {
   const list = byId("story");
   for (const n of D.notes) {
     const item = document.createElement("li");
-    item.append(button(n.text, "show this moment", () =>
-      setView(n.time - (view.to - view.from) * .2,
-        n.time + (view.to - view.from) * .8)));
+    item.append(button(n.text, "show this moment", () => place(n.time, .2)));
     list.append(item);
   }
   list.hidden = !D.notes.length;

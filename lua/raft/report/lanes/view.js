@@ -11,21 +11,28 @@
    colours, MEMBERS, STATES, MARKED, hidden, THICK, LINES, element, readColours,
    A, FAMILIES, DELAY, step, pick, canvas, GUTTER, RIGHT, T, at,
    headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, ownName,
-   FORBIDDEN, follow */
+   FORBIDDEN, follow, folds, Folds, viewWidth */
 /* exported setView, refresh, show, playhead, movePlayhead, button,
-   linkedTime */
+   linkedTime, place */
 
 const map = byId("map"), mapCtx = map.getContext("2d");
 let mapDots = null, waiting = 0, linkLater = 0, listLater = 0;
 
 /* ---- zooming and panning ---- */
+/* Times are real, and lengths are folded (see stage/folds.js). */
+const WHOLE = Math.max(1, folds.between(D.from, D.to));
 function setView(from, to) {
-  const whole = Math.max(1, D.to - D.from), pad = whole * 0.02 + 10;
-  const width = Math.min(whole + 2 * pad, Math.max(20, to - from));
-  from = Math.max(D.from - pad, Math.min(from, D.to + pad - width));
-  view.from = from;
-  view.to = from + width;
+  const pad = WHOLE * 0.02 + 10;
+  const width = Math.min(WHOLE + 2 * pad,
+    Math.max(20, folds.between(from, to)));
+  view.from = Math.max(D.from - pad,
+    Math.min(from, folds.after(D.to, pad - width)));
+  view.to = folds.after(view.from, width);
   refresh();
+}
+/* Moves the view so that this part of it, 0 to 1, is before the time t. */
+function place(t, part, width = viewWidth()) {
+  setView(folds.after(t, -part * width), folds.after(t, (1 - part) * width));
 }
 function refresh() {
   if (!waiting) waiting = requestAnimationFrame(paint);
@@ -41,19 +48,14 @@ function paint() {
   drawPlayhead();
   markCharts();
 }
-function zoom(factor, at) {
-  if (at === undefined) at = (view.from + view.to) / 2;
-  setView(at - (at - view.from) * factor, at + (view.to - at) * factor);
+const partAt = t => folds.between(view.from, t) / viewWidth();
+function zoom(factor, at = folds.after(view.from, viewWidth() / 2)) {
+  place(at, partAt(at), viewWidth() * factor);
 }
-function pan(part) {
-  const by = (view.to - view.from) * part;
-  setView(view.from + by, view.to + by);
-}
+const pan = part => place(view.from, -part);
 function show(t) {
-  const width = view.to - view.from;
-  if (t < view.from + width * .05 || t > view.to - width * .05) {
-    setView(t - width / 2, t + width / 2);
-  } else refresh();
+  if (partAt(t) < .05 || partAt(t) > .95) place(t, .5);
+  else refresh();
 }
 const fit = () => setView(-Infinity, Infinity);
 
@@ -74,14 +76,14 @@ function movePlayhead(t) {
 /* ---- overview ---- */
 function countDots() {
   const w = Math.max(1, Math.floor(W)), dots = new Uint32Array(w);
-  const scale = w / Math.max(1, D.to - D.from);
   for (const r of R) {
-    dots[Math.min(w - 1, Math.floor((r.t - D.from) * scale))]++;
+    dots[Math.min(w - 1,
+      Math.floor(folds.between(D.from, r.t) / WHOLE * w))]++;
   }
   return dots;
 }
 function drawMap() {
-  const h = 44, x = t => (t - D.from) / Math.max(1, D.to - D.from) * W;
+  const h = 44, x = t => folds.between(D.from, t) / WHOLE * W;
   fitCanvas(map, mapCtx, W, h);
   if (!mapDots || mapDots.length !== Math.floor(W)) mapDots = countDots();
   const most = Math.log(1 + mapDots.reduce((a, b) => Math.max(a, b), 1));
@@ -194,13 +196,12 @@ function markedView() {
   if (D.focus) { setView(...D.focus); return; }
   const from = Math.min(...MARKED.map(o => o.from));
   const to = Math.max(...MARKED.map(o => o.to === undefined ? o.from : o.to));
-  const pad = Math.max((to - from) * .2, 20 * DELAY);
+  const pad = Math.max(folds.between(from, to) * .2, 20 * DELAY);
   setView(from - pad, to + pad);
 }
 const violationView = () => {
   if (MARKED.length) markedView();
-  else if (D.violation) setView(D.violation.time - (view.to - view.from) * .8,
-    D.violation.time + (view.to - view.from) * .2);
+  else if (D.violation) place(D.violation.time, .8);
 };
 
 /* ---- keyboard and mouse ---- */
@@ -209,8 +210,7 @@ const KEYS = { ArrowLeft: () => pan(-.15), ArrowRight: () => pan(.15),
   ArrowUp: () => zoom(.6), ArrowDown: () => zoom(1.6), 0: fit, n: () =>
   step(1), p: () => step(-1), l: lostOnly, d: theme, v: violationView,
   Escape: () => pick(null),
-  Home: () => setView(D.from, D.from + view.to - view.from),
-  End: () => setView(D.to - (view.to - view.from), D.to) };
+  Home: () => place(D.from, 0), End: () => place(D.to, 1) };
 document.addEventListener("keydown", e => {
   const inList = byId("list").contains(e.target)
     && /Arrow|Home|End/.test(e.key);
@@ -232,11 +232,9 @@ canvas.addEventListener("pointerdown", e => {
 });
 canvas.addEventListener("pointermove", e => {
   if (dragging) {
-    const by = (dragging.x - e.clientX) * (view.to - view.from)
-      / (W - GUTTER - RIGHT);
+    const part = (e.clientX - dragging.x) / (W - GUTTER - RIGHT);
     dragging.moved = dragging.moved || Math.abs(e.clientX - dragging.x) > 3;
-    if (dragging.moved) setView(dragging.from + by,
-      dragging.from + by + view.to - view.from);
+    if (dragging.moved) place(dragging.from, part);
     return;
   }
   hover(...placeIn(e, canvas));
@@ -249,6 +247,8 @@ canvas.addEventListener("pointerup", e => {
   }
   dragging = null;
 });
+/* The browser takes over a swipe that scrolls the page. */
+canvas.addEventListener("pointercancel", () => { dragging = null; });
 canvas.addEventListener("pointerleave", () => { byId("tip").hidden = true; });
 canvas.addEventListener("wheel", e => {
   const [x] = placeIn(e, canvas);
@@ -271,9 +271,8 @@ function hover(x, y) {
 }
 function mapMove(e) {
   if (e.buttons !== 1 && e.type !== "pointerdown") return;
-  const [x] = placeIn(e, map), half = (view.to - view.from) / 2;
-  const t = D.from + x / W * (D.to - D.from);
-  setView(t - half, t + half);
+  const [x] = placeIn(e, map);
+  place(folds.after(D.from, x / W * WHOLE), .5);
 }
 map.addEventListener("pointerdown", mapMove);
 map.addEventListener("pointermove", mapMove);
@@ -325,21 +324,24 @@ function firstView() {
   if (D.notes.length > 1) {
     const from = D.notes[0].time;
     const to = bad ? bad.time : D.notes[D.notes.length - 1].time;
-    setView(from - (to - from) * .06, to + (to - from) * .12);
+    const length = folds.between(from, to);
+    setView(from - length * .06, to + length * .12);
     return;
   }
   const t = bad ? bad.time : role ? role.t : D.from;
   const i = lower(A.length, k => A[k].t0, t);
   const from = A[Math.max(0, i - (bad ? 90 : 6))].t0;
   const to = A[Math.min(A.length - 1, i + (bad ? 15 : 80))].t1;
-  const pad = (to - from) * .04;
+  const pad = folds.between(from, to) * .04;
   setView(Math.min(from, t) - pad, Math.max(to, t) + pad);
 }
 function begin() {
   const lost = D.messages.filter(m => m[8] !== null).length;
   byId("sum").textContent = D.nodes
-    + (D.names.length ? " processes, " : " members, ") + ms(D.to - D.from)
-    + " ms, " + R.length + " events, " + D.messages.length + " messages ("
+    + (D.names.length ? " processes, " : " members, ")
+    + ms(D.to - D.from - folds.us) + " ms"
+    + (folds.us ? ` and ${Folds.text(folds.us)} skipped, ` : ", ")
+    + R.length + " events, " + D.messages.length + " messages ("
     + lost + " not delivered), " + D.operations.length + " operations, "
     + D.faults.length + " faults";
   for (const [keys, effect] of [["\u2190 \u2192", "move"],

@@ -6,6 +6,7 @@
 // A position in the film is a count of applied frames. The state is kept at
 // regular counts, so reaching a position costs the same in any length of film.
 
+/* global Folds */
 /* exported Film, listOf, countWhile, termAt */
 
 const KEPT_EVERY = 128; // frames
@@ -111,6 +112,7 @@ class Film {
     this.from = data.from || 0;
     this.to = data.to || this.from;
     this.left = data.left;
+    this.folds = new Folds(data.gaps);
     this.clear();
     this.append(listOf(data.frames));
     this.delay = data.delay || this.usualDelay();

@@ -93,7 +93,8 @@ class Player {
     if (!count) return this.seekTime(this.film.to);
     const t = this.film.timeAt(count);
     if (t <= this.t || prefersStill()) return this.place(count);
-    this.goal = { count, t, rate: (t - this.t) / GLIDE_MS };
+    this.goal = { count, t,
+      rate: this.film.folds.between(this.t, t) / GLIDE_MS };
   }
 
   back() {
@@ -147,8 +148,8 @@ class Player {
   /** Moves on by 'elapsed' real milliseconds, at most to the film's end. */
   advance(elapsed) {
     const { film, goal } = this;
-    let t = this.t + elapsed
-      * (goal ? goal.rate || this.rate() * STORY_FACTOR : this.rate());
+    let t = film.folds.after(this.t, elapsed
+      * (goal ? goal.rate || this.rate() * STORY_FACTOR : this.rate()));
     const next = this.nextStop();
     if (next && !this.isEventful()) t = Math.min(t, film.timeAt(next));
     if (goal && t >= goal.t) return this.seek(goal.count);

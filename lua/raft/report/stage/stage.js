@@ -150,7 +150,8 @@ class Stage {
       player.speed = SPEEDS[SPEEDS.indexOf(player.speed) + by] || player.speed;
     };
     const skip = by => player.seekTime(
-      Math.round(player.t + by * (film.to - film.from) / 20));
+      Math.round(film.folds.after(player.t,
+        by * film.folds.between(film.from, film.to) / 20)));
     const action = /^[1-9]$/.test(key) && key <= film.setup.members
       ? () => this.choose({ type: "member", id: Number(key) })
       : { Home: () => player.seek(0), End: () => player.seekTime(film.to),
@@ -265,8 +266,9 @@ class Stage {
       const { dataset } = document.documentElement;
       dataset.theme = dataset.theme === "dark" ? "light" : "dark";
     };
-    const { title, cut } = this.player.film.setup;
+    const { title, cut, verdict } = this.player.film.setup;
     return h("div.top", h("h1", textOf(title)),
+      verdict && h("b.verdict", { class: verdict }, verdict),
       cut && h("small", "only the end of this long run"), this.drawTools(),
       keyButton("◐", "d", flip, { "aria-label": "Light or dark" }),
       keyButton("Keys", "?", () => this.openDialog("help")));

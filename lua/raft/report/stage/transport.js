@@ -22,8 +22,10 @@ function thinned(items, slotOf) {
 }
 
 function drawMarks(film, span) {
-  const slot = t => (t - film.from) / span * SLOTS;
-  const percent = t => (slot(t) * 100 / SLOTS).toFixed(2) + "%";
+  const share = (from, to) => film.folds.between(from, to) / span;
+  const slot = t => share(film.from, t) * SLOTS;
+  const percent = (t, from = film.from) =>
+    (share(from, t) * 100).toFixed(2) + "%";
   const marks = (sort, counts) => thinned(counts.filter(Boolean)
     .map(count => film.timeAt(count)), slot)
     .map(t => h("i", { class: sort, style: "left:" + percent(t) }));
@@ -34,9 +36,11 @@ function drawMarks(film, span) {
     reigns.map(({ t, id, term }, i) => {
       const end = i + 1 < reigns.length ? reigns[i + 1].t : film.to;
       return id && h("i.reign", { class: termClass(term),
-        style: `left:${percent(t)};width:${percent(film.from + end - t)}` },
-      (end - t) / span > 0.07 && id + " leads");
+        style: `left:${percent(t)};width:${percent(end, t)}` },
+      share(t, end) > 0.07 && id + " leads");
     }),
+    film.folds.gaps.map(([from, to]) => from >= film.from && h("i.gap",
+      { style: `left:${percent(from)};width:${percent(to, from)}` })),
     marks("action request", film.actions.filter(isRequest)),
     marks("action", film.actions.filter(count => !isRequest(count))),
     marks("note", film.notes),
@@ -47,7 +51,8 @@ let drawnMarks = {};
 
 function drawTimeLine(stage) {
   const { player } = stage, { film } = player;
-  const length = Math.max(1, film.to - film.from);
+  const offset = t => film.folds.between(film.from, t);
+  const length = Math.max(1, offset(film.to));
   // A growing film gets room ahead, so that its marks mostly stand still.
   let span = stage.canGrow() ? 1e6 : length;
   while (span < length) span *= 1.5;
@@ -57,11 +62,12 @@ function drawTimeLine(stage) {
   }
   return h("div.timeline", drawnMarks.tag,
     h("input", { type: "range", "aria-label": "time", min: 0, max: span,
-      step: "any", value: player.t - film.from,
+      step: "any", value: offset(player.t),
       "aria-valuetext": stage.clock(player.t),
       oninput: ({ target }) => {
-        player.seekTime(film.from + Math.round(target.value));
-        target.value = player.t - film.from;
+        player.seekTime(
+          Math.round(film.folds.after(film.from, Number(target.value))));
+        target.value = offset(player.t);
       } }));
 }
 

@@ -2,6 +2,7 @@
 --
 -- picture.lua - collects what the page and the trace of a scenario's run show.
 
+local doubts = require "raft.check.doubts"
 local guilty = require "raft.scenario.result.guilty"
 local nemesis = require "raft.nemesis"
 local sim = require "raft.sim"
@@ -103,6 +104,21 @@ function picture.mark(run, counterexample, history)
   end
 end
 
+--- Gives a run that has not failed its verdict.
+---@param run Run
+---@param result SimResult
+function picture.add_verdict(run, result)
+  if run.violation or result.violation then
+    return
+  end
+  local remarks = { result.not_applicable or result.unknown }
+  for _, doubt in ipairs(result.ok and doubts.list(result) or {}) do
+    table.insert(remarks, "Remark: " .. doubt.text)
+  end
+  run.verdict = { name = result.ok and "passed" or "inconclusive",
+    remarks = remarks }
+end
+
 --- Runs a seed of the simulator again, and collects its trace.
 ---@param title string
 ---@param repeat_run fun(watch: function): SimResult runs the seed, with 'watch'
@@ -125,6 +141,7 @@ function picture.again(title, repeat_run)
   guilty.show(run, result)
   if run then
     run.story = result.story
+    picture.add_verdict(run, result)
   end
   return run, result
 end
