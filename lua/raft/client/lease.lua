@@ -12,8 +12,6 @@ local renewal = require("raft.client.renewal")
 
 ---@class raft.Lease: raft.client.Held
 ---@field id string the lease's id in the service
----@field timeout integer? of each request
----@field renewal raft.Call
 local Lease = {}
 Lease.__index = Lease
 
@@ -41,11 +39,6 @@ local LEASE = {
   timeout = { "duration", min = 1 },
   ttl = { "duration", min = 1000, default = "10s" },
 }
-
-local function lose(self)
-  self.ends = 0
-  self.renewal:cancel()
-end
 
 --- Returns how long the lease surely still lives, in seconds.
 ---@return number seconds
@@ -80,7 +73,7 @@ function Lease:set(key, value, ...)
     if ok then
       return true, result
     elseif code == "lease_ended" then
-      lose(self)
+      renewal.lose(self)
     end
     return nil, result, code, detail
   end)
@@ -92,20 +85,7 @@ end
 ---@return string? code
 ---@return table? detail
 function Lease:renew()
-  if not self:held() then
-    return true, false
-  end
-  return self.tasks.run(self.client, function(task)
-    local ok, ends, code, detail = renewal.ask(self, task, self.timeout)
-    if not ok then
-      return nil, ends, code, detail
-    elseif ends and self:held() then
-      self.ends = ends
-    else
-      lose(self)
-    end
-    return true, self:held()
-  end)
+  return renewal.renew_once(self)
 end
 
 --- Renews the lease until it is lost or revoked, or the client is closed.
@@ -119,11 +99,7 @@ end
 --- message
 ---@return string? code
 function Lease:revoke()
-  lose(self)
-  return self.tasks.run(self.client, function(task)
-    return task:send("propose", { "lease.revoke", self.id }, self.timeout, nil,
-      "urgent")
-  end)
+  return renewal.give_back(self, { "lease.revoke", self.id })
 end
 
 Lease.__close = Lease.revoke
@@ -166,10 +142,7 @@ function lease.grant(client, given, tasks)
   if not ok then
     return nil, message, code
   end
-  self.renewal = tasks.start(client, nil, function(task)
-    renewal.keep(self, task)
-    return true
-  end)
+  renewal.start(self)
   return self
 end
 

@@ -194,6 +194,15 @@ describe("raft.plain", function()
     assert.same({ { seen[2].id }, "a" }, { seen.cancelled, seen[3].to })
   end)
 
+  it("takes a job, renews it, and finishes it", function()
+    local client, seen = rig(script(
+      { result = { id = 1, receipt = "1@r", attempt = 2, value = "x" } }, true))
+    local job = assert(client:take "mail")
+    assert.same({ true, true }, { job:renew() })
+    assert.same({ true, true }, { job:done() })
+    assert.same({ "x", false, 4 }, { job.value, job:held(), #seen })
+  end)
+
   it("ignores the response to another request", function()
     local client = rig(script({ bytes = "\148\1\0\192\7" }, 8))
     assert.same({ true, 8 }, { client:query "x" })

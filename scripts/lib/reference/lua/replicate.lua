@@ -127,6 +127,8 @@ as in client:propose(command, callback).]],
   { "client/lock", "Lock:", as = "lock:" },
   object("A lease", "raft.Lease", "client:lease returns it.", "id"),
   { "client/lease", "Lease:", as = "lease:" },
+  object("A job", "raft.Job", "client:take returns it.", "id value attempt"),
+  { "client/job", "Job:", as = "job:" },
   object("A mirror", "raft.Mirror", "client:mirror returns this kind of call."),
   { "client/freshness", "Mirror:", as = "mirror:" },
 }

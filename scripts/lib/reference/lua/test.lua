@@ -144,7 +144,7 @@ These need luaraft's own members. They run
 you end them, or stop the process that has made them. 'fn' may stand in place of
 the options.]]),
   { "scenario/client", "Client:", as = "cluster_client:",
-    only = "lock lease watch mirror" },
+    only = "lock lease take watch mirror" },
   methods("Call", "Methods of a started call",
     "cluster_client:start returns a call, which is named cluster_call here."),
   { "scenario/client/calls", "Call:", as = "cluster_call:" },
