@@ -22,7 +22,7 @@ arguments.CLIENTS = 0 -- as an endpoint of a link, 0 means all clients
 arguments.MOST = { await = 3, await_leader = 1, client = 2, history = 0,
   await_moment = 3, http = 5, ids = 1,
   is_running = 0, leader = 0, members = 0, now = 0, random = 1, settle = 0,
-  sleep = 1, spares = 0, state = 1, status = 1, wait_until = 2 }
+  sleep = 1, sometimes = 2, spares = 0, state = 1, status = 1, wait_until = 2 }
 
 for _, fault in ipairs(faults.rows) do
   if fault.call then

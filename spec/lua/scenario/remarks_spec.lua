@@ -35,6 +35,31 @@ end
 
 local function never() return false end
 
+describe("cluster:sometimes", function()
+  local function with(condition)
+    return function(cluster) cluster:sometimes("rare", condition) end
+  end
+
+  it("leaves a doubt if its condition has held in no seed", function()
+    assert.matches('remarks_spec.lua:%d+: cluster:sometimes "rare" was never',
+      remarks_of(function() end, with(false), with(nil), function() end))
+    assert.matches('accept = { "never_held" }',
+      raft.scenario { run = with(false) }:run().unknown)
+  end)
+
+  it("is satisfied by one call with its name, in any seed", function()
+    assert.equal("", remarks_of(with(false), function(cluster)
+      cluster:sometimes("rare", true)
+      cluster:sometimes("rare", false)
+    end, with(false)))
+  end)
+
+  it("refuses a function, which would always count as true", function()
+    assert.matches("got a function",
+      raft.scenario { run = with(never) }:run().violation.text)
+  end)
+end)
+
 describe("a script", function()
   it("gets one doubt if it restarts only running members", function()
     assert.matches("^%S*remarks_spec.lua:25: cluster:restart [^\n]*first$",
