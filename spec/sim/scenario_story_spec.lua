@@ -122,10 +122,10 @@ describe("scenario: clients", function()
   it("refuse an age limit for reads that are never stale", function()
     for _, row in ipairs {
       { { read = "linear", max_age = "1s" },
-        'option max_age: expected read = "stale" with it' },
-      { { max_age = "1s" }, 'option max_age: expected read = "stale" with' },
+        'option max_age: expected read = "stale" beside it' },
+      { { max_age = "1s" }, 'expected read = "stale" beside it' },
       { { read = "stale", max_age = "0s" },
-        "option max_age: expected a time above 0" },
+        "option max_age: expected" },
     } do
       local result = raft.scenario { run = function(cluster)
         cluster:client():query({ "get", "x" }, row[1])

@@ -45,7 +45,7 @@ end
 -- previous one, if that is a second or more.
 local function lines_of(story)
   local lines, time = {}, nil
-  if story.omitted > 0 then
+  if story.omitted > 0 and not story.is_selected then
     lines[1] = { ("(earlier rows: %d)"):format(story.omitted), {} }
   end
   for _, row in ipairs(story.rows) do
@@ -53,6 +53,9 @@ local function lines_of(story)
     table.insert(lines, { (us >= SECOND and pause_text(us) or "")
       .. call_text(row), row.changes or {}, kind = row.kind })
     time = row.time_us and row.time_us + (row.span_us or 0) or time
+  end
+  if story.omitted > 0 and story.is_selected then
+    table.insert(lines, { ("(other rows: %d)"):format(story.omitted), {} })
   end
   return lines
 end

@@ -17,6 +17,7 @@ local story = {}
 
 -- Each row reads the whole state, so a large state gets fewer rows.
 local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
+local FAULTS_MAX = 5 -- between two rows of the guilty operation
 
 ---@class raft.story.Entry
 ---@field kind "command"|"tick"|"query"|"upgrade"
@@ -40,6 +41,7 @@ local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
 ---@field faults string[]?
 ---@field failure string? its text
 ---@field last_index integer? of the guilty entry, if that is known
+---@field guilty string? a pattern for the value of the guilty operation
 ---@field note_key string? the story ends when the machine's watcher makes this
 --- note about an invariant or a warning (watcher/checks.lua)
 
@@ -61,6 +63,7 @@ local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
 ---@class raft.Story
 ---@field rows raft.story.Row[]
 ---@field omitted integer
+---@field is_selected true? the rows are those of the guilty operation
 ---@field failure string
 ---@field key string?
 ---@field is_reproduced boolean?
@@ -126,6 +129,26 @@ local function most_rows(state)
   return math.max(math.min(rows, ROWS_MAX), ROWS_MIN)
 end
 
+-- Returns the first rows that name the guilty operation, and the faults between
+-- them. A query's answer may list all operations, so it does not count.
+local function guilty_rows(all, pattern, most)
+  local rows, faults = {}, {}
+  for _, row in ipairs(all) do
+    local answer = row.kind ~= "query" and row.answer or ""
+    if row.kind == "fault" then
+      table.insert(faults, row)
+    elseif #rows < most and ((row.call or "") .. " " .. answer):find(pattern)
+    then
+      for at = 1, rows[1] and math.min(#faults, FAULTS_MAX) or 0 do
+        table.insert(rows, faults[at])
+      end
+      table.insert(rows, row)
+      faults = {}
+    end
+  end
+  return rows
+end
+
 -- Both passes have the limits of the run, which end a loop in a query or in a
 -- snapshot as soon as they did there.
 local function tell(machine, run)
@@ -139,9 +162,16 @@ local function tell(machine, run)
   if not all[1] then
     return nil
   end
-  local rows, is_shown = {}, {}
-  for at = math.max(#all - most_rows(look(machine)), 0) + 1, #all do
-    rows[#rows + 1], is_shown[all[at]] = all[at], true
+  local most, is_shown = most_rows(look(machine)), {}
+  local rows = run.guilty and guilty_rows(all, run.guilty, most) or {}
+  local is_selected = rows[1] and true
+  if not is_selected then
+    for at = math.max(#all - most, 0) + 1, #all do
+      table.insert(rows, all[at])
+    end
+  end
+  for _, row in ipairs(rows) do
+    is_shown[row] = true
   end
   bare.read(run.machine, run.version, function(other)
     add_changes(other, run.entries, list, is_shown)
@@ -153,7 +183,8 @@ local function tell(machine, run)
       words.message(later_faults))
   end
   return { rows = rows, omitted = #all - #rows, failure = failure,
-    key = run.note_key, is_reproduced = run.note_key and note ~= nil }
+    is_selected = is_selected, key = run.note_key,
+    is_reproduced = run.note_key and note ~= nil }
 end
 
 --- Replays a run that has failed. It raises no error, which would hide that

@@ -19,9 +19,14 @@ local history = require "raft.history"
 ---@field vanished table<string, Attempt> when its effect disappeared
 ---@field done integer the number of ids in 'appeared'
 ---@field pending number the unfinished jobs at the last read
+---@field latest TourRead? the last read that has succeeded
+---@field at_rest TourRead? that one, when the application was last idle
 ---@field latency_us integer from a call to its effect, without faults
 local Traffic = {}
 Traffic.__index = Traffic
+
+---@class TourRead: EffectsRead
+---@field sent integer how many operations were sent before it
 
 local traffic = {}
 
@@ -84,6 +89,7 @@ end
 --- Reads the effects.
 ---@return boolean is_read
 function Traffic:look()
+  local sent = self.cluster:history():count()
   local read, pending = self.workload:read_effects(self.reader, self.cluster)
   if not pending then
     return false
@@ -101,6 +107,7 @@ function Traffic:look()
     end
   end
   self.pending = pending
+  self.latest = { ids = read.ids, sent = sent, unsettled = "the tour goes on" }
   return true
 end
 
@@ -189,6 +196,7 @@ function Traffic:drain(is_brief)
       done, since = self:count_from(1), cluster:now()
     end
   until cluster:now() - since >= wait_us
+  self.at_rest = self.latest
 end
 
 return traffic

@@ -29,6 +29,7 @@ local warnings = {}
 local SHOWN_MAX = 50
 local NO_WARNINGS = { calls = true, invariant = true, suspect = true,
   woken = true, -- checks/handlers.lua
+  mute = true, asserted = true, -- checks/mute.lua
   mistake = true, -- checks/errors.lua
   schema = true, written = true, -- checks/schemas.lua; see warnings.of_all
   undone = true, cut = true, runaway = true } -- these three: checks/undos.lua

@@ -85,7 +85,8 @@ end
 local function tour(only, on)
   local app = { jobs = {}, effects = {}, works_at = 0, pending = 0,
     exits_at = 0 }
-  local result, cluster = { violation = on.violation }, nil
+  local result = { violation = on.violation, interrupted = on.is_interrupted }
+  local cluster
   local workload = raft.workload.exactly_once {
     call = function(_, id)
       if id == on.late_id then
@@ -109,7 +110,9 @@ local function tour(only, on)
       timeout = 60 * SECOND, concurrency = 2,
       nemesis = raft.nemesis.tour { only = only, keeps = on.keeps,
         recover = "4s" } })
-    workload:finish(cluster, options)
+    if not on.is_interrupted then
+      workload:finish(cluster, options)
+    end
   end }:run { seed = 1 }
   if not run.ok then
     return run.not_applicable or error(run.violation.text)
@@ -129,6 +132,18 @@ describe("nemesis.tour", function()
       text)
     assert.same({ only = { KILL }, recover = "4s" },
       verdict.replay_options(options, result.tour))
+  end)
+
+  it("judges the cells that it has finished before Ctrl-C", function()
+    local cells = { "worker kill", KILL, RESET }
+    local text, result = tour(cells, { is_interrupted = true })
+    assert.matches("worker +ok so far", text)
+    assert.is_nil(result.found)
+    text, result = tour(cells, { is_interrupted = true, kill = function(app)
+      table.insert(app.jobs, app.jobs[1])
+    end })
+    assert.matches("REPEATED", text)
+    assert.equal("workload", result.found.name)
   end)
 
   it("kills one process at each step, and counts the jobs it meets", function()

@@ -47,11 +47,10 @@ describe("scenario:check", function()
     assert.equal(1, failing_at(0):check(small))
   end)
 
-  it("without a table only validates, as it used to, and warns", function()
-    folder:write("old.lua", 'require "raft".scenario { run = error }:check()')
-    local code, _, err = folder:shell(folder:words():match "%S+" .. " old.lua")
-    assert.equal(0, code)
-    assert.matches("^remark: old.lua:1: scenario:check%(%) runs nothing", err)
+  it("runs without a table too, and refuses a number", function()
+    assert.equal(1, failing_at(4):check())
+    assert.error_matches(function() failing_at(4):check(3) end,
+      "scenario:check: expected a table")
   end)
 
   it("does not pass a run without a verdict", function()

@@ -79,7 +79,7 @@ describe("a script", function()
     end))
   end)
 
-  it("gets a remark if one seed reaches a wait's default timeout", function()
+  it("gets a doubt if one seed reaches a wait's default timeout", function()
     assert.matches("^%S*remarks_spec.lua:%d+: cluster:wait_until returned",
       remarks_of(revive, function(cluster)
         assert.is_false(cluster:wait_until(function() cluster:sleep "10s" end))

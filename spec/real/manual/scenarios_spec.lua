@@ -128,7 +128,6 @@ return raft.scenario { duration = "1s", workload = raft.workload.register {},
       cluster:heal_all()
       cluster:sleep "1s"
       assert.equal("up", cluster:status(1).state)
-      return false
     end }:check { seeds = "1..1", dir = folder.folder }
     local broken = raft.scenario { run = function() error "broken" end }
     assert.is_false(broken:run().ok)

@@ -20,6 +20,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field counted CountedCall|false
 ---@field sent SentOperation|false
 ---@field keyed raft.client.KeyedRequest|false
+---@field is_read boolean somebody has asked for its results
 ---@field waiting Process[]
 ---@field results table? the return values, as from table.pack; nil until the
 --- call ends
@@ -115,6 +116,7 @@ end
 ---@return table? detail has the leader's id in 'leader', if it is known
 function Call:try()
   local processes = self.client.processes
+  self.is_read = true
   if not self.results then
     local process = processes:current("call:try")
     self.waiting[#self.waiting + 1] = process
@@ -169,7 +171,7 @@ end
 local function new(client, verb)
   return setmetatable({ client = client, verb = verb, waiting = {},
     number = false, on_cancel = false, counted = false, sent = false,
-    keyed = false }, Call)
+    keyed = false, is_read = false }, Call)
 end
 
 --- Sends a request.
@@ -240,6 +242,23 @@ function scenario_calls.collect(client)
     end
     done = client.handle:take(client.number)
   end
+end
+
+--- Returns the results of a call once the run is over. It may have ended while
+--- the cluster settled, which the statistics and the history must not see.
+---@param call Call
+---@return table? results nil: it has not ended
+function scenario_calls.last_results(call)
+  local client = call.client
+  while not call.results do
+    local done = client.handle:take(client.number)
+    if not done then
+      break
+    elseif client.calls[done.number] then
+      client.calls[done.number].results = results_of(done)
+    end
+  end
+  return call.results
 end
 
 return scenario_calls

@@ -22,12 +22,21 @@ function guilty.of(result)
   end
 end
 
+--- Returns a Lua pattern that finds an operation's value in a line of text.
+---@param operation table
+---@return string? pattern nil: other lines would match too
+function guilty.pattern(operation)
+  local word = tostring(operation.input or "")
+  if #word >= WORD_MIN and word:find "^[%w_-]+$" then
+    return "%f[%w]" .. word:gsub("%-", "%%-") .. "%f[%W]"
+  end
+end
+
 local function mentions_of(run, operation)
-  local word, found = tostring(operation.input or ""), {}
-  if #word < WORD_MIN or not word:find "^[%w_-]+$" then
+  local pattern, found = guilty.pattern(operation), {}
+  if not pattern then
     return found
   end
-  local pattern = "%f[%w]" .. word:gsub("%-", "%%-") .. "%f[%W]"
   for _, record in ipairs(run.records) do
     local after = record.time - operation.call_time
     if record.kind == "service.log" and after >= 0

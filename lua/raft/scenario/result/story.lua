@@ -3,6 +3,7 @@
 -- story.lua - the story (state/story.lua) of a simulated run that has failed.
 
 local faults = require "raft.backend.faults"
+local guilty = require "raft.scenario.result.guilty"
 local source = require "raft.schedule.source"
 
 local story = {}
@@ -79,7 +80,9 @@ function story.collect(result, runtime)
   end
   -- Only the client notes that a saved call is refused. No replay would.
   local remark = result.driven and result.driven.remark or {}
+  local operation = guilty.of(result)
   return { machine = machine, entries = entries,
+    guilty = operation and guilty.pattern(operation),
     note_key = violation.key ~= remark.key and violation.key or nil,
     faults = place_faults(runtime.handle, result, entries) }
 end
