@@ -241,5 +241,6 @@
 ---@field set_back function
 ---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
 ---@field stall fun(self, id: integer, state: string?)
+---@field cut_client fun(self, client: integer, to: integer[], from: integer[])
 ---@field fill_memory fun(self, id: integer, state: string?)
 ---@field short_memory fun(self, id: integer, which: string?)

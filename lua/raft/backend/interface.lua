@@ -78,6 +78,8 @@ local random = require "raft.support.random"
 ---@class BackendNetwork
 ---@field cut fun(self, from: integer, to: integer) cuts are counted
 ---@field mend fun(self, from: integer, to: integer)
+---@field cut_client fun(self, client: integer, to: integer[], from: integer[])
+--- replaces the cuts between one client and the members
 ---@field reset fun(self, from: integer, to: integer)
 ---@field slow_link fun(self, from: integer, to: integer, us: integer?)
 ---@field heal fun(self) ends all cuts and delays of links

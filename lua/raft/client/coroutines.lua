@@ -8,7 +8,7 @@ local waits = require("raft.client.waits")
 
 local coroutines = {}
 
-local gethook, pcall = shield.gethook, pcall
+local gethook = shield.gethook
 
 local function on_ended(client, task, ok, problem)
   local on_error = client.error_handlers[task]
@@ -24,7 +24,7 @@ local function on_resumed(client, task, ok, ...)
   if coroutine.status(task) == "dead" then
     on_ended(client, task, ok, ...)
   elseif gethook(task) and shield.is_preempted(task) then
-    return on_resumed(client, task, coroutine.resume(task))
+    return on_resumed(client, task, client.resume(task))
   elseif client.tasks[task] == "running" -- the user's code called yield
      and not waits.on_yield(client, task, ...) then
     client.ready[#client.ready + 1] = task
@@ -43,7 +43,7 @@ local function resume(client, task, ...)
   if client.scheduler then
     client.scheduler:ring()
   end
-  on_resumed(client, task, coroutine.resume(task, ...))
+  on_resumed(client, task, client.resume(task, ...))
 end
 
 --- Makes a new coroutine one of the client's, and runs it until it first waits.
@@ -71,7 +71,7 @@ function coroutines.resume_ready(client)
   local count = #queue
   client.ready, client.spare_queue = client.spare_queue or {}, false
   for i = 1, count do
-    local ok, message = pcall(fn, client, queue[i])
+    local ok, message = client.pcall(fn, client, queue[i])
     if not ok then
       for j = i + 1, count do
         table.insert(client.ready, queue[j])

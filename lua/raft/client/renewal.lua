@@ -145,6 +145,8 @@ end
 ---@param task raft.client.Steps
 function renewal.keep(held, task)
   local third = math.ceil(held.ttl / 3)
+  -- A scenario pauses its workers for longer than this.
+  task.client.longest_ttl = math.max(task.client.longest_ttl or 0, held.ttl)
   while renewal.is_held(held) and not task:is_over() do
     local idle = held.ends - 2 * third - task:now()
     local ok, ends

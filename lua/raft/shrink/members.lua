@@ -39,6 +39,10 @@ local function action_without(row, gone)
   if subject == "link" then
     copy[2], copy[3] = side_without(row[2], gone), side_without(row[3], gone)
     return copy[2] and copy[3] and copy or nil
+  elseif row[1] == "cut_client" then
+    copy[3] = side_without(row[3], gone) or {}
+    copy[4] = side_without(row[4], gone) or {}
+    return copy
   elseif not subject then
     return copy
   end
@@ -130,7 +134,7 @@ local function give_client(schedule, from, to)
     end
   end
   return cut.map_rows(schedule, function (row)
-    if row.client == from then
+    if row.client == from or row[1] == "cut_client" and row[2] == from then
       return nil
     elseif (row[1] == "invoke" or row[1] == "cancel") and row[2] == from then
       local copy = tables.deep_copy(row)

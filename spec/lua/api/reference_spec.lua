@@ -38,7 +38,7 @@ local function set_of_keys(t)
 end
 
 local admin = local_of(raft.admin, "Admin")
-local client = local_of(raft.client.new, "Client")
+local client = local_of(raft.client.around, "Client")
 local plain = local_of(raft.plain.new, "Client")
 local unit = local_of(raft.unit, "Unit")
 local grant = require("raft.client.lease").grant

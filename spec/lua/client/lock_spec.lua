@@ -52,8 +52,8 @@ describe("client:lock", function()
   before_each(function()
     now, lock, failure = 0, nil, nil
     core.now, tasks.start = function() return now end, start
-    locks.start({ watched_locks = 0 }, "x", { ttl = "100s", wait = "1h" },
-      function(held) lock = held end)
+    locks.start({ watched_locks = 0, now = core.now }, "x",
+      { ttl = "100s", wait = "1h" }, function(held) lock = held end)
   end)
 
   after_each(function() core.now, tasks.start = real_now, real_start end)

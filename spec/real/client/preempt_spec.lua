@@ -154,6 +154,7 @@ describe("a shared client", function()
     open("raft.client", function(_, _, seconds) coroutine.yield(seconds) end)
     finally(function() core.now = real_now end)
     function core.now() return now end
+    client.now = core.now
     local waiters = {}
     for i = 0, 100 do -- the first one drives
       waiters[i] = coroutine.wrap(function() client:sleep "1h" end)

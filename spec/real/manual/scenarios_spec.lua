@@ -42,7 +42,14 @@ describe("docs/scenarios.md #once #all", function()
         count = count + 1
       end
     end
-    assert.equal(9, count)
+    assert.equal(10, count)
+  end)
+
+  it("finds the worker whose key changes", function()
+    local code, out = sim((page:match "## Test your workers.-```lua\n(.-)```"
+      :gsub('"order/" .. job.value', "%0 .. '/' .. job.attempt")))
+    assert.equal(1, code, out)
+    assert.matches("order %d+ has %d charges", out)
   end)
 
   -- Runs the first example with one change, and expects the lines that the page

@@ -3,12 +3,12 @@
 -- evidence.lua - collects what the reports of a run on real processes show: the
 -- records, operations and faults around its failure.
 
-local app_evidence = require "raft.chaos.apps.evidence"
 local guilty = require "raft.scenario.result.guilty"
 local nemesis = require "raft.nemesis"
 local picture = require "raft.scenario.result.picture"
 local sim = require "raft.sim"
 local trace = require "raft.trace"
+local trace_apps = require "raft.trace.apps"
 
 local evidence = {}
 
@@ -170,12 +170,9 @@ function evidence.collect(handle, result, cluster, given)
   run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
   run.service = handle:service_report()
-  run.names = handle:app_names()
-  for id in pairs(run.names or {}) do
-    run.nodes = math.max(run.nodes, id)
-  end
-  if run.names then
-    app_evidence.name_links(run, handle.member_count)
+  local names = (cluster and cluster.handle or handle):app_names()
+  if names then
+    trace_apps.add(run, names, handle.member_count)
   end
   run.down = down_before(handle, run.nodes, records[1] and records[1].time
     or window and window.from or 0)

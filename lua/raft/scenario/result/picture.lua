@@ -7,6 +7,7 @@ local guilty = require "raft.scenario.result.guilty"
 local nemesis = require "raft.nemesis"
 local sim = require "raft.sim"
 local trace = require "raft.trace"
+local trace_apps = require "raft.trace.apps"
 
 local picture = {}
 
@@ -132,6 +133,12 @@ function picture.again(title, repeat_run)
     run = trace.of(sim.of(handle, result.nodes), { title = title,
       notes = result.notes, violation = result.violation,
       faults = bands[1] and bands or nil })
+    if cluster and cluster.workers then
+      trace_apps.add(run, cluster.names, cluster.member_count)
+      for _, fault in ipairs(run.faults) do
+        fault.text = fault.text or cluster.names[fault.targets[1]]
+      end
+    end
     run.calls = cluster and cluster.counted or nil
   end)
   local counterexample = picture.counterexample(result)

@@ -61,7 +61,8 @@ function shorten.run(read, first, run, budget)
   if read.nemesis then
     try(search, { faults = false })
   end
-  for count = 1, math.min(read.concurrency - 1, 3) do
+  local clients = read.workload and read.concurrency or 0
+  for count = 1, math.min(clients - 1, 3) do
     if try(search, { concurrency = count }) then
       break
     end

@@ -187,6 +187,7 @@ end
 -- engine.
 local PROGRAM_EVENTS = 500000
 local STORY_EVENTS = 2000000 -- the same for runs of a scenario's code
+local WORKER_EVENTS = 200000 -- and with workers, whose runs last for minutes
 
 --- Shrinks a recorded run that has failed.
 ---@param subject table the scenario or profile (cli/test/sim/subjects.lua). Its
@@ -206,6 +207,8 @@ function shrink_command.smallest(subject, first, watch, events)
   local runs = 0
   if first.turns then
     events = events or PROGRAM_EVENTS
+  elseif subject.workload and subject.workload.has_workers then
+    events = events or WORKER_EVENTS
   end
   if method.name == "story" then
     events = events or STORY_EVENTS
@@ -227,7 +230,8 @@ local LISTED_MAX = 40 -- faults in the comment of a file
 -- that name those faults.
 local function faults_of_code(subject, small)
   local names, counts, lines = {}, {}, {}
-  for _, row in ipairs(subject.replay(small).schedule.schedule) do
+  local result = subject.replay(small)
+  for _, row in ipairs(story.with_workers(result.schedule.schedule, result)) do
     local name = row[1]
     if story.is_fault(row) then
       names[#names + 1] = not counts[name] and name or nil

@@ -25,12 +25,35 @@ function story.is_fault(row)
     or name == "set" and (value == 0 or row[2]:find "_us$" ~= nil))
 end
 
+--- Merges the faults of a run's workers into the rows of its schedule. They
+--- replace the rows "cut_client", which name no worker.
+---@param recorded table[]
+---@param result SimResult
+---@return table[]
+function story.with_workers(recorded, result)
+  local rows, others, taken = {}, result.worker_faults or {}, 0
+  local function take_until(time)
+    while others[taken + 1] and others[taken + 1].at <= time do
+      taken = taken + 1
+      table.insert(rows, others[taken])
+    end
+  end
+  for _, row in ipairs(recorded) do
+    take_until(row.at or -1)
+    if not (result.worker_faults and row[1] == "cut_client") then
+      table.insert(rows, row)
+    end
+  end
+  take_until(math.huge)
+  return rows
+end
+
 -- Returns the texts of the faults, and tells each entry how many precede it.
 -- A driven run lets all clocks jump in place of a sleep, and the entries show
 -- an upgrade.
 local function place_faults(handle, result, entries)
   local texts, times = {}, {}
-  for _, row in ipairs((handle:recorded())) do
+  for _, row in ipairs(story.with_workers(handle:recorded(), result)) do
     if story.is_fault(row) and row[1] ~= "upgrade"
        and not (result.driven and row[1] == "jump") then
       local parts = { row[1] }

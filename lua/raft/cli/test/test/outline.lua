@@ -94,6 +94,16 @@ local function describe(self, value)
   end
 end
 
+-- Workers are functions, or stubs from a module, and run in the simulator.
+local function has_commands(apps)
+  for _, app in pairs(type(apps) == "table" and apps or {}) do
+    if type(app) == "table" and type(rawget(app, 1)) == "string" then
+      return true
+    end
+  end
+  return false
+end
+
 ---@param path string
 ---@param own_text string
 ---@param goes_on boolean? a module that does not load becomes a stub
@@ -104,7 +114,7 @@ function outline.of(path, own_text, goes_on)
   local function use_host() self.needs_host = true end
   local scenario, service = stub { run = use_host, check = use_host }, stub {}
   getmetatable(scenario).__call = function(_, given)
-    self.is_real = given.driver or given.apps
+    self.is_real = given.driver or has_commands(given.apps)
       or given.program and not scenario_program.is_lua(given.program)
     return scenario
   end
