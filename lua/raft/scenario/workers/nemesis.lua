@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- workers.lua - the nemesis of a scenario that has workers, and names none.
+-- nemesis.lua - the nemesis of a scenario that has workers, and names none.
 --
 -- A worker's bugs lie between two of its steps, and it may spend only moments
 -- there. So each worker has a nemesis that counts its steps, not the time.
