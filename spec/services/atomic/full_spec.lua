@@ -233,24 +233,25 @@ describe("an entry that is marked as full", function()
         return ("for i = x, huge, -1 do self.archive[%s] = %s end"):format(key,
           value)
       end
-      local rig = open_service { loop "i", loop "nil", "" }
-      -- Garbage can only make this larger.
-      local function least_bytes()
-        local least = math.huge
-        for size = 50001, 50600 do
-          rig:run("c3", HUGE:sub(1, size))
-          least = math.min(least, rig.machine:status().bytes)
+      local function bytes_after(filled, kept)
+        local rig = open_service { loop "i", loop "nil", "" }
+        for last = 1000, filled, 1000 do
+          assert(rig:run("c1", last, last - 999))
         end
-        return least
+        for last = filled, kept + 1, -1000 do
+          assert(marked(rig, "c2", last, last - 999))
+        end
+        -- The watcher starts with a full collection, and is not counted.
+        rig.machine:watch(true)
+        assert(rig:run "c3")
+        local bytes = rig.machine:status().bytes
+        assert.equal(kept, #rig:ask "values")
+        return bytes
       end
-      local empty = least_bytes()
-      assert(rig:run("c1", COUNT, 1))
-      local filled = least_bytes()
-      for last = COUNT, KEPT + 1, -5000 do
-        assert(marked(rig, "c2", last, last - 4999))
-      end
-      assert.is_true(least_bytes() - empty < (filled - empty) * 0.6, key)
-      assert.equal(KEPT, #rig:ask "values")
+      local empty = bytes_after(0, 0)
+      local share = (bytes_after(COUNT, KEPT) - empty)
+        / (bytes_after(COUNT, COUNT) - empty)
+      assert(share < 0.6, key .. ": " .. share)
     end
   end)
 
