@@ -25,7 +25,7 @@ end
 -- Runs a scenario with one worker, and only the faults of its script.
 local function scripted(work, run, more)
   local given = { machine = "raft.services", apps = { worker = work },
-    run = run, nemesis = false, drain = "0s" }
+    run = run, nemesis = false, drain = "0s", accept = { "idle_worker" } }
   for name, value in pairs(more or {}) do
     given[name] = value
   end
@@ -194,6 +194,31 @@ describe("a worker", function()
     end, "option check: expected the option apps")
     assert.matches("check returned false", text_of(scripted(idle, nil,
       { duration = "1s", check = function() return false end })))
+  end)
+
+  it("fails by a check that returns a bare nil", function()
+    assert.matches("check returned nil$", text_of(scripted(idle, nil,
+      { duration = "1s", check = function() return nil end })))
+  end)
+
+  it("leaves a doubt if none of its requests succeeds", function()
+    local function doubts_of(verb)
+      return scripted(function(client)
+        client:propose { verb, "x", 1 }
+        idle(client)
+      end, nil, { duration = "2s", accept = {} }).doubts
+    end
+    assert.equal("idle_worker", doubts_of("sett")[1].name)
+    assert.is_nil(doubts_of "set")
+  end)
+
+  it("does not lend its client", function()
+    local first
+    assert.matches("the client of worker%-1 is used outside that worker",
+      text_of(scripted({ function(client)
+        first = first or client
+        idle(first)
+      end, count = 2 }, nil, { duration = "1s" })))
   end)
 
   for _, path in ipairs { SAGA .. "test.lua", FIXTURES .. "leader.lua",

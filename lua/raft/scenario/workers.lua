@@ -13,6 +13,7 @@
 -- back end that passes everything else on to that of the members.
 
 local client_handle = require "raft.scenario.workers.handle"
+local ordered = require "raft.ordered"
 local user_line = require "raft.support.user_code.user_line"
 
 ---@class Worker
@@ -28,6 +29,7 @@ local user_line = require "raft.support.user_code.user_line"
 ---@field globals table? of those modules
 ---@field started integer the time of that start
 ---@field earlier_ttl integer the longest that its earlier clients have renewed
+---@field has_succeeded boolean? in a request, in any of its starts
 ---@field cuts table<"to"|"from", table<integer, integer>> counts, by member
 ---@field watch { process: Process, left: integer }? see Worker:await_step
 local Worker = {}
@@ -140,6 +142,24 @@ function Workers:longest_ttl()
       worker.client and worker.client.longest_ttl or 0)
   end
   return math.min(longest, TTL_MAX_US)
+end
+
+--- Returns a doubt for each app none of whose requests has succeeded.
+---@param place string where the scenario is defined
+---@return Doubt[]
+function Workers:examine(place)
+  local has_succeeded, list = {}, {}
+  for _, worker in ipairs(self.list) do
+    local name = worker.app.name
+    has_succeeded[name] = has_succeeded[name] or worker.has_succeeded or false
+  end
+  for name, has in ordered.pairs(has_succeeded) do
+    if not has then
+      table.insert(list, { name = "idle_worker", key = name,
+        text = place .. "no request of the app " .. name .. " has succeeded" })
+    end
+  end
+  return list
 end
 
 --- Gives the workers their cluster, and their places among its clients.

@@ -11,16 +11,23 @@ local script = {}
 
 local TEXT_MAX = 200 -- bytes of an error that are quoted
 
+-- A check such as 'return item and item.is_paid' fails with a bare nil.
+local function judge(name, fn, ...)
+  local ok, message = ...
+  local means_failure = message ~= nil
+    or name == "check" and select("#", ...) > 0
+  if ok == false or ok == nil and means_failure then
+    error(("%s%s returned %s%s"):format(user_line.function_place(fn), name,
+      tostring(ok), message == nil and "" or ": " .. tostring(message)), 0)
+  end
+end
+
 --- Calls a function of a scenario. Raises an error if it returns false, or nil
 --- and a message, since its author means that as a failure.
 ---@param name string the option that has the function
 ---@param fn function
 function script.call(name, fn, ...)
-  local ok, message = user_line.call(fn, ...)
-  if ok == false or ok == nil and message ~= nil then
-    error(("%s%s returned %s%s"):format(user_line.function_place(fn), name,
-      tostring(ok), message == nil and "" or ": " .. tostring(message)), 0)
-  end
+  judge(name, fn, user_line.call(fn, ...))
 end
 
 --- Returns a doubt for each started call that has raised an error in the state

@@ -78,6 +78,9 @@ end
 local function finish(self, request, outcome)
   table.remove(self.pending, (find(self, "number", request.number)))
   request.outcome = outcome
+  if outcome.ok then
+    self.worker.has_succeeded = true
+  end
   table.insert(self.ended, request)
 end
 
@@ -168,6 +171,11 @@ end
 -- No simulated time passes while a worker computes. So it also sleeps before it
 -- sends a command, or no fault could come between an effect and its report.
 function Handle:turn(wait_us)
+  if processes.active_worker() ~= self.worker then
+    user_line.raise(("the client of %s is used outside that worker; share it"
+      .. " with nobody, and use client:go in place of cluster:spawn")
+      :format(self.worker.name))
+  end
   local where = has_unsent_command(self) and "client:propose" or stand_in.IDLE
   if where ~= stand_in.IDLE then
     sleep(self, 0, where)

@@ -44,13 +44,16 @@ function user_line.place(thread)
   end
 end
 
---- Calls a user's function, and returns its first two results. If that ends in
---- a tail call, this frame tells user_line.caller that user code has made it.
+local function pass_on(...)
+  return ...
+end
+
+--- Calls a user's function, and returns its results. If that ends in a tail
+--- call, this frame tells user_line.caller that user code has made it.
 ---@param fn function
----@return any, any
+---@return any ...
 function user_line.call(fn, ...)
-  local first, second = fn(...)
-  return first, second
+  return pass_on(fn(...))
 end
 
 --- Returns the line that has called the running function, if that is user code.
