@@ -122,6 +122,48 @@ describe("a worker", function()
     assert.same({ "timeout", "timeout" }, codes)
   end)
 
+  it("retries nothing once it is killed", function()
+    passes(scripted(function(client)
+      client:propose { "set", "x", 1 }
+      idle(client)
+    end, function(cluster)
+      cluster:cut("worker", "store")
+      cluster:sleep "1s"
+      cluster:kill "worker"
+      cluster:heal()
+      cluster:sleep "3s"
+      assert.is_nil(cluster:client():query({ "get", "x" }).value)
+    end))
+  end)
+
+  it("can be struck between an effect and its report", function()
+    passes(scripted(function(client, cluster)
+      assert(client:propose { "set", "x", 1 })
+      cluster:spawn(function() cluster:pause "worker" end)
+      client:propose { "set", "x", 2 }
+      idle(client)
+    end, function(cluster)
+      cluster:sleep "3s"
+      assert.equal(1, cluster:client():query({ "get", "x" }).value)
+    end))
+  end)
+
+  it("has time to take over a job before the check", function()
+    local attempt
+    passes(raft.scenario { machine = "raft.services", members = 1,
+      nemesis = false,
+      apps = { worker = function(client)
+        attempt = assert(client:take("mail", { ttl = "50s" })).attempt
+        idle(client)
+      end },
+      run = function(cluster)
+        cluster:client():propose { "put", "mail", "to ann" }
+        cluster:sleep "1s"
+        cluster:kill "worker"
+      end,
+      check = function() return attempt == 2 end }:run())
+  end)
+
   it("fails the run by an error or a return", function()
     local function wait(cluster) cluster:sleep "2500ms" end
     assert.matches("workers_spec.lua:%d+: broken %(in worker%)$",
