@@ -227,6 +227,21 @@ describe("a worker", function()
     assert.is_true(has_lost)
   end)
 
+  it("also starts by default while it is cut off", function()
+    local has_failed = false
+    local scenario = raft.scenario { members = 1, drain = "0s",
+      apps = { worker = function(client)
+        has_failed = has_failed or not client:query { "get", "x" }
+        while client:sleep "100ms" do
+          client:propose { "set", "x", 1 }
+        end
+      end } }
+    for seed = 1, 3 do
+      passes(scenario:run { seed = seed })
+    end
+    assert.is_true(has_failed)
+  end)
+
   it("is refused beside a command, as a check is without apps", function()
     assert.error_matches(function()
       raft.scenario { apps = { a = idle, b = { "true" } } }

@@ -22,6 +22,7 @@ local OF_PROCESS = {
 }
 local OF_LINKS = {
   { "partition", kind = "isolate", is_long = true },
+  { "partition", kind = "isolate", is_long = true, restarts = true },
   { "partition", kind = "deaf", is_long = true },
 }
 
@@ -44,6 +45,10 @@ local function strike(cluster, worker)
       cluster.workers.pauses_end = math.max(cluster.workers.pauses_end,
         cluster:now() + us)
     end
+  end
+  if fault.restarts then -- so that the first requests of a start fail too
+    cluster.handle:kill(worker.id)
+    cluster.handle:start(worker.id)
   end
   nemesis[fault[1]] { target = worker.id, kind = fault.kind, lasts = lasts }
     :once(cluster)
