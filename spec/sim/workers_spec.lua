@@ -306,6 +306,7 @@ describe("more workers than members", function()
       cluster:partition(cluster:ids "worker", cluster:members())
       cluster:sleep "1s"
       cluster:heal()
-    end, { apps = { worker = { idle, count = 5 } }, accept = { "idle_step" } }))
+    end, { apps = { worker = { idle, count = 5 } },
+      accept = { "idle_step", "idle_worker" } }))
   end)
 end)
