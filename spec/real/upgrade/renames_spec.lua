@@ -49,13 +49,13 @@ describe("a stored thing that the new code has renamed #once", function ()
     assert.matches("the state holds IS.* and 1 more", err)
     local pasted = {}
     for _, flags in ipairs { "", "--dry-run", "--accept rename:Plan" } do
-      code, _, err = upgrade(flags)
-      assert.equal(1, code)
+      local status, _, text = upgrade(flags)
+      assert.equal(1, status)
       pasted = {}
-      for flag in err:gmatch "rename:[^\n]*\n +([^\n]*)" do
+      for flag in text:gmatch "rename:[^\n]*\n +([^\n]*)" do
         table.insert(pasted, flag)
       end
-      assert.equal(2, #pasted, err)
+      assert.equal(2, #pasted, text)
     end
     assert.equal(0, (upgrade("--dry-run " .. table.concat(pasted, " "))))
     assert.equal(0, (upgrade(table.concat(pasted, " "))))

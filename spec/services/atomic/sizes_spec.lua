@@ -47,14 +47,15 @@ describe("a string that the memory cannot hold", function()
 
   it("is not built by .., captures or a reader, from semantics 10 on",
     function()
-      for body, error in pairs {
+      for value, error in pairs {
         ["s" .. (" .. s"):rep(49)] = "resulting string too large$",
         ["1 < 2 == s .. 1 + 1" .. (" .. s"):rep(49) .. " == 1"] = "too large$",
         ["s:match(('('):rep(32) .. '.*' .. (')'):rep(32))"] = "too large$",
         ["load(function() n = n + 1 return n < 50 and s or nil end)"]
           = "^more than 10000000 steps",
       } do
-        body = "local s, n = s:rep(20), 0 local _ = " .. body .. " return ''"
+        local body = "local s, n = s:rep(20), 0 local _ = " .. value
+          .. " return ''"
         local small, top = { memory = 30e6 }, "atomic.limit_strings(2 ^ 20)"
         assert.matches(error, outcome(body, top, small))
         small.semantics = 9
