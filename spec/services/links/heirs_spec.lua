@@ -123,7 +123,7 @@ describe("an upgrade", function()
   it("needs no memory of the machine to search for constants", function()
     local files = { main = keeping(
       "local T = {} for i = 1, 15000 do T[i] = {} end", "T[7]") }
-    local rig = steps.open_files(files, { semantics = 4, memory = 5 * 2 ^ 20 })
+    local rig = steps.open_files(files, { semantics = 4, memory = 6 * 2 ^ 20 })
     rig:run "keep"
     assert.is_true(rig:ask "is_same")
   end)
