@@ -10,6 +10,8 @@
 
 #include <string.h>
 
+#include "bindings/machine/memory/collector.h"
+
 #define WEAK_LIST 0 /* its key in the journal's list */
 #define SMALL_BYTES 40
 
@@ -155,7 +157,7 @@ static void prune_record (lua_State *L, const struct pruning *self) {
 static void unmark_record (lua_State *L, const struct pruning *self) {
   if (lua_isfunction (L, self->first)) {
     lua_rawgeti (L, self->seen, self->size);
-    (void)lua_setupvalue (L, self->first, (int)lua_tointeger (L, self->second));
+    machine_set_upvalue (L, self->first, (int)lua_tointeger (L, self->second));
   }
 }
 

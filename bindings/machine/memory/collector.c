@@ -29,7 +29,72 @@
 ** would wait until 250 percent. */
 #define PAUSE_PERCENT 200
 
+#if LUA_VERSION_NUM == 501 && !defined LUA_JITLIBNAME
+
+/* Lua 5.1 checks the colour of the function, and not that of the upvalue, when
+** lua_setupvalue stores a value. If the collector has already marked that
+** upvalue through another function, it never marks the value, and frees it. So
+** the value is also stored in a table with weak keys, under a key that nothing
+** refers to. The running cycle marks the value there, and removes the entry. */
+#define ANCHORS "raft.anchors"
+
+static void anchor_top (lua_State *L) {
+  luaL_checkstack (L, 3, "anchor");
+  lua_getfield (L, LUA_REGISTRYINDEX, ANCHORS);
+  lua_newtable (L);
+  lua_pushvalue (L, -3);
+  lua_rawset (L, -3);
+  lua_pop (L, 1);
+}
+
+/* A full cycle marks everything anew, so it needs no anchors. */
+static void drop_anchors (lua_State *L) {
+  lua_getfield (L, LUA_REGISTRYINDEX, ANCHORS);
+  for (lua_pushnil (L); lua_next (L, -2) != 0;) {
+    lua_pushvalue (L, -2);
+    lua_pushnil (L);
+    lua_rawset (L, -5);
+    lua_pop (L, 1);
+  }
+  lua_pop (L, 1);
+}
+
+/* debug.setupvalue (fn, number, value), which is the upvalue of this one. */
+static int anchor_and_set (lua_State *L) {
+  lua_settop (L, 3);
+  anchor_top (L);
+  return lua_tocfunction (L, lua_upvalueindex (1)) (L);
+}
+
+static void open_anchors (lua_State *L) {
+  lua_newtable (L);
+  lua_newtable (L);
+  lua_pushliteral (L, "k");
+  lua_setfield (L, -2, "__mode");
+  lua_setmetatable (L, -2);
+  lua_setfield (L, LUA_REGISTRYINDEX, ANCHORS);
+  lua_getglobal (L, "debug");
+  lua_getfield (L, -1, "setupvalue");
+  lua_pushcclosure (L, anchor_and_set, 1);
+  lua_setfield (L, -2, "setupvalue");
+  lua_pop (L, 1);
+}
+
+#else
+#define anchor_top(L) ((void)0)
+#define drop_anchors(L) ((void)0)
+#define open_anchors(L) ((void)0)
+#endif
+
+void machine_set_upvalue (lua_State *L, int function, int number) {
+  if (lua_type (L, -1) >= LUA_TSTRING) {
+    anchor_top (L);
+  }
+  (void)lua_setupvalue (L, function, number);
+}
+
 void machine_collector_configure (lua_State *L, bool is_sandboxed) {
+  open_anchors (L);
 #if LUA_VERSION_NUM == 504
   if (is_sandboxed) {
     (void)lua_gc (L, LUA_GCINC, 0, STEP_MULTIPLIER, 0); /* 0: unchanged */
@@ -159,5 +224,6 @@ void machine_collector_restart (struct machine_collector *collector,
 
 void machine_collect (lua_State *L, struct lua_machine *self) {
   machine_collector_restart (&self->collector, L);
+  drop_anchors (L);
   (void)lua_gc (L, LUA_GCCOLLECT, 0);
 }

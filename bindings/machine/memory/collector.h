@@ -41,8 +41,12 @@ struct machine_collector {
   uint64_t paced_bytes;
 };
 
-/* Sets the size of the collector's steps in a new Lua state. */
+/* Sets the size of the collector's steps in a new Lua state, whose libraries
+** are open, and makes its debug.setupvalue as safe as machine_set_upvalue. */
 void machine_collector_configure (lua_State *L, bool is_sandboxed);
+/* Use this in place of lua_setupvalue, which on Lua 5.1 can hide the value from
+** the collector. 'function' is a positive index. May raise a memory error. */
+void machine_set_upvalue (lua_State *L, int function, int number);
 /* Samples the memory use, from which the time of the next collection cycle is
 ** estimated. While the collector is stopped, also makes the kernel copy some
 ** shared pages, at a rate that leaves none shared when the collector restarts.

@@ -128,6 +128,31 @@ describe("raft.atomic in a plain machine", function()
     assert.equal(1, rig.next_tick)
   end)
 
+  it("restores a variable whatever the collector is doing", function()
+    -- The collector needs many commands to reach 'held', and many more after.
+    local rig = open([[
+      local node = chain
+      while node.next do node = node.next end
+      return node.run(command)]], [[
+      local function behind(node)
+        for _ = 1, 2000 do node = { next = node } end
+        return node
+      end
+      local held, ballast = nil, behind {}
+      local chain = behind { run = function(command)
+        local function replace() held = { text = command.text } end
+        if command.text then replace() end
+        for i = 1, command.garbage do local _ = { i, ballast } end
+        assert(command.text ~= "undone")
+        return held.text
+      end }]])
+    rig:apply { command = { garbage = 0, text = "kept" } }
+    for round = 1, 400 do
+      rig:apply { command = { garbage = 1000, text = "undone" } }
+      assert.equal("kept", (rig:apply { command = { garbage = 900 + round } }))
+    end
+  end)
+
   it("does not keep what a command has dropped", function()
     for _, writes in ipairs { 0, 1000 } do
       local machine = assert(workshop.open(workshop.around([[
