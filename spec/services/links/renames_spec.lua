@@ -240,6 +240,20 @@ describe("an upgrade asks about", function()
     assert.matches("^the state holds Cat and 2 more, .* %-%-rename OLD",
       refusal(open(old), new))
   end)
+
+  it("each item of a long list, but with candidates only for 20", function()
+    local items, kept = {}, {}
+    for at = 1, 25 do
+      items[at], kept[at] = "{ price = " .. at .. " }", "PLANS[" .. at .. "]"
+    end
+    local old = keeping("local PLANS = { " .. table.concat(items, ", ") .. " }",
+      "{ " .. table.concat(kept, ", ") .. " }")
+    local _, questions = asked(open(old), (old:gsub("price = ", "price = -")))
+    assert.equal(25, #questions)
+    for at, question in ipairs(questions) do
+      assert.equal(at <= 20, question.candidates[1] ~= nil)
+    end
+  end)
 end)
 
 describe("an answer", function()

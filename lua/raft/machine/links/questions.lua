@@ -11,6 +11,9 @@ local questions = {}
 local ipairs, next, insert, match = ipairs, next, table.insert, string.match
 
 local CANDIDATES_MAX = 5
+-- The search for candidates visits the whole new graph, and an edited list can
+-- raise a question for each of its items. So only the first questions get any.
+local SEARCHES_MAX = 20
 
 questions.NONE = "nil" -- the answer that there is no heir
 
@@ -110,7 +113,7 @@ end
 ---@param things table<string, raft.machine.Thing> by old name
 ---@return raft.machine.Question[]
 function questions.list(open, things)
-  local by_name, list, holders = {}, {}, {}
+  local by_name, list, holders, searches = {}, {}, {}, 0
   for _, name in ipairs(graph.steps(open)) do
     local pair, node = things[name].pair, things[name].node
     holders[pair] = holders[pair] or holders_of(pair)
@@ -121,7 +124,11 @@ function questions.list(open, things)
     if not by_name[question.name] then
       question.kind = edges.type_of(pair.old, node)
       question.cause = open[name]
-      question.candidates = candidates_of(pair, holders[pair], node)
+      question.candidates = {}
+      if searches < SEARCHES_MAX then
+        question.candidates = candidates_of(pair, holders[pair], node)
+        searches = searches + 1
+      end
       by_name[question.name] = question
     end
   end
