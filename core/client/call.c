@@ -254,6 +254,7 @@ void client_lane_enter (struct client *client, struct client_call *call) {
 static void lane_finish (struct client *client,
                          const struct client_call *call) {
   if (is_paced (call) && !client_is_queued (call)) {
+    raft_assert (client->paced > 0);
     client->paced--;
   }
 }
@@ -393,6 +394,9 @@ struct client_call *client_request_find (const struct client *client,
 
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text) {
+  raft_assert (client_request_find (client, request->id) == request);
+  raft_assert (status == RAFT_OK || !client_outcome_is_unknown (request)
+               || !raft_error_is_refusal (status));
   link_remove (&request->ordered);
   client->slots[request->id % client->slot_count] = NULL;
   message_release (client, request);

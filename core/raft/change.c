@@ -86,6 +86,8 @@ int raft_on_configure (struct raft *raft, const struct raft_event *event) {
   raft_append_own (raft, &entry);
   raft_membership_append (&raft->membership, event->as.configure.value,
                           raft->log.last);
+  /* Only one change is uncommitted at a time, on which lost.c relies. */
+  raft_assert (raft->membership.previous_index <= raft->commit);
   change_trace (raft);
   raft_update_followers (raft);
   raft_replicate (raft);

@@ -256,6 +256,7 @@ void raft_log_truncate (struct raft_log *log, raft_index first) {
   if (log->first_cached > first) {
     log->first_cached = first;
   }
+  raft_assert (log_cached_count (log) > 0 || log->cached_bytes == 0);
   if (log->stable >= first) {
     log->stable = first - 1;
   }
@@ -311,6 +312,7 @@ bool raft_log_write_end (struct raft_log *log, uint64_t ticket,
   if (done->last > log->stable) {
     log->stable = done->last;
   }
+  raft_assert (log->stable <= log->last);
   return true;
 }
 
@@ -350,6 +352,8 @@ void raft_log_compact (struct raft_log *log, raft_index index) {
     log->cached_bytes -= raft_log_entry (log, log->first_cached)->size;
     log->first_cached++;
   }
+  raft_assert (log_cached_count (log) > 0 || log->cached_bytes == 0);
+  raft_assert ((log->run_count == 0) == (log->last == index));
 }
 
 void raft_log_compact_with_term (struct raft_log *log, raft_index index,

@@ -40,6 +40,42 @@ static bool is_second_leader (const struct raft *raft,
          && raft_log_term_at (&raft->log, raft->commit) == raft->term;
 }
 
+/* Returns the last index that is known to be committed, although the commit
+** index may not have reached it, for example after a restart. A configuration
+** is committed before the next one is appended, and so is a snapshot before it
+** is sent. The member could not do without either entry. */
+static raft_index last_settled (const struct raft *raft) {
+  const struct raft_membership *membership = &raft->membership;
+  raft_index index = membership->previous_index != 0
+                       ? membership->previous_index : membership->latest_index;
+  if (raft->is_installing && raft_install_keeps_log (raft)
+      && raft->installing.index > index) {
+    return raft->installing.index;
+  }
+  return index;
+}
+
+static bool replaces_settled (const struct raft *raft,
+                              const struct raft_message_append *append) {
+  raft_index settled = last_settled (raft);
+  for (uint32_t i = 0;
+       i < append->entry_count && append->previous_index + i < settled; i++) {
+    raft_index index = append->previous_index + 1 + i;
+    raft_term own;
+    if (index > raft->commit
+        && raft_log_term (&raft->log, index, &own) == RAFT_OK
+        && own != append->entries[i].term) {
+      return true;
+    }
+  }
+  return false;
+}
+
+bool raft_snapshot_lacks_commits (const struct raft *raft,
+                                  const struct raft_snapshot *value) {
+  return contradicts_commit (raft, value->index, value->term);
+}
+
 bool raft_leader_lacks_commits (const struct raft *raft,
                                 const struct raft_message *m) {
   const struct raft_message_append *append = &m->as.append;
@@ -60,5 +96,5 @@ bool raft_leader_lacks_commits (const struct raft *raft,
       return true;
     }
   }
-  return false;
+  return replaces_settled (raft, append);
 }

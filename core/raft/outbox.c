@@ -91,8 +91,28 @@ static void outbox_trace_send (struct raft *raft,
   }
 }
 
+/* Asserts that this member would still stand by the message after a crash
+** (Paper Fig. 2). Pre-votes and reads promise nothing. */
+static void outbox_assert_durable (const struct raft *raft,
+                                   const struct raft_message *m) {
+  switch (m->kind) {
+    case RAFT_MESSAGE_VOTE:
+    case RAFT_MESSAGE_APPEND:
+    case RAFT_MESSAGE_APPEND_RESULT:
+      raft_assert (m->term <= raft->durable_term);
+      break;
+    case RAFT_MESSAGE_VOTE_RESULT:
+      raft_assert (!m->as.vote_result.granted || m->term < raft->durable_term
+                   || (m->term == raft->durable_term
+                       && m->to == raft->durable_vote));
+      break;
+    default: break;
+  }
+}
+
 static void outbox_emit (struct raft *raft, const struct raft_message *m) {
   struct raft_effect *effect = outbox_push (raft, RAFT_EFFECT_SEND);
+  outbox_assert_durable (raft, m);
   effect->as.send.ticket = 0;
   effect->as.send.message = *m;
   if ((raft->options.trace_levels & RAFT_TRACE_WIRE) != 0) {
@@ -200,6 +220,7 @@ void raft_outbox_persist (struct raft *raft) {
   effect->as.persist.vote = raft->vote;
   effect->as.persist.first = raft->written_from;
   if (raft->written_from != 0) {
+    raft_assert (raft->written_from > raft->log.stable);
     effect->as.persist.count
       = (uint32_t)(raft->log.last + 1 - raft->written_from);
   }

@@ -46,6 +46,7 @@ static void window_free (struct raft_progress *progress, raft_index match) {
     progress->window_start = (progress->window_start + 1) % RAFT_WINDOW_MAX;
     progress->window_count--;
   }
+  raft_assert (progress->window_bytes == 0);
 }
 
 uint64_t raft_progress_free_bytes (const struct raft_progress *progress,
@@ -73,7 +74,10 @@ bool raft_progress_may_send (const struct raft_progress *progress,
 void raft_progress_sent (struct raft_progress *progress, raft_index last,
                          uint64_t bytes) {
   raft_assert (last >= progress->next);
+  raft_assert (progress->mode != RAFT_SNAPSHOT);
+  raft_assert (progress->load_ticket == 0);
   if (progress->mode == RAFT_PROBE) {
+    raft_assert (!progress->waits);
     progress->waits = true;
     return;
   }

@@ -160,7 +160,8 @@ static void summarize (struct recover_job *job) {
   /* Forget the errors of any unusable snapshots that were skipped. */
   job->detail.text[0] = '\0';
   survivor->identity = job->survey.replay.identity;
-  survivor->term = log->term;
+  /* A snapshot can become durable before the log has stored its term. */
+  survivor->term = log->term > head->term ? log->term : head->term;
   survivor->snapshot_index = head->index;
   survivor->last_index = log_is_kept ? log->last_index : head->index;
   survivor->last_term = survivor->last_index > head->index

@@ -12,6 +12,7 @@
 
 #include "base/checksum.h"
 #include "base/panic.h"
+#include "base/panic.h"
 #include "recover/inside.h"
 #include "wal/walk.h"
 #include "wire/entry.h"
@@ -54,6 +55,8 @@ static void on_mark_removed (struct fs_request *request) {
 static void on_wal_closed (void *owner) {
   struct recover_job *job = owner;
   if (job->status == RAFT_OK) {
+    raft_assert (job->is_complete);
+    raft_assert (job->durable == job->ticket);
     submit_last (job, FS_REMOVE, on_mark_removed);
   } else {
     recover_end (job);

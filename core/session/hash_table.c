@@ -89,6 +89,7 @@ static void split (struct session_slots *slots) {
 void replica_slots_add (struct session_slots *slots,
                         struct session_link *link) {
   struct session_link **slot;
+  raft_assert (slots->count < slots->part_count * SLOTS_PART); /* reserved */
   if (slots->count == slots->used) {
     split (slots);
   }

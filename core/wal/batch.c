@@ -301,6 +301,10 @@ void wal_batch_seal (struct wal_batch *batch,
   used = heads_size + sealing.bytes;
   batch->sealed_size = wal_sectors (used);
   raft_assert (batch->sealed_size <= UINT32_MAX);
+  /* The writer has chosen the segment by this estimate. */
+  raft_assert (!place->begins_segment
+               || batch->sealed_size
+                    == wal_batch_size_with_checkpoint (batch, contents));
   batch->slices[0] = raft_slice_borrowed (batch->heads, heads_size);
   if (batch->sealed_size > used) {
     raft_assert (batch->slice_count < batch->slice_capacity);

@@ -64,6 +64,8 @@ static void finish (struct wal *wal, int status) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
   uint32_t count = status == RAFT_OK ? load->loaded : 0;
+  raft_assert (status != RAFT_OK || load->loaded > 0);
+  raft_assert (load->loaded <= load->count);
   reader->bytes_segment = 0;
   RAFT_QUEUE_POP (reader->first, reader->last, next);
   load->next = NULL;
@@ -275,6 +277,7 @@ static void take_batches (struct wal *wal) {
 static void submit (struct wal *wal, enum fs_operation operation,
                     void (*done) (struct fs_request *request)) {
   struct wal_reader *reader = &wal->reader;
+  raft_assert (!reader->is_busy);
   reader->request.operation = operation;
   reader->request.done = done;
   reader->request.owner = wal;

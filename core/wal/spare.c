@@ -47,6 +47,8 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment) {
 void wal_spare_use (struct wal *wal) {
   uint64_t fields[1] = { wal->contents.last_index + 1 };
   raft_assert (wal->spare_is_made && wal->writing == NULL);
+  raft_assert (wal->spare.number == wal->current.number + 1);
+  raft_assert (wal->current.offset > WAL_SECTOR); /* it has a batch */
   wal_remover_add (wal, wal->current.size);
   wal_close_segment (wal, &wal->current);
   wal->current = wal->spare;

@@ -124,6 +124,7 @@ static void add_place (struct wal_contents *contents,
     return;
   }
   raft_assert (contents->place_count < contents->place_capacity);
+  raft_assert (last == NULL || last->first < index);
   contents->places[contents->place_count] = *place;
   contents->places[contents->place_count].first = index;
   contents->place_count++;
@@ -335,6 +336,7 @@ const struct wal_place *wal_contents_find (
   }
   *end = lo + 1 < contents->place_count ? contents->places[lo + 1].first
                                         : contents->last_index + 1;
+  raft_assert (contents->places[lo].first <= index);
   return &contents->places[lo];
 }
 

@@ -133,6 +133,8 @@ static void write_block (struct wal_snapshot_writer *writer) {
   uint64_t offset = WAL_SNAPSHOT_HEAD
                     + writer->blocks
                         * (WAL_SNAPSHOT_BLOCK + WAL_SNAPSHOT_SUM);
+  /* A reader finds a block by its number, so only the last may be short. */
+  raft_assert (size == WAL_SNAPSHOT_BLOCK || writer->is_ending);
   writer->written = size;
   raft_store_u64 (writer->bytes,
                   wal_snapshot_checksum (&writer->head, writer->blocks,
@@ -221,6 +223,9 @@ static void on_head (struct fs_request *request) {
 }
 
 static void write_head (struct wal_snapshot_writer *writer) {
+  raft_assert (writer->blocks
+               == (writer->head.size + WAL_SNAPSHOT_BLOCK - 1)
+                    / WAL_SNAPSHOT_BLOCK);
   wal_snapshot_head_encode (&writer->head, writer->bytes);
   writer->slices[0] = raft_slice_borrowed (writer->bytes, WAL_SNAPSHOT_HEAD);
   write_at (writer, 0, 1, on_head);
