@@ -132,11 +132,23 @@ static int make_first (struct recover_job *job) {
   return status;
 }
 
+/* The new log continues in the term after the survivor's. */
+static int check_term (struct recover_job *job) {
+  raft_term term = job->survivor.term;
+  struct raft_detail why;
+  if (term == 0 || term >= RAFT_INDEX_MAX) {
+    recover_fail (job, raft_fail (&why, RAFT_ECORRUPT, "expected a term from 1 "
+                                  "to 2^53 - 2, got %llu",
+                                  (unsigned long long)term), &why);
+  }
+  return job->status;
+}
+
 void recover_looked (struct recover_job *job) {
   struct wal_options options;
   int status = job->status;
   if (status != RAFT_OK || job->options.into == NULL
-      || make_configuration (job) != RAFT_OK) {
+      || check_term (job) != RAFT_OK || make_configuration (job) != RAFT_OK) {
     recover_end (job);
     return;
   }

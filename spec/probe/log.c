@@ -301,6 +301,11 @@ static int log_retire (lua_State *L) {
   return 1;
 }
 
+static int log_forget_peer (lua_State *L) {
+  wal_forget_peer (check_open (L)->wal, (raft_id)luaL_checknumber (L, 2));
+  return 0;
+}
+
 static int log_compact (lua_State *L) {
   wal_compact (check_open (L)->wal, (raft_index)luaL_checknumber (L, 2));
   return 0;
@@ -451,6 +456,7 @@ static const luaL_Reg methods[] = {
   { "has_position", log_has_position },
   { "note", log_note },
   { "retire", log_retire },
+  { "forget_peer", log_forget_peer },
   { "compact", log_compact },
   { "read", log_read },
   { "close_in_read", log_close_in_read },

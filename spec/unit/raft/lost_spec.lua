@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests what a follower does about its leader: it refuses one that lacks
--- committed entries, and forgets one that is silent.
+-- committed entries, and forgets one that is silent. Also tests other input
+-- that no correct member produces.
 
 local round_table = require "spec.paper.round_table"
 local MS = round_table.MS
@@ -61,6 +62,39 @@ describe("raft: a leader that lacks committed entries", function ()
     assert.equal("lost_commits", append(t, 2, { after = { 2, 2 }, 9 }))
   end)
 
+  it("is recognised by a configuration that must be committed", function ()
+    local t = committed()
+    for id = 4, 5 do -- entries 6 and 7
+      t:configure(1, { voters = { 1, 2, 3 }, learners = { id } })
+      t:settle()
+    end
+    t:crash(2)
+    t:start(2) -- it forgets its commit index
+    assert.equal("lost_commits", append(t, 2, { after = { 5, 2 }, 9 }))
+    assert.is_nil(append(t, 2, { after = { 6, 2 }, 9 }))
+    assert.equal("lost_commits", append(t, 2, { after = { 5, 2 }, 9 }))
+  end)
+
+  it("is recognised by its snapshot, which is not installed", function ()
+    local t = committed()
+    assert.equal("lost_commits", select(3, t:step(2, { kind = "install",
+      from = 3, term = 9, snapshot = { index = 8, term = 1,
+        configuration = t.first, configuration_index = 1 } })))
+    assert.same({ 1, 2, 2, 2, 2 }, t:terms(2))
+  end)
+
+  it("is recognised by the snapshot that is being installed", function ()
+    local t = committed { retained_entries = 0 }
+    t:snapshot(2, 2)
+    t:lose_snapshot(2)
+    t:snapshot(1)
+    t:hold(2)
+    t:send_snapshot(1, 2)
+    t:settle()
+    assert.equal("beside the log", t.members[2].must_install)
+    assert.equal("lost_commits", append(t, 2, { after = { 4, 2 }, 9 }))
+  end)
+
   it("is not suspected of what a correct leader sends", function ()
     for _, given in ipairs {
       { after = { 0, 0 } }, { after = { 3, 2 }, 2, 2, 9 }, { after = { 8, 7 } },
@@ -77,6 +111,27 @@ describe("raft: a leader that lacks committed entries", function ()
     t:propose(1, 1)
     assert.is_nil(append(t, 1, { after = { 5, 2 }, 9 }))
     assert.same({ 1, 2, 2, 2, 2, 9 }, t:terms(1))
+  end)
+end)
+
+describe("raft: a member", function ()
+  it("counts no vote before it has stored its own", function ()
+    local t = round_table.new { members = 3 }
+    t:hold(1)
+    t:wait(600 * MS)
+    t:timeout(1)
+    t:settle()
+    for id = 2, 3 do
+      assert(t:step(1, { kind = "message", message = { kind = "vote_result",
+        from = id, to = 1, term = 2, granted = true } }))
+    end
+    assert.equal("candidate", t:role(1))
+  end)
+
+  it("does not start with entries of a later term than its own", function ()
+    assert.error_matches(function ()
+      round_table.new { members = 1, logs = { { 1, 3 } }, terms = { 2 } }
+    end, "invalid")
   end)
 end)
 

@@ -214,6 +214,31 @@ describe("replica: a survivor", function ()
       1).result)
     assert.equal(37, harness.client(made, leader, 2):apply "new".result)
   end)
+
+  -- Returns a crashed cluster in which the snapshot of member 1 has the term
+  -- with these eight bytes, at offset 48 (wal/snapshot/format.h).
+  local function with_snapshot_term(term)
+    local made = new(5)
+    assert.is_true(made:snapshot(1))
+    crash(made, 1, 2, 3)
+    local name = made:files(1):match "snapshot%-%d+"
+    local bytes = made:read(1, name)
+    made:write(1, name,
+      probe.wal_seal_head(bytes:sub(1, 48) .. term .. bytes:sub(57), true))
+    return made
+  end
+
+  it("continues after the term of a snapshot that is ahead of its log",
+    function ()
+      local made = with_snapshot_term "\9\0\0\0\0\0\0\0"
+      assert.equal(10, recover(made, 1).term)
+    end)
+
+  it("is refused if no term can follow its own", function ()
+    local found = probe.recover(with_snapshot_term(("\255"):rep(8)), 1, {})
+    assert.equal("corrupt", found.status)
+    assert.matches("expected a term from 1", found.text)
+  end)
 end)
 
 -- ---- configurations ---------------------------------------------------------

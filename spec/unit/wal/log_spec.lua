@@ -260,6 +260,25 @@ describe("wal: a batch", function ()
 end)
 
 describe("wal: the next segment", function ()
+  it("is not used while a larger one replaces it", function ()
+    local log, disk = harness.fresh()
+    for id = 1, 20 do
+      log:persist_peer(id, id, 7)
+    end
+    harness.write(log, disk, 21, 2, { 2, 2, 1000 })
+    -- The entry fits into the next segment only without the list of peers.
+    log:persist { ticket = 22, term = 2, first = 3,
+      entries = { harness.entry(3, 2, 2600) } }
+    for id = 1, 20 do
+      log:forget_peer(id)
+    end
+    log:persist { ticket = 23, term = 2 }
+    disk:drain()
+    assert.equal(23, log:events().durable)
+    harness.close(log, disk)
+    assert.equal(3, harness.opened(disk, { seed = 2 }):told().last)
+  end)
+
   it("is made before it is needed, with its whole length", function ()
     local log, disk = harness.fresh()
     assert.same({ harness.segment(1), harness.segment(2) }, disk:names(true))
