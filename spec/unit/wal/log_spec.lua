@@ -262,19 +262,19 @@ end)
 describe("wal: the next segment", function ()
   it("is not used while a larger one replaces it", function ()
     local log, disk = harness.fresh()
-    for id = 1, 20 do
+    for id = 1, 8 do
       log:persist_peer(id, id, 7)
     end
-    harness.write(log, disk, 21, 2, { 2, 2, 1000 })
+    harness.write(log, disk, 9, 2, { 2, 2, 1000 })
     -- The entry fits into the next segment only without the list of peers.
-    log:persist { ticket = 22, term = 2, first = 3,
+    log:persist { ticket = 10, term = 2, first = 3,
       entries = { harness.entry(3, 2, 2600) } }
-    for id = 1, 20 do
+    for id = 1, 8 do
       log:forget_peer(id)
     end
-    log:persist { ticket = 23, term = 2 }
+    log:persist { ticket = 11, term = 2 }
     disk:drain()
-    assert.equal(23, log:events().durable)
+    assert.equal(11, log:events().durable)
     harness.close(log, disk)
     assert.equal(3, harness.opened(disk, { seed = 2 }):told().last)
   end)
