@@ -140,7 +140,7 @@ local FIRST_SEEDS = {
   refused_in_doubt = 634, stable_by_index = 54, transfer_refused = 497,
   snapshot_drops_joint = 185, stale_ack = 12, stale_vote = 35,
   lease_before_noop = 34, install_takes_term = 3,
-  position_of_earlier_start = 17, awaited_cuts_log = 127,
+  position_of_earlier_start = 17, awaited_cuts_log = 19,
 }
 
 -- Runs one simulation of the profile 'name' with the bug. Returns a table that
