@@ -12,7 +12,6 @@
 
 #include "base/checksum.h"
 #include "base/panic.h"
-#include "base/panic.h"
 #include "recover/inside.h"
 #include "wal/walk.h"
 #include "wire/entry.h"
