@@ -12,6 +12,7 @@ static void on_load_done (struct wal_load *wal) {
   struct replica_load *load = wal->owner;
   replica_enter (load->replica);
   raft_assert (load->state == LOAD_READING);
+  raft_assert (wal->loaded <= wal->count);
   load->state = LOAD_READ;
   if (wal->status == RAFT_ENOMEM) {
     wal_load_free (wal);
@@ -151,6 +152,7 @@ bool replica_process_loads (struct replica *replica) {
 }
 
 void replica_log_read (struct replica *replica, struct wal_load *load) {
+  raft_assert (!replica_is_active (replica, ACTIVITY_INSTALL));
   wal_read (replica->log->wal, load);
 }
 

@@ -19,8 +19,9 @@
 void replica_apply (struct replica *replica, raft_index first, uint32_t count,
                     uint64_t ticket) {
   struct replica_apply *apply = &replica->machine->apply;
-  raft_assert (apply->next == apply->end
-               && first == replica->machine->applied + 1);
+  raft_assert (apply->next == apply->end);
+  raft_assert (first == replica->machine->applied + 1);
+  raft_assert (first + count - 1 <= replica->commit);
   apply->next = first;
   apply->end = first + count;
   apply->load = NULL;

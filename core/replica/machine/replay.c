@@ -265,6 +265,7 @@ static void on_read (struct wal_load *load) {
 static void finish (struct replica *replica) {
   struct replica_machine *machine = replica->machine;
   struct machine_request *returned = &machine->apply.request;
+  raft_assert (machine->replay->next == machine->applied + 1);
   if (machine->replay->digest.hash != machine->digest.hash
       && !machine->digest.is_partial) {
     machine->digest.hash = machine->replay->digest.hash;

@@ -262,6 +262,7 @@ void replica_machine_was_reset (struct replica *replica) {
 void replica_machine_continue (struct replica *replica, raft_index index,
                                raft_time time) {
   struct replica_machine *machine = replica->machine;
+  raft_assert (machine->apply.next == machine->apply.end);
   machine->applied = machine->last_command = index;
   machine->applied_time = time;
   machine->apply.next = machine->apply.end = index + 1;

@@ -49,6 +49,7 @@ static void on_read (struct wal_load *load) {
     int status = load->status != RAFT_OK
                    ? load->status
                    : put_entries (replica_answer_begin (replica), load);
+    raft_assert (load->first + load->loaded <= replica_applied (replica) + 1);
     replica_answer_end (replica, &export->caller, status);
   }
   wal_load_free (load);

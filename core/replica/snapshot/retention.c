@@ -271,6 +271,7 @@ static bool history_adopt (struct replica *replica, raft_index index) {
 void replica_history_compact (struct replica *replica, raft_index index) {
   const struct replica_take *take = &replica->snapshots->take;
   uint64_t most = SPARED_INTERVALS * replica_marks_interval (replica);
+  raft_assert (index <= replica_snapshot_regular (replica));
   if (awaits_repair (replica)) {
     return;
   }

@@ -80,6 +80,10 @@ static void prepare (struct replica *replica, bool closes_first) {
   const struct machine_versions *versions = replica_versions (replica);
   const struct decoded_version *proposed = &versions->proposed;
   struct upgrade_convert *convert = &replica->upgrade->convert;
+  if (closes_first && convert->outcome != OUTCOME_YES) {
+    /* Only a snapshot can undo this trial. */
+    raft_assert (replica_snapshot_index (replica) == proposed_index (replica));
+  }
   convert->entry.index = versions->value.proposed_index;
   convert->entry.time = versions->value.proposed_time;
   convert->entry.random = versions->value.proposed_random;
