@@ -104,6 +104,29 @@ describe("replica: a jump of the wall clock", function ()
     assert.same({ "held", "x" }, harness.applied(made, 1))
   end)
 
+  it("lets each call end once, if memory runs out for its no-op", function ()
+    local stops = 0
+    for nth = 1, 12 do
+      local made = harness.new { limits = LIMITS }
+      assert.equal(1, outcome(made, "k"))
+      local client = harness.client(made, 1)
+      made:hold_disk(1, true) -- so that the log has no batch to reuse
+      client:propose "being written"
+      made:settle()
+      made:set_wall_ahead(1, 3600 * SECOND)
+      made:fail_memory(1, nth, 1000)
+      client:propose "after the jump"
+      made:settle()
+      local state, code, text = made:state(1)
+      if state ~= "up" then
+        assert.equal("no_memory", code, text)
+        assert.is_true(#made:answers() <= 2)
+        stops = stops + 1
+      end
+    end
+    assert.is_true(stops > 0)
+  end)
+
   it("expires no key if a change of members comes first", function ()
     local made = harness.new { members = 3, limits = LIMITS }
     local id = harness.leader(made, 3)
