@@ -346,10 +346,16 @@ void replica_replay_open (struct replica *replica, struct raft_slice stored,
   struct replica_replay *self = machine->replay;
   struct wire_session_limits limits = replica_version_limits (replica);
   struct machine_versions then, first;
-  int status = replica_versions_decode (stored, &then);
-  status |= replica_versions_decode (
+  int status;
+  if (replica_versions_decode (stored, &then) != RAFT_OK) {
+    fail (replica, RAFT_EUNSUPPORTED, "the snapshot has a version of the "
+          "machine that this build cannot read");
+    done (replica);
+    return;
+  }
+  status = replica_versions_decode (
     stored.size > 0 ? stored : machine->oldest_versions, &first);
-  raft_assert (status == RAFT_OK); /* this member has written or read both */
+  raft_assert (status == RAFT_OK); /* this member has encoded the oldest */
   self->request.version = code_of (&machine->code.running);
   if (first.current.number != 0) {
     self->request.version = code_of (&first.current);
