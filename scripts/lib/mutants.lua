@@ -134,7 +134,7 @@ local HINTS = {
 -- profile from HINTS starts at that seed. These seeds only save time: once a
 -- code change alters the simulated runs, they are no better than other seeds.
 local FIRST_SEEDS = {
-  block_out_of_order = 162, lease_of_old_round = 165,
+  block_out_of_order = 192, lease_of_old_round = 165,
   believe_page_cache = 830, learner_refuses = 900, lease_forgotten = 435,
   lease_ignores_drift = 82, position_without_start = 207, read_old_round = 438,
   refused_in_doubt = 634, stable_by_index = 54, transfer_refused = 497,
