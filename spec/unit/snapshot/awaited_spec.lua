@@ -189,7 +189,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     append(last - 1, { probe.entry_encode({ kind = "noop", term = later,
       index = last, payload_checksum = probe.checksum("", 0) }, "") })
     made:hold_machine(broken, false)
-    made:settle()
+    made:run(2000 * MS)
     local state, code, text = made:state(broken)
     assert.same({ "stopped", "lost_commits" }, { state, code }, text)
   end)
