@@ -55,7 +55,7 @@ local function start_nats(place)
   return table.concat(urls, ","), is_synced
 end
 
-assert(shell.run("scripts/setup bench"))
+assert(shell.run("scripts/setup bench >&2"))
 local program = dir .. "/nats_load"
 assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
   .. " -o %s scripts/bench.d/lib/nats_load.go", program))
