@@ -52,6 +52,6 @@ describe("this library", function()
     rig:run "age"
     local ok, message = upgrade(rig, rig.machine:code())
     assert.is_nil(ok)
-    assert.matches("got one with the layout 5", message)
+    assert.matches("got one with the layout 6", message)
   end)
 end)

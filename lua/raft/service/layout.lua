@@ -10,7 +10,7 @@
 -- kind that their message turns into advice.
 
 local layout = {
-  NUMBER = 4,
+  NUMBER = 5,
   BARRIER = '"2.0" (this state needs the service library of luaraft 2.0 or'
     .. " later, so upgrade with a newer luaraft)",
 }

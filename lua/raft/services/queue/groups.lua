@@ -10,16 +10,15 @@
 -- A group stores only its size. Its jobs name it in the index of taken jobs.
 
 local running = require "raft.service.running"
-local service = require "raft.service"
 local timers = require "raft.service.timers"
 
 local groups = {
   KIND = "queue.group", -- of the timer, whose key is the group
   SPAN = 64, -- ids, from the group's own; its timer looks up each of them
+  MAX = 10000, -- since commands wait while a snapshot copies a plain table
 }
 
-local KIND, SPAN, map = groups.KIND, groups.SPAN, service.map
-local SIZES = "queue.group_sizes"
+local KIND, SPAN = groups.KIND, groups.SPAN
 
 --- Adds a job to the latest group of its queue, or starts a new one.
 ---@param self raft.Service
@@ -29,15 +28,17 @@ local SIZES = "queue.group_sizes"
 ---@return integer? group nil: the job needs a timer of its own
 function groups.join(self, queue, id, ttl)
   running.check_writing "take"
-  local all, sizes, group = self._service.timers, map(self, SIZES), queue.group
+  local own, group = self._service, queue.group
+  local all, sizes = own.timers, own.group_sizes or {}
   if group and id >= group and id < group + SPAN
      and timers.unstarted_duration(all, queue.group_timer) == ttl then
     sizes[group] = sizes[group] + 1
     return group
-  elseif sizes[id] then -- others are still in the group of an earlier attempt
+  elseif sizes[id] -- others are still in the group of an earlier attempt
+     or (all.kinds[KIND] or 0) >= groups.MAX then
     return nil
   end
-  sizes[id] = 1
+  own.group_sizes, sizes[id] = sizes, 1
   queue.group, queue.group_timer = id, timers.after(all, ttl, KIND, id)
   return id
 end
@@ -46,7 +47,7 @@ end
 ---@param self raft.Service
 ---@param group integer
 function groups.leave(self, group)
-  local sizes = map(self, SIZES)
+  local sizes = self._service.group_sizes
   local size = sizes[group]
   if size == 1 then
     groups.remove(self, group)
@@ -60,7 +61,7 @@ end
 ---@param group integer
 ---@return integer size
 function groups.remove(self, group)
-  local sizes = map(self, SIZES)
+  local sizes = self._service.group_sizes
   local size = sizes[group]
   sizes[group] = nil
   timers.cancel(self._service.timers, KIND, group)
