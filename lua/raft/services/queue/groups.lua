@@ -7,65 +7,71 @@
 -- *group*, which has one timer and is named by the id of its first job. Most
 -- jobs are done in time, and so never need a timer of their own.
 --
--- A group stores only its size. Its jobs name it in the index of taken jobs.
+-- A group does not list its jobs. They name it in the index of taken jobs.
 
 local running = require "raft.service.running"
 local timers = require "raft.service.timers"
 
 local groups = {
-  KIND = "queue.group", -- of the timer, whose key is the group
-  SPAN = 64, -- ids, from the group's own; its timer looks up each of them
-  MAX = 10000, -- since commands wait while a snapshot copies a plain table
+  KIND = "queue.group", -- of the timer, whose key is the group's name
+  SPAN = 64, -- ids, from that name on; the timer looks up each of them
+  MAX = 10000, -- since commands wait while a snapshot copies plain tables
 }
 
 local KIND, SPAN = groups.KIND, groups.SPAN
+
+---@class raft.services.Group
+---@field size integer
+---@field prefix string that of its queue
+---@field timer string? as timers.after has returned it
 
 --- Adds a job to the latest group of its queue, or starts a new one.
 ---@param self raft.Service
 ---@param queue raft.services.Queue an open one
 ---@param id integer
 ---@param ttl integer microseconds
----@return integer? group nil: the job needs a timer of its own
+---@return integer? name nil: the job needs a timer of its own
 function groups.join(self, queue, id, ttl)
   running.check_writing "take"
-  local own, group = self._service, queue.group
-  local all, sizes = own.timers, own.group_sizes or {}
-  if group and id >= group and id < group + SPAN
-     and timers.unstarted_duration(all, queue.group_timer) == ttl then
-    sizes[group] = sizes[group] + 1
-    return group
-  elseif sizes[id] -- others are still in the group of an earlier attempt
-     or (all.kinds[KIND] or 0) >= groups.MAX then
+  local own, name = self._service, queue.latest_group
+  local all = own.job_groups or {}
+  local group = all[name]
+  if group and id >= name and id < name + SPAN
+     and timers.unstarted_duration(own.timers, group.timer) == ttl then
+    group.size = group.size + 1
+    return name
+  elseif all[id] -- others are still in the group of an earlier attempt
+     or (own.timers.kinds[KIND] or 0) >= groups.MAX then
     return nil
   end
-  own.group_sizes, sizes[id] = sizes, 1
-  queue.group, queue.group_timer = id, timers.after(all, ttl, KIND, id)
+  all[id] = { size = 1, prefix = queue.prefix,
+    timer = timers.after(own.timers, ttl, KIND, id) }
+  own.job_groups, queue.latest_group = all, id
   return id
-end
-
---- Counts a job out of its group, which ends with its last job.
----@param self raft.Service
----@param group integer
-function groups.leave(self, group)
-  local sizes = self._service.group_sizes
-  local size = sizes[group]
-  if size == 1 then
-    groups.remove(self, group)
-  elseif size then
-    sizes[group] = size - 1
-  end
 end
 
 --- Ends a group.
 ---@param self raft.Service
----@param group integer
----@return integer size
-function groups.remove(self, group)
-  local sizes = self._service.group_sizes
-  local size = sizes[group]
-  sizes[group] = nil
-  timers.cancel(self._service.timers, KIND, group)
-  return size
+---@param name integer
+---@return raft.services.Group
+function groups.remove(self, name)
+  local own = self._service
+  local group = own.job_groups[name]
+  own.job_groups[name] = nil
+  timers.cancel(own.timers, KIND, name)
+  return group
+end
+
+--- Counts a job out of its group, which ends with its last job.
+---@param self raft.Service
+---@param name integer
+function groups.leave(self, name)
+  local group = self._service.job_groups[name]
+  if group and group.size > 1 then
+    group.size = group.size - 1
+  elseif group then
+    groups.remove(self, name)
+  end
 end
 
 return groups

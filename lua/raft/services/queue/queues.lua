@@ -43,8 +43,7 @@ local NONE_OPEN = {}
 ---@field max_length integer|false
 ---@field purged integer|false the jobs up to this id await their removal
 ---@field is_open boolean
----@field group integer? its latest group; groups.lua sets this
----@field group_timer string? the id of that group's timer
+---@field latest_group integer? groups.lua sets this
 
 ---@param self raft.Service
 function queues.init(self)
