@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- The built-in services answer as those of 1.10 do. Three machines get the same
--- random calls and ticks: one with the stored library of 1.10, one with this
--- library, and one that is upgraded from the first to the second midway.
+-- The built-in services answer as those of 1.10 do, and the queue as that of
+-- 2.0. Three machines get the same random calls and ticks: one with the stored
+-- library of that release, one with this library, and one that is upgraded from
+-- the first to the second midway.
 --
 -- No call has what 2.0 refuses or changes: a malformed command, a duration
 -- without a unit, or two periods for one name of permits. Both clocks run
@@ -74,6 +75,31 @@ local function random_query(random, recall)
     { "holder", name }, { "leader", name }, { "locks" } }
 end
 
+-- Most jobs are taken in bursts with one ttl, so that they share timers.
+local function queue_command(random, recall)
+  local name = random:pick { "a", "a", "a", "b", "a/dead" }
+  local ttl = random:pick { "100ms", "100ms", "100ms", "300ms", 0 }
+  local job, other = recall("job", { receipt = 1 }), recall("job", { id = 2 })
+  local options = { attempts = random:pick { null, 1, 2 },
+    delay = random:pick { null, null, null, "250ms" } }
+  if random:one_in(12) then
+    return random:pick { { "revive", name }, { "take", 1, ttl },
+      { "take", name, "soon" }, { "put", name, 1, { attempts = "many" } },
+      { "purge", name, random:pick { {}, { limit = 2 }, { state = "taken" } } },
+      { "set_max_length", name, random:pick { null, 5, 40 } } }
+  end
+  return random:pick { { "put", name, 1, options },
+    { "put_many", name, { 1, 2, 3, 4, 5 }, options },
+    { "take", name, ttl }, { "take", name, ttl },
+    { "take_many", name, ttl, random:pick { 2, 5, 70 } },
+    { "extend", job.receipt, job.attempt or 1, ttl }, { "done", job.receipt },
+    { "done_many", { job.receipt, other.id } } }
+end
+
+local function queue_query(random)
+  return random:pick { { "queues" }, { "jobs", "a" }, { "jobs", "a/dead" } }
+end
+
 -- Returns what later calls can use of an answer: its kind, and a value.
 local function lesson_of(call, answer)
   local verb = call[1]
@@ -97,10 +123,7 @@ end
 local Run = {}
 Run.__index = Run
 
-local old_code
-
-function Run.new(seed, succeeded)
-  old_code = old_code or first_library.read_code("1.10.0", "services")
+function Run.new(seed, succeeded, old_code)
   old_code.options = OPTIONS
   local function old_rig()
     return Rig.of(assert(core.machine_open({ machine = "raft.services" },
@@ -205,7 +228,7 @@ function Run:upgrade()
   assert(rig.machine:switch())
 end
 
-function Run:step()
+function Run:step(make_command, make_query)
   local random = self.random
   local kind = random:integer(1, 12)
   if kind == 1 then
@@ -213,10 +236,10 @@ function Run:step()
   elseif kind == 2 then
     self:serve_waiters()
   elseif kind <= 5 then
-    local query = random_query(random, self.recall)
+    local query = make_query(random, self.recall)
     self:learn(query, self:query(query))
   else
-    local waiter = { command = random_command(random, self.recall) }
+    local waiter = { command = make_command(random, self.recall) }
     if WAITS[waiter.command[1]] and #self.waiters < WAITERS_MAX
        and random:boolean() then
       self:try(waiter)
@@ -229,22 +252,64 @@ function Run:step()
   end
 end
 
-describe("the built-in services", function()
-  it("answer as those of 1.10, also after an upgrade #slow", function()
-    local succeeded = {}
-    for seed in helper.seeds(helper.full and 40 or 5) do
-      local run = Run.new(seed, succeeded)
-      local upgrade_at = run.random:integer(STEPS / 4, STEPS * 3 / 4)
-      for step = 1, STEPS do
-        run:step()
-        if step == upgrade_at then
-          run:upgrade()
-        end
-      end
-      for _, rig in ipairs { run.old, run.new, run.upgraded } do
-        rig.machine:close()
+-- Unlike Run:pass, it starts the new timers only at its end.
+function Run:tick(us)
+  self:agree({ "tick", us }, function(rig)
+    rig.time = rig.time + us
+    local _, failure = rig:apply { elapsed = us }
+    return { rig.next_tick or false, rig:ask "queues" }, failure
+  end)
+end
+
+function Run:restart()
+  local rig = assert(Rig.new("raft.services", OPTIONS))
+  assert(rig:restore(self.new))
+  self.new.machine:close()
+  self.new = rig
+end
+
+-- Returns the set of calls that have succeeded.
+local function compare(release, take_step)
+  local succeeded = {}
+  local old_code = first_library.read_code(release, "services")
+  for seed in helper.seeds(helper.full and 40 or 5) do
+    local run = Run.new(seed, succeeded, old_code)
+    local upgrade_at = run.random:integer(STEPS / 4, STEPS * 3 / 4)
+    for step = 1, STEPS do
+      take_step(run)
+      if step == upgrade_at then
+        run:upgrade()
       end
     end
+    for _, rig in ipairs { run.old, run.new, run.upgraded } do
+      rig.machine:close()
+    end
+  end
+  return succeeded
+end
+
+describe("the queue", function()
+  it("answers as that of 2.0, also after an upgrade #slow", function()
+    local succeeded = compare("2.0.0", function(run)
+      if run.random:one_in(200) then
+        run:restart()
+      elseif run.random:one_in(10) then
+        run:tick(run.random:pick { 0, 1, 50 * MS, 100 * MS - 1 })
+      end
+      run:step(queue_command, queue_query)
+    end)
+    for verb in ("take take_many extend done purge revive"):gmatch "%S+" do
+      assert(succeeded[verb], verb .. " has never succeeded")
+    end
+    assert(succeeded["a wait"])
+  end)
+end)
+
+describe("the built-in services", function()
+  it("answer as those of 1.10, also after an upgrade #slow", function()
+    local succeeded = compare("1.10.0", function(run)
+      run:step(random_command, random_query)
+    end)
     for verb in ([[set transact delete delete_prefix lease.renew lease.revoke
       put_many take_many extend done purge revive renew release reaffirm resign
       acquire_slot claim_period forget_period permit events mirror job

@@ -1,0 +1,201 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Taken jobs share timers, and yet each comes back when its own ttl has passed.
+-- The guards of put and take are skipped only where that changes nothing.
+
+local Rig = require "spec.services.rig"
+
+local S = 1000 * 1000
+local QUEUE = [[
+  local Queue = require "raft.services.queue"
+  S = service.new(Queue)
+  function S.query:timers() return self._service.timers.count end
+  function S.command:recount() service.recount(self, "jobs") end
+]]
+
+-- Returns a rig whose queue "q" is open, and the ids of its free jobs.
+local function filled(count, source, options)
+  local rig, values = assert(Rig.new(QUEUE .. (source or ""), options)), {}
+  for i = 1, count do
+    values[i] = i
+  end
+  return rig, assert(rig:run("put_many", "q", values))
+end
+
+local function free_in(rig, name)
+  return rig:ask("counts", name or "q").free
+end
+
+local function tick(rig, us)
+  assert(not select(2, rig:apply { elapsed = us }))
+end
+
+describe("jobs that are taken together", function()
+  it("share a timer, which ends with the last of them", function()
+    local rig, ids = filled(130)
+    rig:run("take_many", "q", "10s", 130)
+    assert.equal(3, rig:ask "timers")
+    local last = table.remove(ids, 70)
+    rig:run("done_many", ids)
+    assert.equal(1, rig:ask "timers")
+    rig:run("done", last)
+    assert.equal(0, rig:ask "timers")
+  end)
+
+  it("all come back at the end of their ttl", function()
+    local rig = filled(130)
+    rig:run("take_many", "q", "10s", 130)
+    rig:pass(10 * S - 1)
+    assert.equal(0, free_in(rig))
+    tick(rig, 1)
+    assert.same({ 130, 0 }, { free_in(rig), (rig:ask "timers") })
+  end)
+
+  it("do not bring back a job that was taken after a tick", function()
+    local rig = filled(8)
+    rig:run("take", "q", "10s")
+    tick(rig, 0) -- which moves neither clock
+    rig:run("take", "q", "10s")
+    tick(rig, 4 * S)
+    tick(rig, 10 * S - 1)
+    assert.equal(7, free_in(rig))
+    tick(rig, 1)
+    assert.equal(8, free_in(rig))
+  end)
+
+  it("do not bring back a job with another ttl, or an extended one", function()
+    local rig = filled(8)
+    local taken = rig:run("take_many", "q", "10s", 3)
+    rig:run("take", "q", "20s")
+    assert.is_true(rig:run("extend", taken[2].receipt, 1, "20s"))
+    rig:pass(20 * S - 1)
+    assert.equal(6, free_in(rig))
+    tick(rig, 1)
+    assert.equal(8, free_in(rig))
+  end)
+
+  it("keep their deadline if the first is given back and taken", function()
+    local rig, ids = filled(8)
+    rig:run("take_many", "q", "10s", 8)
+    rig:run("extend", ids[1], 1, 0)
+    rig:pass(0)
+    assert.equal(ids[1], rig:run("take", "q", "1s").id)
+    rig:pass(10 * S - 1)
+    assert.equal(1, free_in(rig))
+    tick(rig, 1)
+    assert.equal(8, free_in(rig))
+  end)
+
+  it("lose their timer to a purge, but not to a recount", function()
+    local rig = filled(8)
+    rig:run("take_many", "q", "10s", 8)
+    rig:run "recount"
+    rig:pass(10 * S)
+    assert.equal(8, #rig:run("take_many", "q", "10s", 8))
+    rig:run("purge", "q")
+    assert.equal(0, rig:ask "timers")
+  end)
+
+  it("get timers of their own beyond the limit on groups", function()
+    local rig = filled(200, 'require("raft.services.queue.groups").MAX = 2')
+    rig:run("take_many", "q", "10s", 200)
+    assert.equal(2 + 200 - 128, rig:ask "timers")
+    rig:pass(10 * S)
+    assert.equal(200, free_in(rig))
+  end)
+
+  it("come back under a small limit on steps", function()
+    local rig = filled(8, 'require("raft.atomic").limit(2000)')
+    for _ = 1, 7 do
+      assert(rig:run("put_many", "q", { 1, 2, 3, 4, 5, 6, 7, 8 }))
+    end
+    for _ = 1, 64 do
+      assert(rig:run("take", "q", "10s"))
+    end
+    assert(not select(2, rig:pass(10 * S)))
+    assert.equal(64, free_in(rig))
+  end)
+end)
+
+describe("a user's handler, among jobs that share a timer,", function()
+  local CHANGE = [[function S.command:change(id, name, value)
+    local job = self.jobs[id]
+    job[name] = value
+    self.jobs[id] = job
+  end]]
+
+  it("may delete one, or set its timer", function()
+    local rig, ids = filled(8, [[function S.command:meddle(gone, late)
+      self.jobs[gone] = nil
+      self:after("20s", "offer", late)
+    end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:run("meddle", ids[1], ids[2])
+    assert(not select(2, rig:pass(10 * S)))
+    assert.equal(6, free_in(rig))
+    tick(rig, 10 * S)
+    assert.equal(7, free_in(rig))
+  end)
+
+  it("may move one, before a recount or without any", function()
+    local rig, ids = filled(8, CHANGE)
+    rig:run("take_many", "q", "10s", 8)
+    rig:run("change", ids[1], "queue", "r")
+    rig:run "recount"
+    rig:run("change", ids[2], "queue", "r")
+    rig:pass(10 * S)
+    assert.same({ 6, 2 }, { free_in(rig), free_in(rig, "r") })
+  end)
+
+  it("may reset the attempts of one", function()
+    local rig, ids = filled(8, CHANGE)
+    rig:run("take_many", "q", "10s", 8)
+    rig:run("change", ids[3], "attempt", 0)
+    rig:run "recount"
+    rig:pass(10 * S)
+    assert.equal(8, free_in(rig))
+  end)
+
+  it("sees each in its own timer offer, and fails for one alone", function()
+    local rig = filled(8, [[function S.timer:offer(id)
+      local job = self.jobs[id]
+      assert(job.attempt == 0 or job.value ~= 3)
+      Queue.timer.offer(self, id)
+    end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:pass(10 * S)
+    assert.same({ 7, 1 }, { free_in(rig), #rig:ask("timers.failed").timers })
+  end)
+end)
+
+describe("while nobody waits", function()
+  local function refusal_of(rig, ...)
+    rig.index = rig.index + 1
+    return rig.machine:apply { { index = rig.index, time = rig.time,
+      command = { ... } } }[1].value
+  end
+
+  it("a user's guard decides", function()
+    local rig = filled(8, [[
+      function S.ready:put(_, value) return value ~= "no", "x" end
+      function S.ready:take(_, ttl) return ttl ~= "1h", "x" end
+      function S.command:put_many(...)
+        return Queue.command.put_many(self, ...)
+      end]])
+    assert.same({ nil, "not_ready" }, { rig:run("put", "q", "no") })
+    assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1h") })
+    assert.equal(1, rig:run("take", "q", "1s").value)
+  end)
+
+  it("the built-in guard protects a user's handler", function()
+    local rig = Rig.new(QUEUE .. "function S.command:take(_, _) return 1 end")
+    assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
+  end)
+
+  it("a refusal has the time that a user estimates", function()
+    local rig = Rig.new(QUEUE
+      .. "service.retry_after(S.ready.take, function() return 5e6 end)")
+    assert.matches("take would have to wait [retry_ms=5000]",
+      refusal_of(rig, "take", "q", "1s"), 1, true)
+  end)
+end)
