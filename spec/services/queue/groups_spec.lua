@@ -6,16 +6,20 @@
 local Rig = require "spec.services.rig"
 
 local S = 1000 * 1000
-local QUEUE = [[
-  local Queue = require "raft.services.queue"
-  S = service.new(Queue)
-  function S.query:timers() return self._service.timers.count end
-  function S.command:recount() service.recount(self, "jobs") end
-]]
+
+-- 'source' may add handlers to the part Queue, or replace some.
+local function open(source)
+  return assert(Rig.new('local Queue = require "raft.services.queue"\n'
+    .. (source or "") .. [[
+
+    S = service.new(Queue)
+    function S.query:timers() return self._service.timers.count end
+    function S.command:recount() service.recount(self, "jobs") end]]))
+end
 
 -- Returns a rig whose queue "q" is open, and the ids of its free jobs.
-local function filled(count, source, options)
-  local rig, values = assert(Rig.new(QUEUE .. (source or ""), options)), {}
+local function filled(count, source)
+  local rig, values = open(source), {}
   for i = 1, count do
     values[i] = i
   end
@@ -118,14 +122,14 @@ describe("jobs that are taken together", function()
 end)
 
 describe("a user's handler, among jobs that share a timer,", function()
-  local CHANGE = [[function S.command:change(id, name, value)
+  local CHANGE = [[function Queue.command:change(id, name, value)
     local job = self.jobs[id]
     job[name] = value
     self.jobs[id] = job
   end]]
 
   it("may delete one, or set its timer", function()
-    local rig, ids = filled(8, [[function S.command:meddle(gone, late)
+    local rig, ids = filled(8, [[function Queue.command:meddle(gone, late)
       self.jobs[gone] = nil
       self:after("20s", "offer", late)
     end]])
@@ -157,11 +161,12 @@ describe("a user's handler, among jobs that share a timer,", function()
   end)
 
   it("sees each in its own timer offer, and fails for one alone", function()
-    local rig = filled(8, [[function S.timer:offer(id)
-      local job = self.jobs[id]
-      assert(job.attempt == 0 or job.value ~= 3)
-      Queue.timer.offer(self, id)
-    end]])
+    local rig = filled(8, [[local offer = Queue.timer.offer
+      function Queue.timer:offer(id)
+        local job = self.jobs[id]
+        assert(job.attempt == 0 or job.value ~= 3)
+        offer(self, id)
+      end]])
     rig:run("take_many", "q", "10s", 8)
     rig:pass(10 * S)
     assert.same({ 7, 1 }, { free_in(rig), #rig:ask("timers.failed").timers })
@@ -176,25 +181,23 @@ describe("while nobody waits", function()
   end
 
   it("a user's guard decides", function()
-    local rig = filled(8, [[
-      function S.ready:put(_, value) return value ~= "no", "x" end
-      function S.ready:take(_, ttl) return ttl ~= "1h", "x" end
-      function S.command:put_many(...)
-        return Queue.command.put_many(self, ...)
-      end]])
+    local rig = open [[
+      function Queue.ready:put(_, value) return value ~= "no", "x" end
+      function Queue.ready:take(_, ttl) return ttl ~= "1h", "x" end]]
+    assert(rig:run("put", "q", 1))
     assert.same({ nil, "not_ready" }, { rig:run("put", "q", "no") })
     assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1h") })
     assert.equal(1, rig:run("take", "q", "1s").value)
   end)
 
   it("the built-in guard protects a user's handler", function()
-    local rig = Rig.new(QUEUE .. "function S.command:take(_, _) return 1 end")
+    local rig = open "function Queue.command:take(_, _) return 1 end"
     assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
   end)
 
   it("a refusal has the time that a user estimates", function()
-    local rig = Rig.new(QUEUE
-      .. "service.retry_after(S.ready.take, function() return 5e6 end)")
+    local rig = open [[
+      service.retry_after(Queue.ready.take, function() return 5e6 end)]]
     assert.matches("take would have to wait [retry_ms=5000]",
       refusal_of(rig, "take", "q", "1s"), 1, true)
   end)
