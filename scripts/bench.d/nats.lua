@@ -16,6 +16,7 @@ local IN_FLIGHT, SECONDS, PORT, ROUTE_PORT = 64, 2, 7600, 7610
 -- Debian puts the server where only root looks for programs.
 local SERVER = { "env", "PATH=" .. os.getenv("PATH") .. ":/usr/sbin",
   "nats-server" }
+local CLIENT = "/usr/share/gocode/src/github.com/nats-io/nats.go"
 
 local dir, mode = arg[1], arg[2] or "synced"
 if mode ~= "synced" and mode ~= "unsynced" then
@@ -55,7 +56,8 @@ local function start_nats(place)
   return table.concat(urls, ","), is_synced
 end
 
-assert(shell.run("scripts/setup bench >&2"))
+assert(shell.run("{ %s --version && test -d %s; } > /dev/null 2>&1"
+  .. " || scripts/setup bench >&2", SERVER, CLIENT))
 local program = dir .. "/nats_load"
 assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
   .. " -o %s scripts/bench.d/lib/nats_load.go", program))
@@ -84,8 +86,8 @@ end
 local _, version = assert(shell.finish("%s --version", SERVER))
 local durability = "syncs each write"
 if not is_synced then
-  durability = "acknowledges before it syncs: "
-    .. (mode == "synced" and "this version cannot do otherwise" or "its default")
+  durability = "does not sync before it answers: "
+    .. (mode == "synced" and "this version cannot" or "that is its default")
 end
 print(("NATS %s %s"):format(version:match "%d%S*", durability))
 print(("%58s%10s%7s"):format("luaraft", "NATS", "ratio"))

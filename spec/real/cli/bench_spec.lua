@@ -57,6 +57,17 @@ describe("scripts/bench pgbench #once #full", function ()
   end)
 end)
 
+describe("scripts/bench nats #once #full", function ()
+  it("prints three ratios, and says that NATS does not sync", function ()
+    local code, out = Cluster.sh "scripts/bench nats unsynced 1"
+    assert.equal(0, code, out)
+    assert.matches("NATS [%d.]+ does not sync before it answers", out)
+    for _, name in ipairs { "raft.kv", "store", "queue" } do
+      assert.matches(name .. " per second[^\n]* [1-9][%d.]+ +[1-9][%d.]+ ", out)
+    end
+  end)
+end)
+
 describe("scripts/bench records #once #full", function ()
   it("gets the same answers from Tarantool in each row", function ()
     local code, out = Cluster.sh "scripts/bench records 5000"
