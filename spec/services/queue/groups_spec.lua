@@ -151,6 +151,21 @@ describe("a user's handler, among jobs that share a timer,", function()
     assert.same({ 6, 2 }, { free_in(rig), free_in(rig, "r") })
   end)
 
+  it("may break the map of jobs, until a recount and a retry", function()
+    local rig = filled(8, [[function Queue.command:unpack()
+      local plain = {}
+      for id, job in pairs(self.jobs) do plain[id] = job end
+      self.jobs = plain
+    end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:run "unpack"
+    assert.is_string(select(2, rig:pass(10 * S)))
+    rig:run "recount"
+    assert.same({ count = 1, failed = 0 }, rig:run "timers.retry")
+    tick(rig, 0)
+    assert.equal(8, free_in(rig))
+  end)
+
   it("may reset the attempts of one", function()
     local rig, ids = filled(8, CHANGE)
     rig:run("take_many", "q", "10s", 8)

@@ -50,16 +50,19 @@ function groups.join(self, queue, id, ttl)
   return id
 end
 
---- Ends a group.
 ---@param self raft.Service
 ---@param name integer
 ---@return raft.services.Group
+function groups.get(self, name)
+  return self._service.job_groups[name]
+end
+
+--- Ends a group, and cancels its timer.
+---@param self raft.Service
+---@param name integer
 function groups.remove(self, name)
-  local own = self._service
-  local group = own.job_groups[name]
-  own.job_groups[name] = nil
-  timers.cancel(own.timers, KIND, name)
-  return group
+  self._service.job_groups[name] = nil
+  timers.cancel(self._service.timers, KIND, name)
 end
 
 --- Counts a job out of its group, which ends with its last job.
