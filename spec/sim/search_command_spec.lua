@@ -3,10 +3,10 @@
 -- The search of luaraft sim MACHINE: when it runs, and what it reports.
 
 local command_line = require "spec.support.command_line"
-local core = require "raft.core"
 local finding = require "raft.fuzz.save.finding"
 local jobs = require "raft.cli.test.sim.jobs"
 local json = require "raft.support.json"
+local pool = require "raft.cli.test.pool"
 local shell = require "raft.support.shell"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"
@@ -177,15 +177,98 @@ describe("the search of luaraft sim #once", function()
     assert.matches("\nseeds +passed.*\nsearch +failed.*kept as scenarios/", out)
   end)
 
+  -- Replaces the command of each worker. Returns the list of those started.
+  local function replace_workers(command_of)
+    local start, started = pool.start, {}
+    finally(function() pool.start = start end)
+    function pool.start(line)
+      table.insert(started, start(shell.line(command_of(line.text))))
+      return started[#started]
+    end
+    return started
+  end
+
   it("keeps one worker's failure if another one dies", function()
-    local open, kill = stub(shell, "open"), stub(core.posix, "kill")
-    finally(function() open:revert(); kill:revert() end)
-    open.invokes(function(_, line)
-      return io.popen(line.text:find "1%.%.1" and "echo $$"
-        or [[echo $$; echo '{"failure":{"seed":2}}']])
+    replace_workers(function(line)
+      return line:find "2%.%.2" and [[echo '{"failure":{"seed":2}}']]
+        or "kill -KILL $$"
     end)
-    assert.same({ seed = 2 }, jobs.sweep({ words = { "a.lua" } },
-      { first = 1, last = 2 }, {}, { jobs = 2 }, function() end))
+    local function sweep(last)
+      return jobs.sweep({ words = { "a.lua" } }, { first = 1, last = last }, {},
+        { jobs = 2 }, function() end)
+    end
+    assert.same({ seed = 2 }, sweep(2))
+    assert.error_matches(function() sweep(1) end, "ended by signal 9")
+  end)
+
+  it("ends the other searches if one dies", function()
+    local started = replace_workers(function(line)
+      return line:find "dies" and "exit 7" or "exec sleep 600"
+    end)
+    assert.error_matches(function()
+      jobs.race({ { "lives" }, { "dies" } }, error, function() end)
+    end, "exit code 7")
+    assert.equal(0, started[1].process:pid())
+  end)
+
+  describe("beside a worker that runs the later seeds", function()
+    local function without_times(text)
+      return (text:gsub(" in [%d.]+ s[^\n]*", ""))
+    end
+
+    -- Returns what the command prints, which --jobs must not change.
+    local function same_output(source, flags)
+      local outputs = {}
+      command:write("door.lua", source)
+      for count = 1, 2 do
+        local code, out, err = command:sim(("door.lua --members 1 --no-shrink"
+          .. " --search-steps 200 --jobs %d %s"):format(count, flags or ""))
+        outputs[count] = { code, without_times(out), without_times(err) }
+      end
+      assert.same(outputs[1], outputs[2])
+      return outputs[2][2]
+    end
+
+    local function run_here(body, ...)
+      return command_line.run { "sim", command:write("door.lua",
+        DOOR:format(body)), "--members", "1", "--no-shrink", "--search-steps",
+        "200", "--jobs", "2", ... }
+    end
+
+    it("prints the same as alone", function()
+      assert.matches("5 seeds ran", same_output(DOOR:format(WORKS), "--strict"))
+      assert.matches("1 of 5 seeds ran", same_output(DOOR:format(BREAKS)))
+    end)
+
+    it("counts the seeds of the worker", function()
+      local total = require("raft.cli.test.sim.totals").new()
+      total.seeds = 40
+      require("raft.cli.test.sim.totals").pack(total)
+      local path = command:write("report", json.encode { total = total })
+      replace_workers(function() return shell.line("cat %s", path).text end)
+      assert.matches("41 seeds ran", (select(2, run_here(WORKS))))
+    end)
+
+    for what, line in pairs { dies = "kill -KILL $$",
+      fails = [[echo '{"failure":{"seed":2}}'; exit 1]],
+      prints = [[echo hello; echo '{"total":{}}']],
+      warns = [[echo hello >&2; echo '{"total":{}}']] } do
+      it("runs them itself if the worker " .. what, function()
+        local started = replace_workers(function() return line end)
+        local code, out = run_here(WORKS)
+        assert.same({ 0, 1 }, { code, #started })
+        assert.matches("\n5 seeds ran", out)
+      end)
+    end
+
+    it("ends the worker after a failure, and after Ctrl-C", function()
+      local started = replace_workers(function() return "exec sleep 600" end)
+      assert.equal(1, (run_here(BREAKS)))
+      assert.equal(3, (interrupted({ "sim", command:write("door.lua",
+        DOOR:format(WORKS)), "--members", "1", "--jobs", "2" }, "searching")))
+      assert.same({ 0, 0 },
+        { started[1].process:pid(), started[2].process:pid() })
+    end)
   end)
 
   -- The generator rarely changes its variable, and ships what it has delivered.
