@@ -127,6 +127,14 @@ function CASES.sort_values()
   for i = 1, #list do list[i] = show(list[i]) end
   return list
 end
+function CASES.sort_scalars()
+  local list, make = {}, pick { text, function() return pick(NUMBERS) end,
+    function() return pick { 1, 1.0, 0, -0.0, 2, 2.0, 0 / 0 } end }
+  for i = 1, pick { 0, 1, 2, 8, 9, 17, 100 } do list[i] = make() end
+  table.sort(list)
+  for i, item in ipairs(list) do list[i] = ("%s"):format(item) end
+  return list
+end
 function CASES.tostring() return (tostring(value())) end
 function CASES.format()
   local format = ""
@@ -216,6 +224,12 @@ describe("the sandbox in C #slow", function()
         end
       end
       assert.is_true(successes >= 10, "too few successes")
+    end)
+  end
+
+  for _, name in ipairs { "sort", "sort_values", "sort_scalars" } do
+    it("sorts by positions as it does in place: " .. name, function()
+      assert.same(results_of(4, name), results_of(5, name))
     end)
   end
 
