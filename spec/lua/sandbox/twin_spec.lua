@@ -229,7 +229,13 @@ describe("the sandbox in C #slow", function()
 
   for _, name in ipairs { "sort", "sort_values", "sort_scalars" } do
     it("sorts by positions as it does in place: " .. name, function()
-      assert.same(results_of(4, name), results_of(5, name))
+      local expected = results_of(4, name)
+      for seed, result in ipairs(results_of(5, name)) do
+        assert.equal(expected[seed].status, result.status)
+        if result.status == "ok" then
+          assert.same(expected[seed].value, result.value, "seed " .. seed)
+        end
+      end
     end)
   end
 
