@@ -61,7 +61,11 @@ static int first_border (lua_State *L, struct lua_machine *self, int list) {
 /* Most lists have no hole, so the wide search follows a cheaper one. */
 lua_Integer machine_length_border (lua_State *L, struct lua_machine *self,
                                    int list) {
-  int length = search (L, list, 0, 1);
+  int length;
+  if (machine_journal_is_sequence (L, self, list)) {
+    return (lua_Integer)lua_rawlen (L, list);
+  }
+  length = search (L, list, 0, 1);
   if (length >= 0 && has_any (L, list, length + 2, LENGTH_GAP_MAX)) {
     length = search (L, list, length, LENGTH_GAP_MAX + 1);
   }
