@@ -198,6 +198,13 @@ static void suspect (lua_State *L, struct machine_losses *self,
   event->line = at.currentline;
 }
 
+bool machine_losses_is_part (lua_State *L, const struct machine_losses *self,
+                             int table) {
+  const struct seen_table *slot
+    = find (&self->tables, lua_topointer (L, table));
+  return slot != NULL && slot->height != 0;
+}
+
 void machine_losses_on_change (lua_State *L, struct machine_losses *self,
                                int table) {
   const struct seen_table *slot

@@ -69,6 +69,9 @@ void machine_losses_read (lua_State *L, struct lua_machine *machine,
 
 /* Follows the allocation of a block that may be a table. */
 void machine_losses_on_block (struct machine_losses *self, const void *block);
+/* Returns whether the table at a stack index is part of a copy. */
+bool machine_losses_is_part (lua_State *L, const struct machine_losses *self,
+                             int table);
 /* Precedes an assignment to the table at a stack index. */
 void machine_losses_on_change (lua_State *L, struct machine_losses *self,
                                int table);
