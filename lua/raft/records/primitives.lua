@@ -25,8 +25,10 @@
 -- copy of a call, whose arguments it has checked as the object's fields.
 --
 -- method(name, in_lua, shapes, running, counter, account, pair_bytes,
--- default_bytes) returns the method "get", "put", "update" or "add". It
--- declines by calling 'in_lua'. 'shapes' is nil, or the compiled schemas.
+-- default_bytes, commit_plan) returns the method "get", "put", "update" or
+-- "add". It declines by calling 'in_lua'. 'shapes' is nil, or the compiled
+-- schemas. From revision 10 on, a put or an update does not decline at a
+-- computed index, but ends by calling store.commit_plan.
 --
 -- convert(store, after, shape) checks some of the rows after a row, and gives
 -- them their defaults. It returns what fill does.
