@@ -31,6 +31,14 @@ function S.command:sum(_)
   for _, balance in ipairs(self.balances) do sum = sum + balance end
   return sum
 end
+function S.command:report(_)
+  local list, counts = {}, {}
+  for n, balance in ipairs(self.balances) do
+    list[#list + 1] = balance
+    counts[n %% 100] = (counts[n %% 100] or 0) + 1
+  end
+  return #list
+end
 function S.command:interest(_)
   local balances = self.balances
   for n = 1, 1000 do balances[n] = balances[n] + 1 end
@@ -41,6 +49,7 @@ local CASES = {
   { "transfer", "changes two numbers", count = 100000 },
   { "order", "stores a new record with ten lines", count = 20000 },
   { "sum", "reads 1,000 numbers", count = 5000 },
+  { "report", "lists and counts 1,000 numbers", count = 2000 },
   { "interest", "changes 1,000 numbers", count = 2000 },
 }
 local BATCH = 50

@@ -11,14 +11,16 @@ local SERVICE = paths.ATOMIC .. paths.VALUES .. [[
 local function both(a, b) return { a, b } end
 local function same(c) return c end
 local I = { a = { "-a", "b" }, u = { "u", unique = true },
-  both = { records.from("a", "b", both) }, same = { "b", records.from("c", same) } }
+  both = { records.from("a", "b", both) },
+  same = { "b", records.from("c", same) } }
 records.define(S, "keyed", { key = { "a", "b" }, indexes = I })
 records.define(S, "numbered", { indexes = I })
 function S.command:call(seed)
   local R = new_random(seed)
   local all = R(2) == 1 and self.keyed or self.numbered
   local list = all == self.keyed and { R(3), R(3) } or { R(20) }
-  local method, count = ({ "put", "put", "update", "add", "delete" })[R(5)], #list
+  local method = ({ "put", "put", "update", "add", "delete" })[R(5)]
+  local count = #list
   if method == "put" then
     list, count = { record(R, 8) }, 1
   elseif method == "update" then
@@ -45,12 +47,19 @@ end
 
 describe("a collection with a computed index", function()
   it("gets the same results and state from C as from Lua", function()
-    local in_lua, in_c = paths.open(paths.IN_LUA .. SERVICE), paths.open(SERVICE)
+    local in_lua = paths.open(paths.IN_LUA .. SERVICE)
+    local in_c = paths.open(SERVICE)
+    local written = 0
     for round = 1, 1500 do
       local seed = paths.seed_of(round)
-      paths.assert_same({ in_lua:run("call", seed) },
-        { in_c:run("call", seed) }, "seed " .. helper.seed)
+      local expected = assert(in_lua:run("call", seed))
+      paths.assert_same(expected, assert(in_c:run("call", seed)),
+        "seed " .. helper.seed)
+      if expected[1] and expected[2] then
+        written = written + 1
+      end
     end
+    assert.is_true(written > 200)
     paths.assert_same(assert(in_lua:ask "stored"), assert(in_c:ask "stored"),
       "the state")
     in_lua.machine:close()
@@ -72,7 +81,8 @@ describe("a collection with a computed index", function()
     local rig = paths.open [[
       local records, all = require "raft.records", nil
       local function again(a) all:put { a = a } end
-      records.define(S, "all", { indexes = { a = { records.from("a", again) } } })
+      records.define(S, "all",
+        { indexes = { a = { records.from("a", again) } } })
       function S.command:go()
         all = self.all
         again "x"
