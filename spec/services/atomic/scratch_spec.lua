@@ -94,9 +94,12 @@ describe("a write to a new table", function()
   end)
 
   it("cannot give a metatable a __gc", function()
-    assert.matches("__gc", run [[local meta = {}
-      setmetatable(self.old, meta)
-      meta.__gc = true]])
+    assert.same({ false, 1 }, run [[return {
+      (atomic._call("write", type, function()
+        local meta = {}
+        setmetatable(self.old, meta)
+        self.old[1], meta.__gc = 2, true
+      end)), self.old[1] }]])
   end)
 
   it("hides no table that has such a metatable from the search", function()
@@ -113,6 +116,20 @@ describe("a write to a new table", function()
 end)
 
 describe("the length of a new table", function()
+  it("passes over a gap that its constructor has left", function()
+    assert.equal(4, run "local t = { 1, [4] = 4 } t[2] = 2 return #t")
+  end)
+
+  it("passes over a gap that a rollback has left", function()
+    assert.equal(3, run [[return #undone(function()
+      local t = {}
+      t[1] = 1
+      setmetatable(t, {})[2] = 2
+      setmetatable(t, nil)[3] = 3
+      return t
+    end)]])
+  end)
+
   it("is that of an old one with the same keys", function()
     local rig = open [[
       local CHANGES = {
