@@ -117,15 +117,16 @@ end)
 
 describe("the length of a new table", function()
   it("passes over a gap that its constructor has left", function()
-    assert.equal(4, run "local t = { 1, [4] = 4 } t[2] = 2 return #t")
+    assert.equal(5, run "local t = { 1, [5] = 5 } t[2] = 2 return #t")
   end)
 
   it("passes over a gap that a rollback has left", function()
-    assert.equal(3, run [[return #undone(function()
+    assert.equal(5, run [[return #undone(function()
       local t = {}
       t[1] = 1
-      setmetatable(t, {})[2] = 2
-      setmetatable(t, nil)[3] = 3
+      setmetatable(t, {}) -- its writes now get records
+      for at = 2, 4 do t[at] = at end
+      setmetatable(t, nil)[5] = 5
       return t
     end)]])
   end)
