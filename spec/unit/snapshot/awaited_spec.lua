@@ -3,8 +3,7 @@
 -- A member whose snapshots are all damaged, but whose log is intact, keeps
 -- participating and gets a new snapshot from the leader (Paper 7).
 
-local canonical = require "spec.support.canonical"
-local forwarded = require "spec.support.forwarded"
+local false_leader = require "spec.support.false_leader"
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
 
@@ -150,44 +149,17 @@ describe("replica: a member whose snapshots are damaged", function ()
     local other = 6 - leader - broken
     made:snapshot(other)
     local last, term = made:status(other).snapshot, made:status(other).term
-    local file = made:read(other, harness.snapshots(made, other)[1])
-    local content = file:sub(513, -9) -- without the header and the checksum
     made:cut(leader, broken, true)
     damage(made, broken)
     made:run(1300 * MS)
     made:cut(leader, other, true)
     made:hold_machine(broken, true) -- so that the installation does not end
-
-    -- In the name of 'other', as a leader that reports nothing as committed.
-    local later = made:status(broken).term + 1
-    local function append(previous, entries)
-      local message = { kind = "append", from = other, to = broken,
-        term = later, previous_index = previous, commit = 0, round = 1,
-        previous_term = previous > 0 and term or 0, lease_us = 0,
-        entry_count = #entries, entries = {} }
-      for i = 1, #entries do
-        message.entries[i] = { term = later, kind = "noop", size = 80 }
-      end
-      made:post(other, broken, probe.message_encode({ kind = "message",
-        now = 0, wall = 0, random = 0, message = message }, 0, entries))
-      made:settle()
-    end
-    local function send_snapshot(data)
-      local SNAPSHOT, fields = 65, {}
-      for i, value in ipairs { SNAPSHOT, later, last, term, 0, #content, 1, 0 }
-      do
-        fields[i] = canonical.encode(value)
-      end
-      fields[#fields + 1] = data
-      made:post(other, broken, forwarded.message(0, other, broken, fields))
-      made:settle()
-    end
-    append(0, {})
-    send_snapshot ""
-    send_snapshot(content)
+    local sender = false_leader.new(made, other, broken)
+    sender:send_snapshot(last, term)
     assert.equal(last, harness.status(made, broken).snapshot_index)
-    append(last - 1, { probe.entry_encode({ kind = "noop", term = later,
-      index = last, payload_checksum = probe.checksum("", 0) }, "") })
+    sender:append(last - 1, term, { probe.entry_encode({ kind = "noop",
+      term = sender.term, index = last,
+      payload_checksum = probe.checksum("", 0) }, "") })
     made:hold_machine(broken, false)
     made:run(2000 * MS)
     local state, code, text = made:state(broken)
