@@ -127,6 +127,33 @@ describe("replica: a jump of the wall clock", function ()
     assert.is_true(stops > 0)
   end)
 
+  it("lets an upgrade end once, if memory runs out for an entry", function ()
+    local stops = 0
+    for nth = 1, 12 do
+      local made = probe.cluster { members = 1, limits = LIMITS }
+      assert(made:init())
+      made:set_source(1, "one")
+      made:start(1)
+      made:run(3 * SECOND)
+      assert.equal(1, outcome(made, "k"))
+      made:hold_disk(1, true) -- so that the log has no batch to reuse
+      harness.client(made, 1):propose "being written"
+      made:settle()
+      made:set_wall_ahead(1, 3600 * SECOND)
+      made:fail_memory(1, nth, 1)
+      harness.client(made, 1, 2):administer("upgrade",
+        { { code = select(2, assert(core.encode { name = "next" })) } })
+      made:settle()
+      local state, code, text = made:state(1)
+      if state ~= "up" then
+        assert.equal("no_memory", code, text)
+        assert.is_true(#made:answers() <= 2)
+        stops = stops + 1
+      end
+    end
+    assert.is_true(stops > 0)
+  end)
+
   it("expires no key if a change of members comes first", function ()
     local made = harness.new { members = 3, limits = LIMITS }
     local id = harness.leader(made, 3)
