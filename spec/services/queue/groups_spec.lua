@@ -182,9 +182,26 @@ describe("a user's handler, among jobs that share a timer,", function()
     rig:run "unpack"
     assert.is_string(select(2, rig:pass(10 * S)))
     rig:run "recount"
+    assert.same({ count = 0 }, rig:run "timers.drop")
     assert.same({ count = 1, failed = 0 }, rig:run "timers.retry")
     tick(rig, 0)
     assert.equal(8, free_in(rig))
+  end)
+
+  it("may free one that has a timer, which the next take ends", function()
+    for _, ttl in ipairs { "1s", "1h" } do
+      local rig, ids = filled(8, [[function Queue.command:give_back(id)
+        self.timer.offer(self, id)
+      end]])
+      rig:run("take", "q", "10s")
+      rig:run("extend", ids[1], 1, ttl)
+      rig:run("give_back", ids[1])
+      assert.equal(ids[1], rig:run("take", "q", "10s").id)
+      rig:pass(10 * S - 1)
+      assert.equal(7, free_in(rig))
+      tick(rig, 1)
+      assert.equal(8, free_in(rig))
+    end
   end)
 
   it("may reset the attempts of one", function()
@@ -206,6 +223,36 @@ describe("a user's handler, among jobs that share a timer,", function()
     rig:run("take_many", "q", "10s", 8)
     rig:pass(10 * S)
     assert.same({ 7, 1 }, { free_in(rig), #rig:ask("timers.failed").timers })
+  end)
+end)
+
+describe("each taken job has its own timer in a service that", function()
+  local function count_after(us, source)
+    local rig = assert(Rig.new('local Queue = require "raft.services.queue"\n'
+      .. source))
+    rig:run("put_many", "q", { 1, 2, 3, 4, 5, 6, 7, 8 })
+    assert.equal(8, #rig:run("take_many", "q", "1s", 8))
+    rig:pass(us)
+    return free_in(rig)
+  end
+
+  it("replaces the method after", function()
+    local source = [[S = service.new(Queue)
+      function S:after(_, ...) return Queue.after(self, "9s", ...) end]]
+    assert.equal(0, count_after(9 * S - 1, source))
+    assert.equal(8, count_after(9 * S, source))
+  end)
+
+  it("has another use for the name of the shared timer", function()
+    assert.equal(8, count_after(S, [[S.timer["queue.group"] = function() end
+      S = service.new(S, Queue)]]))
+  end)
+
+  it("has only the handlers that it picks from the queue", function()
+    assert.equal(8, count_after(S, [[S.init = Queue.init
+      S.command.put_many = Queue.command.put_many
+      S.command.take_many = Queue.command.take_many
+      S.query.counts, S.timer.offer = Queue.query.counts, Queue.timer.offer]]))
   end)
 end)
 
