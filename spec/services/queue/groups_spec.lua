@@ -102,6 +102,18 @@ describe("jobs that are taken together", function()
     assert.equal(2, free_in(rig, "q/dead"))
   end)
 
+  it("come back also if their last group's name is used elsewhere", function()
+    local rig = open()
+    rig:run("put_many", "q", { 1, 2, 3, 4, 5, 6, 7, 8 }, { attempts = 1 })
+    rig:run("put_many", "q/dead", { 1, 2, 3, 4, 5, 6, 7, 8 })
+    rig:run("take", "q", "1s")
+    rig:pass(S)
+    rig:run("take", "q/dead", "10s")
+    rig:run("take", "q", "10s")
+    rig:pass(10 * S)
+    assert.equal(10, free_in(rig, "q/dead"))
+  end)
+
   it("cannot be taken by a query, also without rollback", function()
     local rig = filled(8, [[require "raft.no_rollback"
       function Queue.query:steal()
@@ -170,6 +182,33 @@ describe("a user's handler, among jobs that share a timer,", function()
     rig:run("change", ids[2], "queue", "r")
     rig:pass(10 * S)
     assert.same({ 6, 2 }, { free_in(rig), free_in(rig, "r") })
+  end)
+
+  it("may move one again after a recount, which keeps its time", function()
+    local rig, ids = filled(8, CHANGE)
+    rig:run("take_many", "q", "10s", 8)
+    rig:pass(4 * S)
+    rig:run("change", ids[1], "queue", "r")
+    rig:run "recount"
+    rig:run("change", ids[1], "queue", "s")
+    rig:pass(6 * S - 1)
+    assert.equal(0, free_in(rig, "s"))
+    tick(rig, 1)
+    assert.same({ 7, 1 }, { free_in(rig), free_in(rig, "s") })
+  end)
+
+  it("may set the timer of one that it moves", function()
+    local rig, ids = filled(8, CHANGE .. [[
+
+      function Queue.command:delay(id) self:after("20s", "offer", id) end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:run("change", ids[1], "queue", "r")
+    rig:run("delay", ids[1])
+    rig:run "recount"
+    rig:pass(20 * S - 1)
+    assert.equal(0, free_in(rig, "r"))
+    tick(rig, 1)
+    assert.equal(1, free_in(rig, "r"))
   end)
 
   it("may break the map of jobs, until a recount and a retry", function()

@@ -8,6 +8,9 @@
 -- jobs are done in time, and so never need a timer of their own.
 --
 -- A group does not list its jobs. They name it in the index of taken jobs.
+--
+-- Rule: all marks of a group have the prefix of one queue, so its timer finds
+--       them all, and none outlives the group.
 
 local running = require "raft.service.running"
 local timers = require "raft.service.timers"
@@ -36,7 +39,7 @@ function groups.join(self, queue, id, ttl)
   local own, name = self._service, queue.latest_group
   local all = own.job_groups or {}
   local group = all[name]
-  if group and id >= name and id < name + SPAN
+  if group and group.prefix == queue.prefix and id >= name and id < name + SPAN
      and timers.unstarted_duration(own.timers, group.timer) == ttl then
     group.size = group.size + 1
     return name
