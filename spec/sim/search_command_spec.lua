@@ -211,6 +211,17 @@ describe("the search of luaraft sim #once", function()
     assert.equal(0, started[1].process:pid())
   end)
 
+  it("ends the other searches after an error", function()
+    local started = replace_workers(function(line)
+      return line:find "ends" and "exit 0" or "exec sleep 600"
+    end)
+    assert.error_matches(function()
+      jobs.race({ { "lives" }, { "ends" } }, function() error "unreadable" end,
+        function() end)
+    end, "unreadable")
+    assert.equal(0, started[1].process:pid())
+  end)
+
   describe("beside a worker that runs the later seeds", function()
     local function without_times(text)
       return (text:gsub(" in [%d.]+ s[^\n]*", ""))
@@ -260,6 +271,22 @@ describe("the search of luaraft sim #once", function()
         assert.matches("\n5 seeds ran", out)
       end)
     end
+
+    it("runs them itself if the machine may use files", function()
+      local started = replace_workers(function() return "exit 1" end)
+      local _, out = command_line.run { "sim", command:write("plain.lua", [[
+        local M = {}
+        function M.new() return setmetatable({}, { __index = M }) end
+        function M:apply() return true end
+        function M:query() return true end
+        function M:snapshot() return {} end
+        function M:restore() end
+        function M.commands() return { "go" } end
+        return M]]), "--no-sandbox", "--members", "1", "--search-steps", "20",
+        "--jobs", "2" }
+      assert.matches("search: %d+ calls.*5 seeds ran", out)
+      assert.equal(0, #started)
+    end)
 
     it("ends the worker after a failure, and after Ctrl-C", function()
       local started = replace_workers(function() return "exec sleep 600" end)

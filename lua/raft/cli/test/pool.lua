@@ -65,13 +65,9 @@ function pool.await(child, signal)
   return how == "exit" and code or nil, table.concat(out), table.concat(err)
 end
 
---- Starts the tasks in their order, and waits for all, or until one ends the
---- others. No process of a task is left running.
----@param tasks raft.cli.test.Task[]
----@param width number how many may run at once
----@param progress fun(text: string?)
-function pool.run(tasks, width, progress)
-  local threads, awaited, began, is_over = {}, {}, core.now(), false
+-- Keeps the process that each task waits for in 'awaited'.
+local function run_tasks(tasks, width, progress, awaited)
+  local threads, began, is_over = {}, core.now(), false
   repeat
     local names, fds = {}, {}
     for at, task in ipairs(tasks) do
@@ -94,8 +90,21 @@ function pool.run(tasks, width, progress)
       core.poll(fds, {}, POLL_US)
     end
   until is_over
+end
+
+--- Starts the tasks in their order, and waits for all, or until one ends the
+--- others or raises an error. No process of a task is left running.
+---@param tasks raft.cli.test.Task[]
+---@param width number how many may run at once
+---@param progress fun(text: string?)
+function pool.run(tasks, width, progress)
+  local awaited = {}
+  local ok, problem = pcall(run_tasks, tasks, width, progress, awaited)
   for _, process in pairs(awaited) do
     process:close()
+  end
+  if not ok then
+    error(problem, 0)
   end
   progress(nil)
 end
