@@ -273,8 +273,9 @@ describe("the search of luaraft sim #once", function()
     end
 
     it("runs them itself if the machine may use files", function()
-      local started = replace_workers(function() return "exit 1" end)
-      local _, out = command_line.run { "sim", command:write("plain.lua", [[
+      local cores, start = stub(jobs, "cores", 2), spy.on(pool, "start")
+      finally(function() cores:revert(); start:revert() end)
+      local _, out, err = command_line.run { "sim", command:write("plain.lua", [[
         local M = {}
         function M.new() return setmetatable({}, { __index = M }) end
         function M:apply() return true end
@@ -282,10 +283,9 @@ describe("the search of luaraft sim #once", function()
         function M:snapshot() return {} end
         function M:restore() end
         function M.commands() return { "go" } end
-        return M]]), "--no-sandbox", "--members", "1", "--search-steps", "20",
-        "--jobs", "2" }
-      assert.matches("search: %d+ calls.*5 seeds ran", out)
-      assert.equal(0, #started)
+        return M]]), "--no-sandbox", "--members", "1", "--search-steps", "20" }
+      assert.matches("search: %d+ calls.*5 seeds ran", out .. err)
+      assert.spy(start).was_not_called()
     end)
 
     it("ends the worker after a failure, and after Ctrl-C", function()

@@ -14,6 +14,7 @@ local function open(source)
 
     S = service.new(Queue)
     function S.query:timers() return self._service.timers.count end
+    function S.query:groups() return self._service.job_groups end
     function S.command:recount() service.recount(self, "jobs") end]]))
 end
 
@@ -53,6 +54,33 @@ describe("jobs that are taken together", function()
     assert.equal(0, free_in(rig))
     tick(rig, 1)
     assert.same({ 130, 0 }, { free_in(rig), (rig:ask "timers") })
+    assert.same({}, rig:ask "groups")
+  end)
+
+  it("come back before the later timers of that tick run", function()
+    local rig = filled(8, [[
+      function Queue.command:plan() self:after("11s", "look") end
+      function Queue.timer:look()
+        self:publish("free", Queue.query.counts(self, "q").free)
+      end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:run "plan"
+    rig:pass(20 * S)
+    assert.equal(8, rig:ask("events", "free", "0-0").events[1].value)
+  end)
+
+  it("leave their group when they are extended", function()
+    local rig, ids = filled(8)
+    rig:run("take", "q", "10s")
+    rig:run("extend", ids[1], 1, "20s")
+    assert.same({ 1, {} }, { rig:ask "timers", (rig:ask "groups") })
+  end)
+
+  it("are not finished by a receipt with another time", function()
+    local rig = filled(8)
+    local receipt = rig:run("take", "q", "10s").receipt
+    assert.is_false(rig:run("done", (receipt:gsub("@%d+", "@1"))))
+    assert.is_true(rig:run("done", receipt))
   end)
 
   it("do not bring back a job that was taken after a tick", function()
@@ -243,6 +271,20 @@ describe("a user's handler, among jobs that share a timer,", function()
     end
   end)
 
+  it("may keep one taken after its group has ended", function()
+    local rig, ids = filled(8, [[local offer = Queue.timer.offer
+      function Queue.timer:offer(id)
+        local job = self.jobs[id]
+        if job.attempt ~= 1 or job.value ~= 2 then offer(self, id) end
+      end]])
+    rig:run("take_many", "q", "10s", 2)
+    rig:pass(10 * S)
+    assert.equal(ids[1], rig:run("take", "q", "10s").id) -- the same name
+    rig:run("done", ids[2])
+    rig:pass(10 * S)
+    assert.equal(7, free_in(rig))
+  end)
+
   it("may reset the attempts of one", function()
     local rig, ids = filled(8, CHANGE)
     rig:run("take_many", "q", "10s", 8)
@@ -312,6 +354,12 @@ describe("while nobody waits", function()
     assert.equal(1, rig:run("take", "q", "1s").value)
   end)
 
+  it("a malformed take from an empty queue is invalid", function()
+    local rig = open()
+    assert.same({ nil, "invalid" }, { rig:run("take", "q", "soon") })
+    assert.same({ nil, "invalid" }, { rig:run("take", 1, "1s") })
+  end)
+
   it("the built-in guard protects a user's handler", function()
     local rig = open "function Queue.command:take(_, _) return 1 end"
     assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
@@ -322,5 +370,16 @@ describe("while nobody waits", function()
       service.retry_after(Queue.ready.take, function() return 5e6 end)]]
     assert.matches("take would have to wait [retry_ms=5000]",
       refusal_of(rig, "take", "q", "1s"), 1, true)
+  end)
+end)
+
+describe("while a worker waits", function()
+  it("a take cannot pass it", function()
+    local rig = open()
+    local take = { "take", "q", "1s" }
+    local ticket = assert(rig:run("line.try", take).ticket)
+    rig:run("put", "q", 1)
+    assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
+    assert.equal(1, rig:run("line.try", take, ticket).result.value)
   end)
 end)
