@@ -275,7 +275,7 @@ describe("the search of luaraft sim #once", function()
     it("runs them itself if the machine may use files", function()
       local cores, start = stub(jobs, "cores", 2), spy.on(pool, "start")
       finally(function() cores:revert(); start:revert() end)
-      local _, out, err = command_line.run { "sim", command:write("plain.lua", [[
+      local path = command:write("plain.lua", [[
         local M = {}
         function M.new() return setmetatable({}, { __index = M }) end
         function M:apply() return true end
@@ -283,7 +283,9 @@ describe("the search of luaraft sim #once", function()
         function M:snapshot() return {} end
         function M:restore() end
         function M.commands() return { "go" } end
-        return M]]), "--no-sandbox", "--members", "1", "--search-steps", "20" }
+        return M]])
+      local _, out, err = command_line.run { "sim", path, "--no-sandbox",
+        "--members", "1", "--search-steps", "20" }
       assert.matches("search: %d+ calls.*5 seeds ran", out .. err)
       assert.spy(start).was_not_called()
     end)
