@@ -14,6 +14,7 @@ local function open(source)
 
     S = service.new(Queue)
     function S.query:timers() return self._service.timers.count end
+    function S.query:groups() return self._service.job_groups end
     function S.command:recount() service.recount(self, "jobs") end]]))
 end
 
@@ -53,6 +54,33 @@ describe("jobs that are taken together", function()
     assert.equal(0, free_in(rig))
     tick(rig, 1)
     assert.same({ 130, 0 }, { free_in(rig), (rig:ask "timers") })
+    assert.same({}, rig:ask "groups")
+  end)
+
+  it("come back before the later timers of that tick run", function()
+    local rig = filled(8, [[
+      function Queue.command:plan() self:after("11s", "look") end
+      function Queue.timer:look()
+        self:publish("free", Queue.query.counts(self, "q").free)
+      end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:run "plan"
+    rig:pass(20 * S)
+    assert.equal(8, rig:ask("events", "free", "0-0").events[1].value)
+  end)
+
+  it("leave their group when they are extended", function()
+    local rig, ids = filled(8)
+    rig:run("take", "q", "10s")
+    rig:run("extend", ids[1], 1, "20s")
+    assert.same({ 1, {} }, { rig:ask "timers", (rig:ask "groups") })
+  end)
+
+  it("are not finished by a receipt with another time", function()
+    local rig = filled(8)
+    local receipt = rig:run("take", "q", "10s").receipt
+    assert.is_false(rig:run("done", (receipt:gsub("@%d+", "@1"))))
+    assert.is_true(rig:run("done", receipt))
   end)
 
   it("do not bring back a job that was taken after a tick", function()
@@ -100,6 +128,18 @@ describe("jobs that are taken together", function()
     assert.equal(1, rig:run("take", "q", "10s").value)
     rig:pass(10 * S)
     assert.equal(2, free_in(rig, "q/dead"))
+  end)
+
+  it("come back also if their last group's name is used elsewhere", function()
+    local rig = open()
+    rig:run("put_many", "q", { 1, 2, 3, 4, 5, 6, 7, 8 }, { attempts = 1 })
+    rig:run("put_many", "q/dead", { 1, 2, 3, 4, 5, 6, 7, 8 })
+    rig:run("take", "q", "1s")
+    rig:pass(S)
+    rig:run("take", "q/dead", "10s")
+    rig:run("take", "q", "10s")
+    rig:pass(10 * S)
+    assert.equal(10, free_in(rig, "q/dead"))
   end)
 
   it("cannot be taken by a query, also without rollback", function()
@@ -172,6 +212,33 @@ describe("a user's handler, among jobs that share a timer,", function()
     assert.same({ 6, 2 }, { free_in(rig), free_in(rig, "r") })
   end)
 
+  it("may move one again after a recount, which keeps its time", function()
+    local rig, ids = filled(8, CHANGE)
+    rig:run("take_many", "q", "10s", 8)
+    rig:pass(4 * S)
+    rig:run("change", ids[1], "queue", "r")
+    rig:run "recount"
+    rig:run("change", ids[1], "queue", "s")
+    rig:pass(6 * S - 1)
+    assert.equal(0, free_in(rig, "s"))
+    tick(rig, 1)
+    assert.same({ 7, 1 }, { free_in(rig), free_in(rig, "s") })
+  end)
+
+  it("may set the timer of one that it moves", function()
+    local rig, ids = filled(8, CHANGE .. [[
+
+      function Queue.command:delay(id) self:after("20s", "offer", id) end]])
+    rig:run("take_many", "q", "10s", 8)
+    rig:run("change", ids[1], "queue", "r")
+    rig:run("delay", ids[1])
+    rig:run "recount"
+    rig:pass(20 * S - 1)
+    assert.equal(0, free_in(rig, "r"))
+    tick(rig, 1)
+    assert.equal(1, free_in(rig, "r"))
+  end)
+
   it("may break the map of jobs, until a recount and a retry", function()
     local rig = filled(8, [[function Queue.command:unpack()
       local plain = {}
@@ -182,9 +249,40 @@ describe("a user's handler, among jobs that share a timer,", function()
     rig:run "unpack"
     assert.is_string(select(2, rig:pass(10 * S)))
     rig:run "recount"
+    assert.same({ count = 0 }, rig:run "timers.drop")
     assert.same({ count = 1, failed = 0 }, rig:run "timers.retry")
     tick(rig, 0)
     assert.equal(8, free_in(rig))
+  end)
+
+  it("may free one that has a timer, which the next take ends", function()
+    for _, ttl in ipairs { "1s", "1h" } do
+      local rig, ids = filled(8, [[function Queue.command:give_back(id)
+        self.timer.offer(self, id)
+      end]])
+      rig:run("take", "q", "10s")
+      rig:run("extend", ids[1], 1, ttl)
+      rig:run("give_back", ids[1])
+      assert.equal(ids[1], rig:run("take", "q", "10s").id)
+      rig:pass(10 * S - 1)
+      assert.equal(7, free_in(rig))
+      tick(rig, 1)
+      assert.equal(8, free_in(rig))
+    end
+  end)
+
+  it("may keep one taken after its group has ended", function()
+    local rig, ids = filled(8, [[local offer = Queue.timer.offer
+      function Queue.timer:offer(id)
+        local job = self.jobs[id]
+        if job.attempt ~= 1 or job.value ~= 2 then offer(self, id) end
+      end]])
+    rig:run("take_many", "q", "10s", 2)
+    rig:pass(10 * S)
+    assert.equal(ids[1], rig:run("take", "q", "10s").id) -- the same name
+    rig:run("done", ids[2])
+    rig:pass(10 * S)
+    assert.equal(7, free_in(rig))
   end)
 
   it("may reset the attempts of one", function()
@@ -209,6 +307,36 @@ describe("a user's handler, among jobs that share a timer,", function()
   end)
 end)
 
+describe("each taken job has its own timer in a service that", function()
+  local function count_after(us, source)
+    local rig = assert(Rig.new('local Queue = require "raft.services.queue"\n'
+      .. source))
+    rig:run("put_many", "q", { 1, 2, 3, 4, 5, 6, 7, 8 })
+    assert.equal(8, #rig:run("take_many", "q", "1s", 8))
+    rig:pass(us)
+    return free_in(rig)
+  end
+
+  it("replaces the method after", function()
+    local source = [[S = service.new(Queue)
+      function S:after(_, ...) return Queue.after(self, "9s", ...) end]]
+    assert.equal(0, count_after(9 * S - 1, source))
+    assert.equal(8, count_after(9 * S, source))
+  end)
+
+  it("has another use for the name of the shared timer", function()
+    assert.equal(8, count_after(S, [[S.timer["queue.group"] = function() end
+      S = service.new(S, Queue)]]))
+  end)
+
+  it("has only the handlers that it picks from the queue", function()
+    assert.equal(8, count_after(S, [[S.init = Queue.init
+      S.command.put_many = Queue.command.put_many
+      S.command.take_many = Queue.command.take_many
+      S.query.counts, S.timer.offer = Queue.query.counts, Queue.timer.offer]]))
+  end)
+end)
+
 describe("while nobody waits", function()
   local function refusal_of(rig, ...)
     rig.index = rig.index + 1
@@ -226,6 +354,12 @@ describe("while nobody waits", function()
     assert.equal(1, rig:run("take", "q", "1s").value)
   end)
 
+  it("a malformed take from an empty queue is invalid", function()
+    local rig = open()
+    assert.same({ nil, "invalid" }, { rig:run("take", "q", "soon") })
+    assert.same({ nil, "invalid" }, { rig:run("take", 1, "1s") })
+  end)
+
   it("the built-in guard protects a user's handler", function()
     local rig = open "function Queue.command:take(_, _) return 1 end"
     assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
@@ -236,5 +370,16 @@ describe("while nobody waits", function()
       service.retry_after(Queue.ready.take, function() return 5e6 end)]]
     assert.matches("take would have to wait [retry_ms=5000]",
       refusal_of(rig, "take", "q", "1s"), 1, true)
+  end)
+end)
+
+describe("while a worker waits", function()
+  it("a take cannot pass it", function()
+    local rig = open()
+    local take = { "take", "q", "1s" }
+    local ticket = assert(rig:run("line.try", take).ticket)
+    rig:run("put", "q", 1)
+    assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
+    assert.equal(1, rig:run("line.try", take, ticket).result.value)
   end)
 end)
