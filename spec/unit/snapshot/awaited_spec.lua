@@ -126,6 +126,46 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.is_nil(harness.client(made, other, 5):apply("more").code)
   end)
 
+  it("leads a member whose log ends where its own begins", function ()
+    -- Returns a cluster in which 'other' has the entries up to 'last', and the
+    -- two others have more. Only 'broken' and 'other' are running.
+    local function with_log_up_to(last)
+      local made = harness.new { members = 3, limits = SMALL, traces = true }
+      local leader = harness.leader(made, 3)
+      local broken, other = leader % 3 + 1, (leader + 1) % 3 + 1
+      for _ = 1, 40 do
+        if made:status(other).last == last then
+          cut(made, other, true)
+        end
+        fill(made, leader, 1)
+        made:run(10 * MS)
+      end
+      made:snapshot(broken)
+      made:run(1e6)
+      made:crash(leader)
+      cut(made, other, false)
+      damage(made, broken)
+      made:run(10 * MS)
+      return made, broken, other
+    end
+
+    local function base_of(made)
+      return tonumber(made:traces():match "snapshot_awaited from=(%d+)")
+    end
+
+    local base = base_of(with_log_up_to(nil))
+    local made, broken, other = with_log_up_to(base)
+    assert.same({ base, base },
+      { base_of(made), made:status(other).last })
+    made:run(10e6)
+    local term = made:status(broken).term
+    made:run(10e6)
+    assert.not_matches("replica%.malformed", made:traces())
+    assert.is_true(made:status(broken).awaits_snapshot)
+    assert.same({ broken, term },
+      { made:status(other).leader, made:status(other).term })
+  end)
+
   it("keeps the entries that follow the leader's snapshot", function ()
     local made, leader, broken = new()
     local other = 6 - leader - broken
