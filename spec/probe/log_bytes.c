@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/checksum.h"
 #include "bindings/value/field.h"
 #include "wal/record.h"
@@ -131,6 +132,27 @@ static int log_seal_head (lua_State *L) {
   return 1;
 }
 
+/* wal_seal_batch (bytes, offset) recomputes the checksums of the headers of the
+** batch at that offset of a segment, after a spec has changed them. */
+static int log_seal_batch (lua_State *L) {
+  size_t size;
+  const char *bytes = luaL_checklstring (L, 1, &size);
+  size_t at = (size_t)luaL_checkinteger (L, 2), records;
+  uint8_t *copy = lua_newuserdata (L, size), *head = copy + at;
+  uint64_t salt;
+  luaL_argcheck (L, at < size && size - at >= WAL_SECTOR, 2, "no batch");
+  memcpy (copy, bytes, size);
+  records = (size_t)raft_load_u32 (head + 32) * WAL_RECORD_HEAD;
+  luaL_argcheck (L, records <= size - at - WAL_BATCH_HEAD, 2, "no batch");
+  salt = wal_batch_salt (raft_load_u64 (copy + 56), raft_load_u64 (head + 8),
+                         at);
+  raft_store_u64 (head + 40,
+                  raft_checksum (head + WAL_BATCH_HEAD, records, salt));
+  raft_store_u64 (head + 56, raft_checksum (head, 56, salt));
+  lua_pushlstring (L, (const char *)copy, size);
+  return 1;
+}
+
 static void push_format (lua_State *L) {
   lua_createtable (L, 0, 8);
   field_set_number (L, "sector", WAL_SECTOR);
@@ -147,6 +169,7 @@ static void push_format (lua_State *L) {
 static const luaL_Reg functions[] = { { "wal_entry", log_entry },
                                       { "wal_scan", log_scan },
                                       { "wal_seal_head", log_seal_head },
+                                      { "wal_seal_batch", log_seal_batch },
                                       { NULL, NULL } };
 
 void raft_probe_log_bytes (lua_State *L) {

@@ -146,6 +146,28 @@ static void tell (struct wal *wal) {
   wal_contents_free_runs (contents);
 }
 
+/* Queues the START record of this process. The writer relies on that record
+** being the newest, which the log's own START records could contradict. */
+static int queue_start (struct wal_recovery *recovery) {
+  struct wal *wal = recovery->wal;
+  for (size_t i = 0; i < wal->contents.start_count; i++) {
+    const struct wal_start *start = &wal->contents.starts[i];
+    if (start->first >= wal->next_number
+        || start->number == wal->options.start) {
+      char name[WAL_NAME_BYTES];
+      wal_segment_name (recovery->replay.last.segment, name);
+      return raft_fail (&recovery->detail, RAFT_ECORRUPT, "%s: a recorded "
+                        "start conflicts with the new one at batch %llu", name,
+                        (unsigned long long)wal->next_number);
+    }
+  }
+  if (wal_writer_start (wal) != RAFT_OK) {
+    return raft_fail (&recovery->detail, RAFT_ENOMEM,
+                      "out of memory in recovery");
+  }
+  return RAFT_OK;
+}
+
 static void finish_opening (struct wal_recovery *recovery) {
   struct wal *wal = recovery->wal;
   const struct wal_place *last = &recovery->replay.last;
@@ -162,11 +184,12 @@ static void finish_opening (struct wal_recovery *recovery) {
   ** recovery that the current last batch was durable. */
   wal->is_marked = false;
   wal->quiet_since = wal_now (wal);
-  if (wal->options.start != 0 && !wal->is_closing
-      && wal_writer_start (wal) != RAFT_OK) {
-    fail_opening (recovery, raft_fail (&recovery->detail, RAFT_ENOMEM,
-                                    "out of memory in recovery"));
-    return;
+  if (wal->options.start != 0 && !wal->is_closing) {
+    int status = queue_start (recovery);
+    if (status != RAFT_OK) {
+      fail_opening (recovery, status);
+      return;
+    }
   }
   wal_trace (wal, RAFT_TRACE_RECOVERED, fields, 4);
   wal_recovery_free (wal);

@@ -4,6 +4,7 @@
 -- reveals that a directory was replaced by an older copy.
 
 local harness = require "spec.support.wal_harness"
+local probe = require "raft.probe"
 
 -- Opens the log with the start number 'start'.
 local function started(disk, start, options)
@@ -72,6 +73,21 @@ describe("wal: positions", function ()
       assert.is_false(log:has_position(1, 20))
       harness.close(log, copy)
     end
+  end)
+
+  it("are refused if the new start cannot follow the stored ones", function ()
+    local disk, name = harness.made(), harness.segment(1)
+    harness.close(started(disk, 1), disk)
+    local refusal = { "corrupt",
+      name .. ": a recorded start conflicts with the new one at batch 4" }
+    assert.same(refusal, { harness.refused(disk:copy(), { start = 1 }) })
+
+    local bytes = disk:contents(name)
+    local batch = probe.wal_scan(bytes).batches[2].offset
+    local at = batch + probe.wal_format.batch_head + 8 -- START's first batch
+    bytes = bytes:sub(1, at) .. "\4" .. bytes:sub(at + 2)
+    disk:put(name, probe.wal_seal_batch(bytes, batch))
+    assert.same(refusal, { harness.refused(disk, { start = 2 }) })
   end)
 
   it("of peers are stored with the next batch", function ()
