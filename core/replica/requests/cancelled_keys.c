@@ -52,6 +52,7 @@ static struct key **bucket_of (struct cancelled_keys *table, uint64_t name) {
 static void forget_oldest (struct replica *replica, struct sender *sender) {
   struct cancelled_keys *table = replica->requests->cancelled_keys;
   struct key *key = sender->oldest, **place = bucket_of (table, key->name);
+  raft_assert (key->sender == sender->id);
   while (*place != key) {
     place = &(*place)->next;
   }
