@@ -2,17 +2,18 @@
 --
 -- The simulator's checks run while members erase their history again and again.
 
+local probe = require "raft.probe"
 local raft = require "raft"
 local sim = require "raft.sim"
 
 local MS = 1000
 
 describe("sim: erasing the history", function ()
-  -- Returns how many members have compacted their logs. Only an erasure does
-  -- that, since the limit retained_entries is above the length of any log.
-  local function run(profile, seed)
+  -- Returns the result, and how many members have compacted their logs. Only an
+  -- erasure does that, since retained_entries is above the length of any log.
+  local function run(profile, seed, bug)
     local cluster = sim.new(sim.mix(sim.profiles[profile], { seed = seed,
-      limits = { retained_entries = 1000000 } }))
+      bug = bug, limits = { retained_entries = 1000000 } }))
     cluster:begin()
     for step = 0, 199 do
       local leader = cluster:leader()
@@ -30,14 +31,15 @@ describe("sim: erasing the history", function ()
     end
     local result = cluster:result()
     cluster:close()
-    assert.is_nil(result.violation, "seed " .. seed)
-    return compacted
+    return result, compacted
   end
 
   local function run_seeds(profile, count)
     local compacted = 0
     for seed = 1, count do
-      compacted = compacted + run(profile, seed)
+      local result, members = run(profile, seed)
+      assert.is_nil(result.violation, "seed " .. seed)
+      compacted = compacted + members
     end
     assert.is_true(compacted >= count)
   end
@@ -50,6 +52,12 @@ describe("sim: erasing the history", function ()
 
     it("loses nothing in many runs of " .. profile .. " #search", function ()
       run_seeds(profile, 60)
+    end)
+  end
+
+  if probe.bugs then
+    it("finds a confirmation that a power loss would undo #bugs", function ()
+      assert.equal("erased", run("calm", 1, "erasure_unsynced").violation.name)
     end)
   end
 

@@ -53,6 +53,8 @@
 **   snapshot_needed      a member installs only snapshots past its commit index
 **   snapshot_exact       a snapshot holds no command after its index
 **   restored_state       a snapshot restores the state that was saved in it
+**   erased               when a member confirms an erasure, no power loss can
+**                        bring back earlier entries or snapshots
 **   format_agreed        no entry uses stored format 2 before members agreed
 **   identity             a wiped directory is refused
 **   growth               only requests, elections and ticks make a log grow

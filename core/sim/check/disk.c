@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** disk.c - whether the log of a member is really durable.
+** disk.c - whether a member's log and its erasures are really durable.
 **
 ** The check copies the member's disk, drops all unsynced changes from the copy,
 ** and opens the log on it, as after a power loss at this moment. Everything
@@ -12,6 +12,7 @@
 
 #include <string.h>
 
+#include "replica/checks.h"
 #include "wal/snapshot/format.h"
 
 typedef unsigned long long number;
@@ -19,12 +20,13 @@ typedef unsigned long long number;
 struct inspection {
   struct simulation *sim;
   const struct sim_member *member;
-  const struct raft_status *status; /* NULL: only read 'peers' */
+  const struct raft_status *status; /* NULL: only read 'peers' and 'first' */
   bool is_opened;
   /* last index and term that the newest complete snapshot covers; 0: none */
   raft_index covered;
   raft_term covered_term;
   uint32_t peers; /* bit i: the log has the incarnation of member i */
+  raft_index first; /* index at which the log begins; 0: it cannot be opened */
 };
 
 static raft_term term_at (const struct wal_recovered *recovered,
@@ -95,6 +97,7 @@ static void on_opened (void *owner, int status,
   struct inspection *inspection = owner;
   inspection->is_opened = true;
   if (inspection->status == NULL) {
+    inspection->first = status == RAFT_OK ? recovered->base_index + 1 : 0;
     for (uint32_t i = 0; status == RAFT_OK && i < recovered->peer_count; i++) {
       inspection->peers |= 1u << recovered->peers[i].member;
     }
@@ -194,7 +197,7 @@ static uint64_t fixed_value (struct port_clock *clock) {
 static struct inspection inspect (const struct sim_member *member,
                                   const struct raft_status *status) {
   struct simulation *sim = member->sim;
-  struct inspection inspection = { sim, member, status, false, 0, 0, 0 };
+  struct inspection inspection = { sim, member, status, false, 0, 0, 0, 0 };
   struct sim_disk *copy = sim_disk_copy_durable (member->storage.disk);
   struct port_clock fixed_clock = { fixed_value, fixed_value, fixed_value };
   struct wal_options options = { 0 };
@@ -237,4 +240,50 @@ void sim_check_disk (struct simulation *sim, struct sim_member *member,
 
 bool sim_check_disk_has_met (const struct sim_member *member, raft_id other) {
   return (inspect (member, NULL).peers >> other & 1) != 0;
+}
+
+/* ---- erasures ----------------------------------------------------------- */
+
+/* Returns the lowest index of a snapshot that would survive a power loss, or
+** RAFT_INDEX_MAX. */
+static raft_index oldest_snapshot (const struct sim_disk *disk) {
+  raft_index oldest = RAFT_INDEX_MAX;
+  struct raft_buffer names;
+  raft_buffer_init (&names, &raft_memory_plain);
+  (void)sim_disk_names (disk, true, &names);
+  for (size_t at = 0; at < names.size;) {
+    const char *name = (const char *)names.data + at;
+    raft_index index = wal_snapshot_index (name);
+    if (index != 0 && index < oldest) {
+      oldest = index;
+    }
+    at += strlen (name) + 1;
+  }
+  raft_buffer_free (&names);
+  return oldest;
+}
+
+void sim_check_erasure (struct simulation *sim, struct sim_member *member) {
+  struct check_member *own = &sim->checks->members[member->id];
+  bool has_left_files;
+  raft_index before = replica_erased_before (member->replica, &has_left_files);
+  raft_index first;
+  if (before == own->erased) {
+    return;
+  }
+  own->erased = before;
+  if (before == 0 || member->is_damaged || member->may_forget) {
+    return;
+  }
+  first = inspect (member, NULL).first;
+  if (first != 0 && first < before) {
+    sim_violate (sim, "erased", "member %llu confirms the erasure of entry "
+                 "%llu, but its disk has entry %llu", (number)member->id,
+                 (number)before, (number)first);
+  } else if (!has_left_files
+             && oldest_snapshot (member->storage.disk) < before) {
+    sim_violate (sim, "erased", "member %llu confirms the erasure of entry "
+                 "%llu, but its disk has an earlier snapshot",
+                 (number)member->id, (number)before);
+  }
 }

@@ -66,6 +66,9 @@ void sim_check_hash (struct simulation *sim, struct sim_member *member);
 ** would survive a power loss at this moment. */
 void sim_check_disk (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status);
+/* Checks that a power loss would not undo an erasure that the member has just
+** confirmed. */
+void sim_check_erasure (struct simulation *sim, struct sim_member *member);
 /* Records that 'member' votes for 'candidate' in 'term', and checks that it has
 ** voted for no other candidate in that term. */
 void sim_check_vote (struct simulation *sim, raft_id member, raft_term term,
