@@ -55,6 +55,10 @@ describe("sim: erasing the history", function ()
     end)
   end
 
+  it("allows for a removal that a failed sync has lost", function ()
+    assert.is_nil(run("disks", 26).violation)
+  end)
+
   if probe.bugs then
     it("finds a confirmation that a power loss would undo #bugs", function ()
       assert.equal("erased", run("calm", 1, "erasure_unsynced").violation.name)

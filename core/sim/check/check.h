@@ -54,7 +54,8 @@
 **   snapshot_exact       a snapshot holds no command after its index
 **   restored_state       a snapshot restores the state that was saved in it
 **   erased               when a member confirms an erasure, no power loss can
-**                        bring back earlier entries or snapshots
+**                        bring back earlier entries or snapshots, unless a sync
+**                        of its directory has failed
 **   format_agreed        no entry uses stored format 2 before members agreed
 **   identity             a wiped directory is refused
 **   growth               only requests, elections and ticks make a log grow

@@ -263,6 +263,14 @@ static raft_index oldest_snapshot (const struct sim_disk *disk) {
   return oldest;
 }
 
+/* A failed sync of the directory may lose a removal for good. The member can no
+** longer see that file, although a power loss would bring it back. */
+static bool keeps_removals (const struct sim_member *member) {
+  struct sim_disk_counts counts;
+  sim_disk_get_counts (member->storage.disk, &counts);
+  return counts.failed_directory_syncs == 0 && !member->may_forget;
+}
+
 void sim_check_erasure (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   bool has_left_files;
@@ -272,7 +280,7 @@ void sim_check_erasure (struct simulation *sim, struct sim_member *member) {
     return;
   }
   own->erased = before;
-  if (before == 0 || member->is_damaged || member->may_forget) {
+  if (before == 0 || member->is_damaged || !keeps_removals (member)) {
     return;
   }
   first = inspect (member, NULL).first;

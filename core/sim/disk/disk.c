@@ -291,6 +291,7 @@ static int perform (struct sim_disk *disk, struct fs_request *request,
   }
   if (request->operation == FS_SYNC_DIRECTORY) {
     if (fails) {
+      disk->counts.failed_directory_syncs++;
       sim_names_sync_failed (&disk->names, disk->policy);
     } else {
       sim_names_sync (&disk->names);

@@ -64,6 +64,7 @@ struct sim_disk_counts {
   uint64_t writes;
   uint64_t syncs;
   uint64_t failed;    /* requests failed by sim_disk_fail */
+  uint64_t failed_directory_syncs;
   uint64_t full;      /* requests refused for lack of space */
   uint64_t sectors_lost; /* unsynced sectors lost in crashes */
   uint64_t names_lost;
