@@ -89,6 +89,7 @@ describe("a write to a new table", function()
   it("takes the same steps as before", function()
     local body = [[local t = filled()
       t[("x"):rep(5000)], t[0.5], t[true], t[t] = 1, 2, 3, 4
+      pcall(rawset, t, 0 / 0, 5)
       return atomic.steps()]]
     assert.equal(run(body, SINCE - 1), run(body))
   end)
