@@ -101,24 +101,29 @@ describe("a returned refusal", function()
     assert.equal(1, rig:ask "wrong")
   end)
 
-  it("never counts as true in a query, a guard or a rule", function()
-    local rig = Rig.new(LOCKOUT .. [[
-      local callers = require "raft.callers"
-      local function deny() return DENIED end
-      S.query.secret, S.ready.login = deny, deny
-      function S.command:tell() self:publish("news", 1) end
-      function S.command:enter() end
-      callers.restrict_events(S, deny)
-      callers.allow(S, { secret = true, login = true, tell = true,
-        events = true, wrong = true, enter = deny })]])
-    assert.same({ nil, "denied" }, { rig:ask "secret" })
-    assert.same({ nil, "denied" }, { rig:run "login" })
-    assert.equal(0, rig:ask "wrong")
-    assert.same({ nil, "denied" }, { rig:run "enter" })
-    local before = rig:ask("events", "news").position
-    rig:run "tell"
-    assert.same({}, rig:ask("events", "news", before).events)
-  end)
+  -- The rollback of a guard or a rule takes the metatable from a new refusal.
+  for name, value in pairs { old = "DENIED",
+                             new = 'service.refusal "denied"' } do
+    it("never counts as true in a query, a guard or a rule: " .. name,
+      function()
+        local rig = Rig.new(LOCKOUT
+          .. "local function deny() return " .. value .. [[ end
+          local callers = require "raft.callers"
+          S.query.secret, S.ready.login = deny, deny
+          function S.command:tell() self:publish("news", 1) end
+          function S.command:enter() end
+          callers.restrict_events(S, deny)
+          callers.allow(S, { secret = true, login = true, tell = true,
+            events = true, wrong = true, enter = deny })]])
+        local before = rig:ask("events", "news").position
+        rig:run "tell"
+        assert.same({}, rig:ask("events", "news", before).events)
+        assert.same({ nil, "denied" }, { rig:ask "secret" })
+        assert.same({ nil, "denied" }, { rig:run "login" })
+        assert.equal(0, rig:ask "wrong")
+        assert.same({ nil, "denied" }, { rig:run "enter" })
+      end)
+  end
 
   it("is an error where a user's apply would roll it back", function()
     local rig = Rig.new(LOCKOUT .. [[

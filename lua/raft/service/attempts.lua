@@ -51,6 +51,17 @@ local function call_indexed(kind, text_of, ...)
     call_unit(kind, text_of, call_watching, ...))
 end
 
+local function call_refusing(handler, ...)
+  return running.unless_refusal(handler(...))
+end
+
+-- A refusal that such a unit returns must be raised before the rollback, which
+-- would take its metatable, and leave a table that counts as true.
+local function call_reading(kind, text_of, ...)
+  local run = running.has_indexes and call_indexed or call_unit
+  return run(kind, text_of, call_refusing, ...)
+end
+
 --- Returns a function that does what 'call' does, as a unit. It passes on
 --- five results, which is what a guard may have.
 ---@generic F: function
@@ -61,12 +72,13 @@ function attempts.around(kind, call)
   if not atomic then
     return call
   end
+  local reader = kind == "read" and call_reading
   return function(self, handler, list)
     if own[handler] then
       return call(self, handler, list)
     end
     local woken = #running.woken
-    local run = running.has_indexes and call_indexed or call_unit
+    local run = reader or running.has_indexes and call_indexed or call_unit
     local ok, a, b, c, d, e = run(kind, describe, call, self, handler, list)
     if not ok then
       running.forget_woken(woken)
@@ -90,6 +102,8 @@ function attempts.protected(kind, text_of)
       return pcall(handler, ...)
     elseif not atomic then
       return run_timer(pcall, handler, ...)
+    elseif kind == "read" then
+      return call_reading(kind, text_of or describe, handler, ...)
     elseif running.has_indexes then
       return call_indexed(kind, text_of or describe, handler, ...)
     end
