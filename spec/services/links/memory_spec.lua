@@ -200,3 +200,20 @@ describe("the nodes of a graph", function()
     assert.is_true(second.machine:status().peak < 2 * bytes)
   end)
 end)
+
+describe("a restore", function()
+  it("frees the compact maps that it replaces before it fills others",
+    function()
+      local source = [[function S:init() self.map = service.compact() end
+        function S.command:add(at) self.map[at] = ("x"):rep(1000) end]]
+      local rig = open(source, nil, 64 * 2 ^ 20)
+      for at = 1, 6000 do
+        run(rig, "add", at)
+      end
+      local other = open(source, nil, 64 * 2 ^ 20)
+      assert(other:restore(rig))
+      local peak = other.machine:status().peak
+      assert(other:restore(rig))
+      assert.is_true(other.machine:status().peak < 1.05 * peak)
+    end)
+end)
