@@ -181,7 +181,7 @@
 ---@field forget_schedule fun(self)
 ---@field begin fun(self)
 ---@field notes fun(self, skipped: integer?): table[]
----@field observer_memory fun(self): table see raft/sim/backend.lua
+---@field observer_memory fun(self): table see harness/sim/backend.lua
 ---@field program_commit function
 ---@field program_fail function
 ---@field program_input function

@@ -6,7 +6,7 @@
 ** Its events are the starts and ends of these operations.
 **
 ** The userdata holds a history of a million operations in about 100 MB; Lua
-** tables would need ten times as much. lua/raft/history/file.lua converts the
+** tables would need ten times as much. checker/history/file.lua converts the
 ** history to tables on demand. The Lua methods number operations and events
 ** from 1.
 **

@@ -25,7 +25,7 @@
 ** After a success, the number is followed by true and the result. After a
 ** failure, the number is followed by nil, the error message and code, the
 ** leader's id, and the milliseconds to wait before a retry. If a service has
-** given that time, a raft.client.Refused (lua/raft/client/propose.lua) follows.
+** given that time, a raft.client.Refused (client/common/propose.lua) follows.
 **
 ** take_batch (numbers, results) moves the numbers and results of completed
 ** calls into the two lists, and returns their count. It stops at the first

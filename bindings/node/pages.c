@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
 ** pages.c - renders the pages that a member serves over HTTP. The module
-** raft.node.pages runs in a separate Lua state, so rendering needs neither the
-** host program's thread nor the machine's thread. That Lua state is created
-** when the first page is requested. */
+** raft.internal.member.node.pages runs in a separate Lua state, so rendering
+** needs neither the host program's thread nor the machine's thread. That Lua
+** state is created when the first page is requested. */
 
 #include <lualib.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "bindings/value/value.h"
 #include "replica/privacy.h"
 
-#define PAGES_MODULE "raft.node.pages"
+#define PAGES_MODULE "raft.internal.member.node.pages"
 
 struct lua_pages {
   struct real_pages port; /* must be first */

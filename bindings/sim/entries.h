@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** entries.h - keeps what the machines of a simulated run were asked to do, so
-** that a failure can be replayed on one machine (lua/raft/state/story.lua).
+** that a failure can be replayed on one machine (member/state/story.lua).
 **
 ** Each entry is kept once, when the first member applies it. A query is kept
 ** only if its member has applied all of these entries. The queries of the

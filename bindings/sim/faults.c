@@ -28,7 +28,7 @@ static int method_may_lose (lua_State *L) {
   return 3;
 }
 
-/* amnesia () -> see lua/raft/backend/interface.lua */
+/* amnesia () -> see lua/raft/internal/harness/backend/interface.lua */
 static int method_amnesia (lua_State *L) {
   const struct simulation *sim = binding_simulation (L);
   lua_pushboolean (L, sim_loss_lacks_quorum (sim));

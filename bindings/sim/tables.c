@@ -45,7 +45,7 @@ static void read_option (lua_State *L, const char *name,
   if (strcmp (name, "limits") == 0) {
     read_limits (L, &options->limits);
   } else if (strcmp (name, "bug") == 0) {
-    /* read by lua/raft/support/bug.lua */
+    /* read by lua/raft/internal/support/bug.lua */
   } else if (strcmp (name, "schedule") == 0) {
     /* sim_new (sim.c) reads the schedule last, so that an error in another
     ** option cannot leak the schedule's memory. */

@@ -2,7 +2,7 @@
 **
 ** json.h - lets Lua read JSON with the parser of core/history.
 **
-** Lua programs use it through lua/raft/support/json.lua. */
+** Lua programs use it through lua/raft/internal/support/json.lua. */
 
 #ifndef RAFT_BINDINGS_JSON_H
 #define RAFT_BINDINGS_JSON_H

@@ -4,7 +4,7 @@
 ** a disk, or a call into a machine.
 **
 ** Both runtimes report these hits, so that a test can tell a fault that struck
-** from one that met nothing. lua/raft/backend/faults.lua describes each. */
+** from one that met nothing. harness/backend/faults.lua describes each. */
 
 #ifndef RAFT_BASE_HIT_H
 #define RAFT_BASE_HIT_H

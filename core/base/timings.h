@@ -4,7 +4,7 @@
 **
 ** The engine, the runtimes, raft.node, serve --timings and the simulator all
 ** take their timings from this table. A new one needs a row, and a description
-** for users in lua/raft/node/schemas.lua. */
+** for users in lua/raft/internal/member/node/schemas.lua. */
 
 #ifndef RAFT_BASE_TIMINGS_H
 #define RAFT_BASE_TIMINGS_H

@@ -5,7 +5,7 @@
 ** An event may have any fields besides the known ones, such as "node". But one
 ** of them may be the value or the key under another name, and a verdict that
 ** ignores it would be wrong. This module records where each ignored field
-** occurs; lua/raft/history/doubts.lua draws the conclusions. */
+** occurs; checker/history/ignored_fields.lua draws the conclusions. */
 
 #ifndef RAFT_HISTORY_IGNORED_H
 #define RAFT_HISTORY_IGNORED_H

@@ -8,8 +8,8 @@
 --     1        write 1        |--|
 --     2        read -> 0           |==|    line 4
 
-local json = require "raft.support.json"
-local shorten = require "raft.support.shorten"
+local json = require "raft.internal.support.json"
+local shorten = require "raft.internal.support.shorten"
 
 ---@class raft.check_report
 local check_report = {}

@@ -5,13 +5,13 @@
 -- Results go to stdout as JSON, messages to stderr. Each subcommand is one
 -- module, which cli/commands.lua lists.
 
-local Context = require "raft.cli.context"
-local STANDARD = require "raft.cli.console"
-local arguments = require "raft.cli.arguments"
-local commands = require "raft.cli.commands"
-local limits = require "raft.support.user_code.limits"
-local prints = require "raft.support.user_code.prints"
-local signals = require "raft.cli.signals"
+local Context = require "raft.internal.cli.context"
+local STANDARD = require "raft.internal.cli.console"
+local arguments = require "raft.internal.cli.arguments"
+local commands = require "raft.internal.cli.commands"
+local limits = require "raft.internal.support.user_code.limits"
+local prints = require "raft.internal.support.user_code.prints"
+local signals = require "raft.internal.cli.signals"
 
 local cli = {}
 

@@ -4,12 +4,12 @@
 -- user's files (bindings/machine/call/lines.h), and says which lines never ran.
 
 local core = require "raft.core"
-local generator = require "raft.coverage.generator"
-local input = require "raft.support.input"
+local generator = require "raft.internal.harness.coverage.generator"
+local input = require "raft.internal.support.input"
 local machine_files = require "raft.machine.files"
 local parser = require "raft.machine.syntax.parser"
-local printable = require "raft.support.printable"
-local statements = require "raft.coverage.statements"
+local printable = require "raft.internal.support.printable"
+local statements = require "raft.internal.harness.coverage.statements"
 
 local coverage = {}
 

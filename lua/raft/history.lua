@@ -23,8 +23,8 @@
 -- (unknown: it may take effect at any later time, or never). An operation
 -- with none of these three events counts as "info".
 
-local options = require "raft.support.options"
-local messages = require "raft.support.messages"
+local options = require "raft.internal.support.options"
+local messages = require "raft.internal.support.messages"
 
 ---@class History
 ---@field model string|table|nil
@@ -43,9 +43,9 @@ local messages = require "raft.support.messages"
 ---@field was_sorted boolean? not public: the reader has sorted the events
 ---@field has_two_orders boolean? not public: the events have the order of the
 --- file, and their times give a slightly different one
----@field chains integer[]? not public: see check/ties.lua
----@field add_events function? not public: see check/reordered.lua
----@field is_coarse boolean? not public: see check/ties.lua
+---@field chains integer[]? not public: see checker/ties.lua
+---@field add_events function? not public: see checker/reordered.lua
+---@field is_coarse boolean? not public: see checker/ties.lua
 ---@field ignored string[]? if read from a file: names of unknown fields
 local History = {}
 History.__index = History
@@ -158,7 +158,7 @@ function History:invoke(process, f, key, value, time_us)
       .. messages.describe(f), 2)
   elseif self.known and not self.known.words[f] then
     error("history:invoke: "
-      .. require("raft.check.parts").unknown_word(self.known, f), 2)
+      .. require("raft.internal.checker.parts").unknown_word(self.known, f), 2)
   elseif self.running[process] then
     error(("history:invoke: expected process %s to be idle, got an operation"
       .. " that has not ended: %s"):format(tostring(process),
@@ -304,7 +304,7 @@ end
 ---@return string? message "FILE:LINE: expected …, got …"
 ---@return string? code "malformed", "io" or "too_large"
 function history.read(path, given)
-  return require("raft.history.file").read(path, given)
+  return require("raft.internal.checker.history.file").read(path, given)
 end
 
 --- Writes the history to a file.
@@ -316,8 +316,8 @@ end
 ---@return string? message
 ---@return string? code "io"
 function History:write(path, form, bands)
-  return require("raft.history.file").write(self, path, form or "jsonl",
-    bands)
+  return require("raft.internal.checker.history.file").write(self, path,
+    form or "jsonl", bands)
 end
 
 return history

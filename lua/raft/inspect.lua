@@ -8,10 +8,10 @@
 -- files can change between two reads, which looks like damage; therefore damage
 -- in a directory that is in use is reported only if several reads find it.
 
-local configuration = require "raft.support.member.configuration"
+local configuration = require "raft.internal.support.member.configuration"
 local core = require "raft.core"
-local missing_dir = require "raft.support.member.missing_dir"
-local options = require "raft.support.options"
+local missing_dir = require "raft.internal.support.member.missing_dir"
+local options = require "raft.internal.support.options"
 
 local inspect = {}
 
@@ -19,7 +19,7 @@ local inspect = {}
 --- see docs/reference/monitoring.md#inspect-the-write-ahead-log.
 ---@class raft.inspect.Directory
 ---@field dir string the directory
----@field held table? not public: a snapshot that upgrade/player.lua has read
+---@field held table? not public: a snapshot that member/log_replay.lua has read
 ---@field holder integer? id of the process that has locked the directory, or
 --- 0 if the system does not name it
 ---@field log table a raft.inspect.Log: what the readable part of the log says

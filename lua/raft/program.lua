@@ -9,13 +9,13 @@
 -- engine (docs/reference/programs.md). The directory program/ has the code that
 -- runs it; begin with host.lua.
 
-local log = require "raft.program.log"
+local log = require "raft.internal.harness.program.log"
 
 ---@class raft.program
 local program = {}
 
 --- The five properties of Figure 3 of the Raft paper, as invariants.
-program.raft = require "raft.program.properties"
+program.raft = require "raft.internal.harness.program.properties"
 
 -- Returns how a follower differs from its leader, or nil.
 local function lag_of(state, leader)

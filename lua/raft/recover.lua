@@ -9,17 +9,17 @@
 -- directories are never changed. recover/checks.lua decides whether to refuse
 -- the recovery, and core/recover/recover.h makes the new directory.
 
-local bounds = require "raft.node.limits"
-local checks = require "raft.recover.checks"
-local configuration = require "raft.support.member.configuration"
+local bounds = require "raft.internal.member.node.limits"
+local checks = require "raft.internal.member.recover.checks"
+local configuration = require "raft.internal.support.member.configuration"
 local core = require "raft.core"
-local diverged = require "raft.node.diverged"
-local gitignore = require "raft.support.member.gitignore"
-local list = require "raft.support.list"
-local missing_dir = require "raft.support.member.missing_dir"
-local moved = require "raft.node.moved"
-local options = require "raft.support.options"
-local messages = require "raft.support.messages"
+local diverged = require "raft.internal.member.node.diverged"
+local gitignore = require "raft.internal.support.member.gitignore"
+local list = require "raft.internal.support.list"
+local missing_dir = require "raft.internal.support.member.missing_dir"
+local moved = require "raft.internal.member.node.moved"
+local options = require "raft.internal.support.options"
+local messages = require "raft.internal.support.messages"
 
 local recover = {}
 

@@ -2,10 +2,10 @@
 --
 -- saved.lua - raft.saved: what the files of saved failures call.
 
-local Script = require "raft.fuzz.save.script"
-local checked = require "raft.fuzz.save.checked"
-local tables = require "raft.support.tables"
-local user_line = require "raft.support.user_code.user_line"
+local Script = require "raft.internal.fuzz.save.script"
+local checked = require "raft.internal.fuzz.save.checked"
+local tables = require "raft.internal.support.tables"
+local user_line = require "raft.internal.support.user_code.user_line"
 
 local saved = {}
 

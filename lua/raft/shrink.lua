@@ -15,14 +15,14 @@
 -- the duration, with fresh random decisions (shrink/sample.lua,
 -- shrink/chance.lua).
 
-local chance = require "raft.shrink.chance"
-local chunks = require "raft.support.chunks"
-local cut = require "raft.shrink.cut"
-local members = require "raft.shrink.members"
-local rows = require "raft.shrink.rows"
-local sample = require "raft.shrink.sample"
-local saved = require "raft.schedule.saved"
-local tables = require "raft.support.tables"
+local chance = require "raft.internal.harness.shrink.chance"
+local chunks = require "raft.internal.support.chunks"
+local cut = require "raft.internal.harness.shrink.cut"
+local members = require "raft.internal.harness.shrink.members"
+local rows = require "raft.internal.harness.shrink.rows"
+local sample = require "raft.internal.harness.shrink.sample"
+local saved = require "raft.internal.harness.schedule.saved"
+local tables = require "raft.internal.support.tables"
 
 local count_of, is_action, is_decision = rows.count_of, rows.is_action,
   rows.is_decision

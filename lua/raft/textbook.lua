@@ -21,8 +21,8 @@
 --   end
 
 local core = require "raft.core"
-local membership = require "raft.textbook.membership"
-local tables = require "raft.support.tables"
+local membership = require "raft.internal.learn.textbook.membership"
+local tables = require "raft.internal.support.tables"
 
 local MEMBERS_MAX = 15 -- RAFT_MEMBERS_MAX of core/base/limit.h
 

@@ -10,16 +10,17 @@
 -- The machine runs on a simulated member (unit/member.lua). Its mistakes, and
 -- those in the arguments, raise an error at the test's line.
 
-local arguments = require "raft.unit.arguments"
-local backend_state = require "raft.backend.state"
-local findings = require "raft.unit.findings"
-local keys = require "raft.client.keys"
-local member = require "raft.unit.member"
-local quantity = require "raft.support.quantity"
-local scenario_machine = require "raft.scenario.machine"
-local tables = require "raft.support.tables"
-local trial = require "raft.scenario.result.trial"
-local user_line = require "raft.support.user_code.user_line"
+local arguments = require "raft.internal.harness.unit.arguments"
+local backend_state = require "raft.internal.harness.backend.state"
+local findings = require "raft.internal.harness.unit.findings"
+local keys = require "raft.internal.client.common.keys"
+local member = require "raft.internal.harness.unit.member"
+local quantity = require "raft.internal.support.quantity"
+local scenario_machine = require "raft.internal.harness.scenario.machine"
+local tables = require "raft.internal.support.tables"
+local upgrade_trial =
+  require "raft.internal.harness.scenario.result.upgrade_trial"
+local user_line = require "raft.internal.support.user_code.user_line"
 
 ---@class raft.Unit
 ---@field member raft.unit.Member? nil once it is closed
@@ -312,7 +313,7 @@ function Unit:upgrade(machine, given)
   if not ok then
     user_line.raise(where .. ": " .. message)
   elseif versions.records[path].before then
-    self.findings:remark(trial.run(versions, versions.records[path],
+    self.findings:remark(upgrade_trial.run(versions, versions.records[path],
       member_of(self, where).cluster.handle:entries()))
   end
 end

@@ -10,7 +10,7 @@ local arguments = require("lib.arguments")
 local load = require("lib.load")
 local peers = require("lib.peers")
 local raft = require("raft")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 local turns = require("lib.turns")
 
 local unpack = rawget(table, "unpack")
@@ -30,7 +30,7 @@ local function start_cluster()
   local function cert(...)
     assert(shell.finish("%s cert %s --tls %s", cluster.command, { ... }, tls))
   end
-  assert(shell.run("cp lua/raft/cli/begin/template/seats.txt %s",
+  assert(shell.run("cp lua/raft/internal/cli/project/template/seats.txt %s",
     cluster.machine))
   cert("authority", "--name", "demo")
   cert("client", "app", "--role", "write")

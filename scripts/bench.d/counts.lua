@@ -7,8 +7,8 @@
 -- two sizes, and the difference leaves out the start of the process. 'record'
 -- rewrites counts/recorded.txt.
 
-local input = require("raft.support.input")
-local shell = require("raft.support.shell")
+local input = require("raft.internal.support.input")
+local shell = require("raft.internal.support.shell")
 
 local RECORDED = "scripts/bench.d/counts/recorded.txt"
 local NOTABLE = 1.05 -- repeated counts differ by less

@@ -6,9 +6,9 @@
 -- closing connections.
 
 local Cluster = require("cluster")
-local chaos_hosts = require("raft.chaos.hosts")
+local chaos_hosts = require("raft.internal.chaos.hosts")
 local load = require("lib.load")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local now, percentile = Cluster.now, load.percentile
 

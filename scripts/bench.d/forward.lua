@@ -5,8 +5,8 @@
 -- It uses a bare socket, because luaraft's clients would move to the leader.
 
 local core = require("raft.core")
-local decode = require("raft.plain.decode")
-local encode = require("raft.plain.encode")
+local decode = require("raft.internal.client.pure.decode")
+local encode = require("raft.internal.client.pure.encode")
 local load = require("lib.load")
 local turns = require("lib.turns")
 

@@ -9,7 +9,7 @@
 local arguments = require("lib.arguments")
 local load = require("lib.load")
 local peers = require("lib.peers")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 local turns = require("lib.turns")
 
 local IN_FLIGHT, SECONDS, PORT, ROUTE_PORT = 64, 2, 7600, 7610

@@ -11,10 +11,10 @@
 local Cluster = require "cluster"
 local arguments = require "lib.arguments"
 local impatient = require "lib.impatient"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local load = require "lib.load"
 local peers = require "lib.peers"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local FACTORS = { "1.3", "3", "10" }
 local KEYS, PER_TRANSACTION = 5000, 125 -- etcd allows 128 operations

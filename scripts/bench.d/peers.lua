@@ -9,7 +9,7 @@
 local arguments = require("lib.arguments")
 local load = require("lib.load")
 local peers = require("lib.peers")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local SECONDS = 2 -- duration of one measurement
 local SYSTEMS = { "luaraft", "luaraft_plain", "luaraft_kv", "etcd", "redis",

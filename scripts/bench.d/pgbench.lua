@@ -8,7 +8,7 @@
 local core = require("raft.core")
 local load = require("lib.load")
 local peers = require("lib.peers")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 local turns = require("lib.turns")
 
 local IN_FLIGHT, TRANSACTIONS, SECONDS, PORT = 64, 30000, 3, 7400

@@ -7,7 +7,7 @@
 
 local load = require("lib.load")
 local peers = require("lib.peers")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 local turns = require("lib.turns")
 
 local IN_FLIGHT, PORT, BIN = 64, 7500, "/usr/lib/rabbitmq/bin/"

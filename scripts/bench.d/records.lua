@@ -7,11 +7,11 @@
 
 local arguments = require("lib.arguments")
 local calls = require("records.calls")
-local input = require("raft.support.input")
+local input = require("raft.internal.support.input")
 local load = require("lib.load")
 local null = require("raft").null
 local peers = require("lib.peers")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 local turns = require("lib.turns")
 
 local SOURCES = "scripts/bench.d/records/"

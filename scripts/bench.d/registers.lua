@@ -7,7 +7,7 @@
 -- turn. The time is the median CPU time of that process, and the memory is its
 -- peak. The exit code is 1 if the larger file exceeds a limit.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local toy_registers = require "spec.lua.check.transactions.toy_registers"
 
 local COUNTS, ROUNDS, RATIO_MAX, MB_MAX = { 10000, 100000 }, 5, 12, 256
@@ -15,7 +15,7 @@ local COUNTS, ROUNDS, RATIO_MAX, MB_MAX = { 10000, 100000 }, 5, 12, 256
 local CHECK = [[
   local h = assert(require("raft.history").read(%q))
   assert(require("raft.check").transactions(h, { isolation = %q }).valid)
-  local status = require("raft.support.input").read "/proc/self/status"
+  local status = require("raft.internal.support.input").read "/proc/self/status"
   print(os.clock(), status:match "HWM:(.-)kB")
 ]]
 

@@ -7,9 +7,9 @@
 -- A story is minimal if it has no more commands than the one in bugs.txt.
 -- PATTERN selects rows, such as "^saga" or "correct".
 
-local input = require "raft.support.input"
-local json = require "raft.support.json"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
+local shell = require "raft.internal.support.shell"
 
 local CORPUS = "scripts/bench.d/search/"
 local MACHINES = { "book", "shards", "saga", "mutex", "auction", "parcels",

@@ -15,7 +15,7 @@ local core = require("raft.core")
 local costs = require("lib.costs")
 local load = require("lib.load")
 local peers = require("lib.peers")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 local turns = require("lib.turns")
 
 local SECONDS, UNDER_WAY, CONTENDERS, WATCHERS = 2, 64, 50, 1000

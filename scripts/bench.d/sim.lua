@@ -10,7 +10,7 @@
 -- operations and no faults. The output ends with published speeds of other
 -- simulators, which were measured with other workloads on other computers.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local sim = require "raft.sim"
 
 local S = 1000 * 1000

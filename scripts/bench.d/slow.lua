@@ -9,7 +9,7 @@
 local arguments = require "lib.arguments"
 local chaos = require "raft.chaos"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local HEALTHY_US, NOTICE_US, MEASURED_US = 3e6, 8e6, 8e6
 

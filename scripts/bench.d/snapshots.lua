@@ -18,10 +18,10 @@
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
 local forms = require("lib.forms")
-local json = require("raft.support.json")
+local json = require("raft.internal.support.json")
 local load = require("lib.load")
 local raft = require("raft")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local now = Cluster.now
 

@@ -9,9 +9,9 @@
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
-local input = require("raft.support.input")
+local input = require("raft.internal.support.input")
 local load = require("lib.load")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local CHECKOUT = #arg > 1 and arg[#arg]:find "/" and table.remove(arg)
 local SIZES = {}

@@ -14,7 +14,7 @@
 -- The demo prints "demo: ok", or prints an error and exits with code 1.
 
 local Cluster = require("cluster")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local now = Cluster.now
 

@@ -13,10 +13,10 @@
 -- tried first.
 
 local core = require "raft.core"
-local quantity = require "raft.support.quantity"
+local quantity = require "raft.internal.support.quantity"
 local schedule = require "raft.schedule"
 local sim = require "raft.sim"
-local chances = require "raft.schedule.chances"
+local chances = require "raft.internal.harness.schedule.chances"
 
 local HEAD = "-- SPDX-License-Identifier: MIT\n--\n-- Recorded by scripts/"
   .. "mutants --keep: fails with its bug, passes without.\n\n"

@@ -11,7 +11,7 @@
 -- A chunk without failures is not run again. The parameter 'given' holds the
 -- options of the command line.
 
-local read_list = require("raft.support.list").read
+local read_list = require("raft.internal.support.list").read
 
 local CHUNK = 1000
 local TWICE = 100          -- every hundredth seed runs twice

@@ -3,7 +3,7 @@
 -- Snapshots, restores and upgrades of a Lua machine that must not lose its
 -- state, or keep a wrong one.
 
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local LIST = [[

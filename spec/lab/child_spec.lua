@@ -5,7 +5,7 @@
 local chaos = require "raft.chaos"
 local core = require "raft.core"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 local dir

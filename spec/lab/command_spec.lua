@@ -98,7 +98,8 @@ describe("luaraft lab #once", function()
       local function storm() node:after("storm", "0ms", storm) end
       node:after("storm", "1ms", storm)
       set_term(state.term,]]))
-    finally(constants.lower("raft.program.turns", "STORM_TURNS", 50000, 1000))
+    finally(constants.lower("raft.internal.harness.program.turns",
+      "STORM_TURNS", 50000, 1000))
     local _, out = command_line.run { "lab", "check", "1", "--dir",
       command.folder .. "/my raft" }
     assert.matches("a storm.*campaign_in_new_term.*The rule breaks", out)

@@ -4,7 +4,7 @@
 -- reader would.
 
 local helper = require "spec.support.helper"
-local scenario_file = require "raft.scenario.file"
+local scenario_file = require "raft.internal.harness.scenario.file"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"
 

@@ -4,7 +4,7 @@
 
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
-local folder = require "raft.lab.folder"
+local directory = require "raft.lab.directory"
 local helper = require "spec.support.helper"
 local languages = require "raft.lab.languages"
 local whole_file = require "spec.support.whole_file"
@@ -18,7 +18,7 @@ function learner.new()
   local pipe = assert(io.popen "mktemp -d")
   local dir = pipe:read "*l" .. "/"
   pipe:close()
-  assert(folder.create(dir, languages.all[1]))
+  assert(directory.create(dir, languages.all[1]))
   return setmetatable({ dir = dir }, Learner)
 end
 

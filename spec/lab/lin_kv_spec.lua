@@ -2,7 +2,7 @@
 --
 -- What the errors of a lin-kv program tell the simulator's clients.
 
-local clients = require "raft.program.child.clients"
+local clients = require "raft.internal.harness.program.child.clients"
 
 describe("an error of lin-kv", function()
   it("leaves a write's outcome unknown, unless it is definite", function()

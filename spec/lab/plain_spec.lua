@@ -4,11 +4,11 @@
 
 local chaos = require "raft.chaos"
 local core = require "raft.core"
-local evidence = require "raft.chaos.directory.evidence"
+local evidence = require "raft.internal.chaos.directory.evidence"
 local raft = require "raft"
-local shell = require "raft.support.shell"
-local summary = require "raft.chaos.directory.summary"
-local unwrap = require("raft.support.user_code.user_line").unwrap
+local shell = require "raft.internal.support.shell"
+local summary = require "raft.internal.chaos.directory.summary"
+local unwrap = require("raft.internal.support.user_code.user_line").unwrap
 
 -- It answers with what lin-kv has told it before init_ok.
 local PROGRAM = [[

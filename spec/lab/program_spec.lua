@@ -288,7 +288,7 @@ describe("shrinking a program's run", function()
         client:propose(1)
         client:propose(2)
       end }
-    local shrink = require "raft.scenario.result.shrink"
+    local shrink = require "raft.internal.harness.scenario.result.shrink"
     local small = shrink.smallest({ replay = function(it)
       return scenario:of_schedule(it):run { record = true }
     end }, scenario:run { record = true }, function() end)

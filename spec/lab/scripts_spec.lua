@@ -9,9 +9,9 @@ local helper = require "spec.support.helper"
 local lab = require "raft.lab"
 local learner = require "spec.lab.learner"
 local ordered = require "raft.ordered"
-local replay = require "raft.play.replay"
+local replay = require "raft.internal.learn.play.replay"
 local schedule = require "raft.schedule"
-local subjects = require "raft.play.subjects"
+local subjects = require "raft.internal.learn.play.subjects"
 local variants = require "spec.lab.variants"
 
 -- The variants of a row change different parts, so one Raft has them all. The

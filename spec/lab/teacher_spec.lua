@@ -4,7 +4,7 @@
 
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 

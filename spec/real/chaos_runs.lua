@@ -8,7 +8,7 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local process = require "spec.real.process"
 local whole_file = require "spec.support.whole_file"
 
@@ -51,7 +51,7 @@ local function await_faults(cluster)
 end
 local function ready(cluster)
   local handle =
-    require("raft.support.user_code.user_line").unwrap(cluster).handle
+    require("raft.internal.support.user_code.user_line").unwrap(cluster).handle
   for _, id in ipairs(cluster:members()) do
     assert(cluster:wait_until(function()
       return cluster:status(id).machine_version == 1
@@ -97,7 +97,8 @@ function Runs:after_directory(code)
   self:write("hook", ([[
     local plain_require = require
     function require(name)
-      if name == "raft.support.file_tree" and not package.loaded[name] then
+      if name == "raft.internal.support.file_tree"
+         and not package.loaded[name] then
         local core = plain_require "raft.core"
         local temporary = core.file_temporary
         function core.file_temporary(template)

@@ -16,7 +16,7 @@
 
 local process = require "spec.real.process"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local Cluster = {}
 Cluster.__index = Cluster

@@ -11,8 +11,8 @@
 --
 -- Scenarios load this file too (Runs:until_enough), so it needs no spec module.
 
-local limits = require "raft.support.user_code.limits"
-local run = require "raft.scenario.run"
+local limits = require "raft.internal.support.user_code.limits"
+local run = require "raft.internal.harness.scenario.run"
 
 local enough = {}
 

@@ -7,7 +7,7 @@
 -- The argument is the table given to raft.node, as Lua source. Exit codes are
 -- those of luaraft serve.
 
-local log = require "raft.node.log"
+local log = require "raft.internal.member.node.log"
 local raft = require "raft"
 
 local load_text = rawget(_G, "loadstring") or load

@@ -5,8 +5,8 @@
 -- spec/fixture/formats/old_logs/make.lua says what it holds.
 
 local core = require "raft.core"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local FIXTURE = "spec/fixture/formats/old_logs"
 

@@ -2,7 +2,7 @@
 --
 -- callers.allow: who may call what.
 
-local Commands = require "raft.fuzz.generate.commands"
+local Commands = require "raft.internal.fuzz.generate.commands"
 local SHOP = require("spec.services.bank").SHOP
 local core = require "raft.core"
 local files = require "spec.lua.unit.files"

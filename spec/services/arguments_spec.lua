@@ -3,7 +3,7 @@
 -- The ready-made services understand an ordinary argument, or refuse it.
 
 local Rig = require "spec.services.rig"
-local quantity = require "raft.support.quantity"
+local quantity = require "raft.internal.support.quantity"
 local raft = require "raft"
 
 local S = 1000 * 1000

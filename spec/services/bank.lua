@@ -2,7 +2,7 @@
 --
 -- bank.lua - the examples of docs/callers.md.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local PAGE = input.read "docs/callers.md"
 

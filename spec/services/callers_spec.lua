@@ -5,7 +5,7 @@
 local bank = require "spec.services.bank"
 local files = require "spec.lua.unit.files"
 local raft = require "raft"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 teardown(files.remove)
 

@@ -14,7 +14,7 @@ local core = require "raft.core"
 local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local null = require("raft").null
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 

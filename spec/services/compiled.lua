@@ -6,7 +6,7 @@
 -- new Lua state, which takes most of the time of a short run. Here that state
 -- finds another raft/machine.lua first, which keeps the bytecode in files.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local workshop = require "spec.support.workshop"
 
 local compiled = {}

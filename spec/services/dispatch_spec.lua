@@ -3,7 +3,7 @@
 -- What the member saves between the commands of one request changes no result.
 
 local Rig = require "spec.services.rig"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local SOURCE = [[
 local args = require "raft.arguments"

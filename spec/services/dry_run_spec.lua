@@ -3,12 +3,12 @@
 -- What a dry run and an upgrade say about the conversion of a service.
 
 local Rig = require "spec.services.rig"
-local census = require "raft.upgrade.census"
+local census = require "raft.internal.member.upgrade.census"
 local first_library = require "spec.services.first_library"
-local player = require "raft.upgrade.player"
-local trial = require "raft.upgrade.trial"
+local log_replay = require "raft.internal.member.log_replay"
+local recent_calls = require "raft.internal.member.upgrade.recent_calls"
 local try = require "spec.services.try_upgrade"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 local BASE = [[
   function S.command:say(topic) self:publish(topic, require("raft").null) end
@@ -203,8 +203,8 @@ describe("a costly invariant in a dry run #long", function()
       end
     end })
     local report = { untried = {} }
-    trial.run({ machine = spy, index = COMMANDS },
-      is_small and player.save(rig.machine), commands, error,
+    recent_calls.run({ machine = spy, index = COMMANDS },
+      is_small and log_replay.save(rig.machine), commands, error,
       { on_step = tostring, on_progress = function(index)
         shown[index] = true
       end }, report)
@@ -217,9 +217,9 @@ describe("a costly invariant in a dry run #long", function()
   end)
 
   it("is named, and not forced if that would take too long", function()
-    local costly_us = trial.COSTLY_US
-    finally(function() trial.COSTLY_US = costly_us end)
-    trial.COSTLY_US = 0
+    local costly_us = recent_calls.COSTLY_US
+    finally(function() recent_calls.COSTLY_US = costly_us end)
+    recent_calls.COSTLY_US = 0
     local _, report, forced = check("true", "true")
     assert.same({ 0, "costly" }, { forced, report.costly_invariants[1].name })
     assert.matches("its own copy", report.untried[1].text)

@@ -4,8 +4,8 @@
 -- harmful one, and no harmless one. EDITS sets the number of upgrades.
 
 local Rig = require "spec.services.rig"
-local player = require "raft.upgrade.player"
-local random = require "raft.support.random"
+local log_replay = require "raft.internal.member.log_replay"
+local random = require "raft.internal.support.random"
 local try = require "spec.services.try_upgrade"
 
 local COUNT = tonumber(os.getenv "EDITS" or "25")
@@ -144,7 +144,7 @@ local function upgrade(seed, is_harmful)
   local is_converted, names = pcall(try, rig, text_of(plan),
     { commands = commands })
   if not is_converted then -- the members would refuse it too
-    names = assert(player.is_failure(names) and names.message, names)
+    names = assert(log_replay.is_failure(names) and names.message, names)
   end
   rig.machine:close()
   return names, ("seed %d:\n%s\n-->\n%s"):format(seed, old, text_of(plan))

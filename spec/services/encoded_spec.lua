@@ -3,12 +3,12 @@
 -- A dry run reads a large state without decoding it.
 
 local Rig = require "spec.services.rig"
-local census = require "raft.upgrade.census"
-local conversion = require "raft.upgrade.conversion"
+local census = require "raft.internal.member.upgrade.census"
+local state_diff = require "raft.internal.member.upgrade.state_diff"
 local core = require "raft.core"
-local encoded = require "raft.upgrade.encoded"
+local encoded = require "raft.internal.member.upgrade.encoded"
 local try = require "spec.services.try_upgrade"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 local LARGE_BYTES = encoded.LARGE_BYTES
 
@@ -78,11 +78,11 @@ describe("the findings on a large state", function()
     local found = { objections = {}, untried = {} }
     rig:run("fill", count)
     rig:run("later", timers)
-    local old = conversion.read(rig.machine, rig.machine:code(), rig.time)
+    local old = state_diff.read(rig.machine, rig.machine:code(), rig.time)
     local code = rig:upgrade(SOURCE:format "admin = 2, root = 1" .. MIGRATE)
     collectgarbage "stop"
     local before = collectgarbage "count"
-    local fields = conversion.compare(found, old, rig.machine, code)
+    local fields = state_diff.compare(found, old, rig.machine, code)
     local counts = census.counts(fields)
     local bytes = 1024 * (collectgarbage "count" - before)
     collectgarbage "restart"

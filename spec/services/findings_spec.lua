@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local findings = require "raft.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.findings"
 local try = require "spec.services.try_upgrade"
 local workshop = require "spec.support.workshop"
 
@@ -264,7 +264,8 @@ describe("the trial of an upgrade", function()
           if from.version == 1 then self.n = self.n * 100 end end]]))
       finally(function() os.remove(path) end)
       local rig = plain(PLAIN:format(1, ""))
-      local hash = core.machine_hash(require("raft.upgrade.version").collect(
+      local hash = core.machine_hash(
+        require("raft.internal.member.upgrade.version").collect(
         { machine = path }, {}))
       rig.number = 3
       assert.equal("", (try(rig, nil, { machine = path })))

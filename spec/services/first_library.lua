@@ -6,9 +6,9 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local inspect = require "raft.inspect"
-local player = require "raft.upgrade.player"
-local shell = require "raft.support.shell"
-local version = require "raft.upgrade.version"
+local log_replay = require "raft.internal.member.log_replay"
+local shell = require "raft.internal.support.shell"
+local version = require "raft.internal.member.upgrade.version"
 
 local first_library = {}
 
@@ -20,7 +20,7 @@ function first_library.read_code(commit, name)
   shell.run("rm %s && mkdir %s && tar xzmf %s -C %s", dir, dir,
     "spec/fixture/services/" .. commit .. ".tar.gz", dir)
   local _, directory = assert(inspect.open(dir .. "/" .. name .. "/data"))
-  local machine = player.new(directory, directory.snapshots[1].index,
+  local machine = log_replay.new(directory, directory.snapshots[1].index,
     { unversioned = true, sandbox = true, machine = "raft.kv" }).machine
   local bytes = machine:code()
   machine:close()

@@ -3,7 +3,7 @@
 -- A malformed call of a client is refused, and changes nothing.
 
 local Rig = require "spec.services.rig"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local saved = require "raft.saved"
 local workshop = require "spec.support.workshop"

@@ -5,9 +5,9 @@
 
 local Rig = require "spec.services.rig"
 local inspect = require "raft.inspect"
-local player = require "raft.upgrade.player"
+local log_replay = require "raft.internal.member.log_replay"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 local kept = { LIMITS = { segment_bytes = 32768 } }
@@ -44,7 +44,7 @@ end
 function kept.rig(data)
   local _, directory = assert(inspect.open(data))
   local last = directory.snapshots[#directory.snapshots]
-  local played = player.new(directory, last.index, { unversioned = true,
+  local played = log_replay.new(directory, last.index, { unversioned = true,
     sandbox = true, machine = "raft.kv" })
   directory.survey:close()
   return setmetatable({ machine = played.machine, index = last.index,

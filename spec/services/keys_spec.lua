@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local steps = require "raft.client.steps"
+local steps = require "raft.internal.client.common.steps"
 
 local TAKE = { "take", "q", "1h" }
 

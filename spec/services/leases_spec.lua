@@ -3,13 +3,13 @@
 -- Tests raft.leases: leases in a user's service, and how tests search one.
 
 local Cluster = require "spec.real.cluster"
-local Parameters = require "raft.fuzz.search.parameters"
+local Parameters = require "raft.internal.fuzz.search.parameters"
 local Rig = require "spec.services.rig"
 local files = require "spec.lua.unit.files"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
-local random = require "raft.support.random"
-local search = require "raft.fuzz.search"
+local random = require "raft.internal.support.random"
+local search = require "raft.internal.fuzz.search"
 local sim_command = require "spec.support.sim_command"
 local workshop = require "spec.support.workshop"
 

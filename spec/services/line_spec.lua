@@ -3,7 +3,7 @@
 -- The client's loop for commands that wait, on a single instance.
 
 local Rig = require "spec.services.rig"
-local line = require "raft.client.line"
+local wait_queue = require "raft.internal.client.common.wait_queue"
 
 describe("a command that waits", function()
   it("has its first result when it is repeated with no time left", function()
@@ -18,8 +18,8 @@ describe("a command that waits", function()
       rig:run("put", "q", "job")
       return true, rig:ask(question[1], question[2])
     end
-    local _, job = assert(line.propose(link, { "take", "q", "1s" }, 1))
-    local _, again = assert(line.propose(link, { "take", "q", "1s" }, 0))
+    local _, job = assert(wait_queue.propose(link, { "take", "q", "1s" }, 1))
+    local _, again = assert(wait_queue.propose(link, { "take", "q", "1s" }, 0))
     assert.same({ "job", job }, { job.value, again })
   end)
 
@@ -43,11 +43,12 @@ describe("a command that waits", function()
       sleep = function(us) now = now + us end,
       propose = function() return true, { ticket = 1 } end,
       query = function() return nil, "no member answers", "unreachable" end }
-    assert.equal("timeout", select(3, line.propose(link, { "take" }, 1)))
+    assert.equal("timeout", select(3, wait_queue.propose(link, { "take" }, 1)))
     function link.query()
       now = now + 1
       return true, false
     end
-    assert.equal("not_ready", select(3, line.propose(link, { "take" }, 1)))
+    assert.equal("not_ready",
+      select(3, wait_queue.propose(link, { "take" }, 1)))
   end)
 end)

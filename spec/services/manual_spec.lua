@@ -3,7 +3,7 @@
 -- The pages of the ready-made services describe exactly their handlers. Each
 -- call is sent in the form that its page prints.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 

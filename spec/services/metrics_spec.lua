@@ -3,10 +3,10 @@
 -- Tests the gauges of a service, and the counts of its handlers.
 
 local Cluster = require "spec.real.cluster"
-local Commands = require "raft.fuzz.generate.commands"
+local Commands = require "raft.internal.fuzz.generate.commands"
 local exposition = require "spec.support.exposition"
-local input = require "raft.support.input"
-local metrics = require "raft.node.metrics"
+local input = require "raft.internal.support.input"
+local metrics = require "raft.internal.member.node.metrics"
 local raft = require "raft"
 local web = require "spec.real.http.web"
 local workshop = require "spec.support.workshop"

@@ -3,7 +3,7 @@
 -- mistakes.lua - plants a mistake in the client or in a service, for the time
 -- of one function.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
@@ -16,10 +16,12 @@ local function replaced(path, right, wrong)
   return text:sub(1, from - 1) .. wrong .. text:sub(to + 1)
 end
 
---- Returns fn(), while raft.client.NAME has the functions of a changed text.
+--- Returns fn(), while raft.internal.client.common.NAME has the functions of a
+--- changed text.
 function mistakes.in_client(name, right, wrong, fn)
-  local module, saved = require("raft.client." .. name), {}
-  local text = replaced("lua/raft/client/" .. name .. ".lua", right, wrong)
+  local module, saved = require("raft.internal.client.common." .. name), {}
+  local text = replaced("lua/raft/internal/client/common/" .. name .. ".lua",
+    right, wrong)
   for key, value in pairs(assert((rawget(_G, "loadstring") or load)(text))()) do
     saved[key], module[key] = module[key], value
   end

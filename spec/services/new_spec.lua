@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local raft = require "raft"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local NEW = 'S = service.new { defaults = "1.9" }\n'
@@ -167,7 +167,7 @@ describe("raft.defaults_1_9", function()
   end)
 
   it("tells a scenario that it runs only in a machine", function()
-    local env = require("raft.scenario.file").environment "./"
+    local env = require("raft.internal.harness.scenario.file").environment "./"
     assert.matches("'raft.defaults_1_9' runs only in a machine",
       (select(2, pcall(env.require, "raft.defaults_1_9"))), 1, true)
   end)

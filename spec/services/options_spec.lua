@@ -6,7 +6,7 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local try = require "spec.services.try_upgrade"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 describe("service.option", function()
   local SOURCE = [[

@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local raft = require "raft"
-local refusal = require "raft.support.refusal"
+local refusal = require "raft.internal.support.refusal"
 
 local NEWS = [[
   function S.command:say(topic, key, count, fails)

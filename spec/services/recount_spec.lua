@@ -3,7 +3,7 @@
 -- recount_spec.lua - which accounts an upgrade counts anew after migrate.
 
 local Rig = require "spec.services.rig"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local ASK = 'require "raft.compact_migrate"\n'

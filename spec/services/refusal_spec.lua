@@ -5,7 +5,7 @@
 local Crowd = require "spec.services.crowd"
 local Rig = require "spec.services.rig"
 local raft = require "raft"
-local search = require "raft.fuzz.search"
+local search = require "raft.internal.fuzz.search"
 local workshop = require "spec.support.workshop"
 
 local LOCKOUT = [[

@@ -4,7 +4,7 @@
 
 local core = require "raft.core"
 local old_version = require "spec.support.old_version"
-local refusal = require "raft.support.refusal"
+local refusal = require "raft.internal.support.refusal"
 local workshop = require "spec.support.workshop"
 
 local Rig = {}

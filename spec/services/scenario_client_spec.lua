@@ -6,7 +6,7 @@ local compiled = require "spec.services.compiled"
 local raft = require "raft"
 local schedule = require "raft.schedule"
 local shrink = require "raft.shrink"
-local user_line = require "raft.support.user_code.user_line"
+local user_line = require "raft.internal.support.user_code.user_line"
 
 local function scenario_of(run)
   return raft.scenario { machine = "raft.services", run = run }

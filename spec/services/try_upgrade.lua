@@ -5,11 +5,11 @@
 
 local Rig = require "spec.services.rig"
 local bare = require "raft.machine.bare"
-local findings = require "raft.upgrade.findings"
-local player = require "raft.upgrade.player"
-local present = require "raft.upgrade.present"
-local settings = require "raft.upgrade.settings"
-local version = require "raft.upgrade.version"
+local findings = require "raft.internal.member.upgrade.findings"
+local log_replay = require "raft.internal.member.log_replay"
+local convert = require "raft.internal.member.upgrade.convert"
+local settings = require "raft.internal.member.upgrade.settings"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 --- Tries the service whose handlers are in 'source', or else the whole file or
@@ -25,7 +25,7 @@ return function(rig, source, given)
   if not given.machine then
     os.remove(path)
   end
-  local pieces, machines, commands = player.save(rig.machine), {}, {}
+  local pieces, machines, commands = log_replay.save(rig.machine), {}, {}
   for i, command in ipairs(given.commands or {}) do
     commands[i] = { index = i, bytes = version.encode(command) }
   end
@@ -36,7 +36,7 @@ return function(rig, source, given)
     for _, command in ipairs(given.after_restore or {}) do
       assert(machine:apply { { index = 1, time = 1, command = command } })
     end
-    return player.of(machine, old, rig.index)
+    return log_replay.of(machine, old, rig.index)
   end
   local report = { objections = {}, untried = {} }
   local attempt = { code = code, open_old = open_old, commands = commands,
@@ -44,8 +44,8 @@ return function(rig, source, given)
       earlier = given.earlier } }
   local one = open_old()
   settings.compare_codes(report, given, { old = old.code, new = code })
-  present.convert(report, attempt, one)
-  present.use_up(report, attempt, one)
+  convert.convert(report, attempt, one)
+  convert.use_up(report, attempt, one)
   findings.judge(report, given)
   for _, machine in ipairs(machines) do
     machine:close()

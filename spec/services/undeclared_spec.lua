@@ -3,7 +3,7 @@
 -- A user's handler without a declaration refuses a call that it would misread.
 -- forms_spec.lua has the same for built-in handlers.
 
-local Commands = require "raft.fuzz.generate.commands"
+local Commands = require "raft.internal.fuzz.generate.commands"
 local Rig = require "spec.services.rig"
 local raft = require "raft"
 local saved = require "raft.saved"

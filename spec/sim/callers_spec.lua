@@ -7,7 +7,7 @@ local files = require "spec.lua.unit.files"
 local lint = require "raft.lint"
 local raft = require "raft"
 local schedules = require "raft.schedule"
-local shrink_members = require "raft.shrink.members"
+local shrink_members = require "raft.internal.harness.shrink.members"
 local sim_command = require "spec.support.sim_command"
 
 teardown(files.remove)

@@ -4,7 +4,7 @@
 -- recorded_spec.lua checks that all builds produce the same runs.
 
 local helper = require "spec.support.helper"
-local profile_names = require "raft.sim.profile_names"
+local profile_names = require "raft.internal.harness.sim.profile_names"
 local sim = require "raft.sim"
 
 local USUAL_US = 10 * 1000 * 1000 -- the default of duration_us

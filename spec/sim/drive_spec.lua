@@ -3,7 +3,7 @@
 -- luaraft sim on a machine, without a scenario.
 
 local drive = require "raft.drive"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local lint = require "raft.lint"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"

@@ -4,7 +4,7 @@
 
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
-local trace_fault = require "raft.trace.fault"
+local trace_fault = require "raft.internal.harness.trace.fault"
 
 local MS = 1000
 

@@ -4,7 +4,7 @@
 -- all members obey the mark in its entry.
 
 local helper = require "spec.support.helper"
-local random_numbers = require "raft.support.random"
+local random_numbers = require "raft.internal.support.random"
 local sim = require "raft.sim"
 local workshop = require "spec.support.workshop"
 

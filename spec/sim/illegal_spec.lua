@@ -4,7 +4,7 @@
 -- durable. A member may forget what such a disk has lost, but the checks must
 -- detect the harm that this does to the cluster.
 
-local profile_names = require "raft.sim.profile_names"
+local profile_names = require "raft.internal.harness.sim.profile_names"
 local sim = require "raft.sim"
 
 -- All members repeatedly lose power. The disks have no other faults.

@@ -3,7 +3,7 @@
 -- Waits for moments inside the protocol, and snapshots that shorten the log.
 
 local raft = require "raft"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local function outcome(run, more)
   return raft.scenario(tables.copy({ run = run }, more)):run()

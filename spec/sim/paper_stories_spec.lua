@@ -7,7 +7,7 @@
 local core = require "raft.core"
 local helper = require "spec.support.helper"
 local ordered = require "raft.ordered"
-local scenario_file = require "raft.scenario.file"
+local scenario_file = require "raft.internal.harness.scenario.file"
 local whole_file = require "spec.support.whole_file"
 
 local FOLDER, LINES = "scripts/paper/", 65

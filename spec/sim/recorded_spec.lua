@@ -4,7 +4,7 @@
 -- hashes. After an intended change of behaviour, run with RAFT_RECORD=1 to
 -- update the fixture.
 
-local profile_names = require "raft.sim.profile_names"
+local profile_names = require "raft.internal.harness.sim.profile_names"
 local sim = require("raft.sim")
 
 local FIXTURE = "spec/fixture/trace_hashes.lua"

@@ -4,7 +4,7 @@
 -- attempts. The members have their default limits.
 
 local raft = require "raft"
-local steps = require "raft.client.steps"
+local steps = require "raft.internal.client.common.steps"
 
 local PAY = { "add", "paid", 100 }
 

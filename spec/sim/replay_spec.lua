@@ -4,7 +4,7 @@
 -- also be saved, loaded and edited by hand.
 
 local helper = require "spec.support.helper"
-local profile_names = require "raft.sim.profile_names"
+local profile_names = require "raft.internal.harness.sim.profile_names"
 local raft_schedule = require "raft.schedule"
 local sim = require "raft.sim"
 

@@ -3,10 +3,10 @@
 -- Runs the simulator with a log that only its size in bytes keeps short.
 
 local helper = require "spec.support.helper"
-local profiles = require "raft.sim.profiles"
+local profiles = require "raft.internal.harness.sim.profiles"
 local raft = require "raft"
 local sim = require "raft.sim"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 describe("sim: a log that is limited in bytes", function()
   it("keeps all invariants while disks fill up and members crash", function()

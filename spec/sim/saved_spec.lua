@@ -2,18 +2,18 @@
 --
 -- Failures are shrunk, and saved as calls that survive edits of the machine.
 
-local Runner = require "raft.fuzz.run.runner"
+local Runner = require "raft.internal.fuzz.run.runner"
 local constants = require "spec.support.constants"
 local core = require "raft.core"
 local drive = require "raft.drive"
-local failure = require "raft.fuzz.save.failure"
+local failure = require "raft.internal.fuzz.save.failure"
 local files = require "spec.lua.unit.files"
-local finding = require "raft.fuzz.save.finding"
-local logged = require "raft.fuzz.save.logged"
-local output = require "raft.support.output"
+local finding = require "raft.internal.fuzz.save.finding"
+local logged = require "raft.internal.fuzz.save.logged"
+local output = require "raft.internal.support.output"
 local saved = require "raft.saved"
-local scenario_subject = require "raft.scenario.result.subject"
-local stderr = require "raft.support.warnings"
+local scenario_subject = require "raft.internal.harness.scenario.result.subject"
+local stderr = require "raft.internal.support.warnings"
 local whole_file = require "spec.support.whole_file"
 
 local compile = rawget(_G, "loadstring") or load
@@ -38,7 +38,7 @@ local function failed(path, calls)
   runner:reset()
   for _, call in ipairs(calls) do
     if type(call) == "function" then
-      call = call(require("raft.backend.state").decode(
+      call = call(require("raft.internal.harness.backend.state").decode(
         (runner.handle:view "state")))
     end
     runner:play(type(call) == "number" and runner:step("advance", call * 1e6)
@@ -155,12 +155,14 @@ describe("the shrinker #slow", function()
   end)
 
   it("stops when its work is spent", function()
-    finally(constants.lower("raft.fuzz.shrink", "CALLS_MAX", 100000, 0))
+    finally(constants.lower("raft.internal.fuzz.shrink", "CALLS_MAX", 100000,
+      0))
     assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
   end)
 
   it("stops when its time is spent", function()
-    finally(constants.lower("raft.fuzz.shrink", "BACKSTOP_SECONDS", 40, 0))
+    finally(constants.lower("raft.internal.fuzz.shrink", "BACKSTOP_SECONDS", 40,
+      0))
     assert.same({ ADDS, 1 }, { shrunk(SUM, ADDS) })
   end)
 
@@ -457,12 +459,12 @@ describe("a saved failure #slow #once", function()
 
   it("tells the arguments that follow a nil", function()
     assert.equal("give null 7",
-      require("raft.state.story.words").call { "give", nil, 7 })
+      require("raft.internal.member.state.story.words").call { "give", nil, 7 })
   end)
 
   it("writes any string as a string", function()
     assert.equal('{ "reference1", saved.answer { "a" } }',
-      require("raft.fuzz.save.text").value { "reference1",
+      require("raft.internal.fuzz.save.text").value { "reference1",
         saved.answer { "a" } })
   end)
 

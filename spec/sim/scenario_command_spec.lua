@@ -2,7 +2,7 @@
 --
 -- Runs luaraft sim as a process, and checks its output and its exit codes.
 
-local json_text = require("raft.support.json")
+local json_text = require("raft.internal.support.json")
 local sim_command = require("spec.support.sim_command")
 
 local command
@@ -183,7 +183,7 @@ describe("luaraft sim #once", function()
   end)
 
   it("runs each seed in exactly one shard", function()
-    local seed_ranges = require "raft.cli.test.sim.seeds"
+    local seed_ranges = require "raft.internal.cli.test.sim.seeds"
     for _, range in ipairs { { 1, 7 }, { 5, 24 }, { 3, 999 }, { 9, 2 ^ 52 } } do
       for count = 1, 7 do
         local from, even = range[1], (range[2] - range[1] + 1) / count
@@ -225,7 +225,7 @@ describe("luaraft sim #once", function()
   end)
 
   it("divides the seeds evenly among processes", function()
-    local parts = require("raft.cli.test.sim.jobs").parts
+    local parts = require("raft.internal.cli.test.sim.jobs").parts
     local function sizes(seeds, count, most)
       local list, from = {}, seeds.first
       for i, part in ipairs(parts(seeds, count, most)) do
@@ -330,7 +330,7 @@ describe("luaraft sim #once", function()
     assert.matches("becomes leader", text)
     local code, out = sim "holds.lua --trace json"
     assert.equal(0, code)
-    local json = require("raft.support.json")
+    local json = require("raft.internal.support.json")
     for i, line in ipairs(lines_of(out)) do
       assert.is_true((json.decode(line)), i)
     end

@@ -2,7 +2,7 @@
 --
 -- Tests admin operations, waiting for events, and trace notes in scenarios.
 
-local blame = require("raft.support.user_code.user_line")
+local blame = require("raft.internal.support.user_code.user_line")
 local raft = require("raft")
 local tell = require("spec.support.storyteller").tell
 

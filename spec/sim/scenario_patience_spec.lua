@@ -40,7 +40,7 @@ describe("luaraft, when a call hangs #once", function()
   -- the exit code, stdout and stderr.
   local function luaraft(words, setting)
     local change = ("package.path = '%s/lua/?.lua;' .. package.path local t ="
-      .. " require 'raft.support.user_code.limits' t.SECONDS = 0.2 %s")
+      .. " require 'raft.internal.support.user_code.limits' t.SECONDS = 0.2 %s")
       :format(command.root, setting or "")
     return command:shell(command:words():gsub("^%S+", function(lua)
       return ('%s -e "%s"'):format(lua, change)

@@ -93,7 +93,7 @@ describe("the bounds of the simulator", function()
   end)
 
   it("give no verdict when they are reached", function()
-    local bounds = require "raft.scenario.bounds"
+    local bounds = require "raft.internal.harness.scenario.bounds"
     local add = bounds.add
     finally(function() bounds.add = add end)
     function bounds.add(flat) return raft.sim.mix(flat, { events_max = 50 }) end

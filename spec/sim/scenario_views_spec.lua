@@ -5,7 +5,7 @@
 
 local command_line = require("spec.support.command_line")
 local history = require("raft.history")
-local json = require("raft.support.json")
+local json = require("raft.internal.support.json")
 local sim_command = require("spec.support.sim_command")
 local whole_file = require("spec.support.whole_file")
 
@@ -237,7 +237,7 @@ describe("luaraft sim: an interrupt", function()
     -- first seed. It must load the command's modules, not an installed rock's.
     command:write("announce.lua", ([[
       package.path = %q .. package.path
-      local totals = require "raft.cli.test.sim.totals"
+      local totals = require "raft.internal.cli.test.sim.totals"
       local add = totals.add
       function totals.add(...)
         require "raft.core".file_create "running"

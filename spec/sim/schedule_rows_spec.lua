@@ -3,7 +3,7 @@
 -- The keywords of schedules are defined both in C and in Lua. The two
 -- definitions must agree.
 
-local schedule_rows = require("raft.schedule.rows")
+local schedule_rows = require("raft.internal.harness.schedule.rows")
 local whole_file = require("spec.support.whole_file")
 
 local source = whole_file.read

@@ -3,11 +3,11 @@
 -- The search of luaraft sim MACHINE: when it runs, and what it reports.
 
 local command_line = require "spec.support.command_line"
-local finding = require "raft.fuzz.save.finding"
-local jobs = require "raft.cli.test.sim.jobs"
-local json = require "raft.support.json"
-local pool = require "raft.cli.test.pool"
-local shell = require "raft.support.shell"
+local finding = require "raft.internal.fuzz.save.finding"
+local jobs = require "raft.internal.cli.test.sim.jobs"
+local json = require "raft.internal.support.json"
+local pool = require "raft.internal.cli.test.pool"
+local shell = require "raft.internal.support.shell"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"
 
@@ -252,9 +252,9 @@ describe("the search of luaraft sim #once", function()
     end)
 
     it("counts the seeds of the worker", function()
-      local total = require("raft.cli.test.sim.totals").new()
+      local total = require("raft.internal.cli.test.sim.totals").new()
       total.seeds = 40
-      require("raft.cli.test.sim.totals").pack(total)
+      require("raft.internal.cli.test.sim.totals").pack(total)
       local path = command:write("report", json.encode { total = total })
       replace_workers(function() return shell.line("cat %s", path).text end)
       assert.matches("41 seeds ran", (select(2, run_here(WORKS))))
@@ -323,7 +323,7 @@ describe("the search of luaraft sim #once", function()
     command:write("a.lua", STOCK:format "self.stock >= 0")
     assert.equal(0, (command:sim(flags .. 2)))
     command:write("a.lua", STOCK:format "self.shipped == 0")
-    local _, searched = require("raft.fuzz.search").run { seed = 2,
+    local _, searched = require("raft.internal.fuzz.search").run { seed = 2,
       machine = command.folder .. "/a.lua", sandbox = true }
     local _, steps = finding.shrunk(searched.runner,
       (finding.describe(searched.runner)))

@@ -3,7 +3,7 @@
 -- Runs seeds of every profile with all checks on. The search runs more seeds.
 
 local helper = require "spec.support.helper"
-local profile_names = require "raft.sim.profile_names"
+local profile_names = require "raft.internal.harness.sim.profile_names"
 local sim = require "raft.sim"
 
 -- The number of seeds per profile, in a test and in the search. In a test, a

@@ -4,9 +4,9 @@
 -- compact maps, amid crashes and a lack of memory.
 
 local helper = require "spec.support.helper"
-local random_numbers = require "raft.support.random"
+local random_numbers = require "raft.internal.support.random"
 local sim = require "raft.sim"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 -- Each migrate moves amounts between records, and keeps their sum.

@@ -6,7 +6,7 @@
 local command_line = require "spec.support.command_line"
 local lint = require "raft.lint"
 local raft = require "raft"
-local scenario_file = require "raft.scenario.file"
+local scenario_file = require "raft.internal.harness.scenario.file"
 local workshop = require "spec.support.workshop"
 
 local FOLDER = "spec/fixture/states/"
@@ -132,7 +132,7 @@ describe("failing commands", function()
   end)
 
   it("are counted in the summary of luaraft sim", function()
-    local totals = require "raft.cli.test.sim.totals"
+    local totals = require "raft.internal.cli.test.sim.totals"
     local total = totals.new()
     totals.add(total, raft.scenario { members = 3, machine = machine(FAILING),
       run = function(cluster)

@@ -2,7 +2,7 @@
 --
 -- How luaraft sim and luaraft lint tell the failure of a service.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local sim_command = require "spec.support.sim_command"
 local workshop = require "spec.support.workshop"
 
@@ -82,7 +82,8 @@ describe("the story of a failure #slow", function()
   end)
 
   it("is not told if Raft is at fault", function()
-    local collect = require("raft.scenario.result.story").collect
+    local collect =
+      require("raft.internal.harness.scenario.result.story").collect
     assert.is_nil(collect({ violation = { name = "election_safety" } },
       { machine = {}, flat = {} }))
     assert.is_nil(collect({ violation = { name = "states_equal" } },

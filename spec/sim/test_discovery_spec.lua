@@ -3,7 +3,7 @@
 -- luaraft test: which files it takes for machines and specs, and how it starts
 -- a machine.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local sim_command = require "spec.support.sim_command"
 
 local PLAIN = [[
@@ -53,7 +53,7 @@ describe("luaraft test #once", function()
       .. " local _ = ({}).scenario")
     project:write("scenarios/b.lua", 'require("c").save "ran"')
     project:write("scenarios/c.lua", [[return { save = function(path)
-      require("raft.support.output").write(path, "own", { "text" })
+      require("raft.internal.support.output").write(path, "own", { "text" })
     end }]])
     local code, verdicts, err = test "scenarios"
     assert.same({ 0, "skipped", "skipped" },
@@ -157,7 +157,8 @@ describe("luaraft test #once", function()
   end)
 
   it("says that a kept failure has only guessed calls", function()
-    local tally = require("raft.support.input").read "docs/examples/tally.lua"
+    local tally =
+      require("raft.internal.support.input").read "docs/examples/tally.lua"
     project:write("t.lua", (tally:gsub("function Tally.commands[^\n]*", "")))
     assert.matches("its calls are guesses", (select(3, test "seeds")))
     assert.equal(0, (project:shell "grep -q 'delete it' scenarios/t-*.lua"))

@@ -4,8 +4,8 @@
 -- data change nothing, and each test is reported once, as tested or not.
 
 local helper = require "spec.support.helper"
-local json = require "raft.support.json"
-local random = require "raft.support.random"
+local json = require "raft.internal.support.json"
+local random = require "raft.internal.support.random"
 local sim_command = require "spec.support.sim_command"
 
 -- In these texts, $1 to $3 are locals, @self is the file's own path, and @other
@@ -60,12 +60,13 @@ local BUSTED = { "{}", '{ ROOT = { "spec" } }', '{ ROOT = { "src", "spec" } }',
 
 local FIND = [[
 local fates = {}
-for part, list in pairs(require("raft.cli.test.test.project").find {}) do
+for part, list in
+  pairs(require("raft.internal.cli.test.runner.project").find {}) do
   for _, file in ipairs(list) do
     table.insert(fates, { file.path, part, file.verdict or "runs" })
   end
 end
-print(require("raft.support.json").encode(fates))]]
+print(require("raft.internal.support.json").encode(fates))]]
 
 local function pick(dice, list)
   return list[dice:number(#list)]

@@ -3,7 +3,7 @@
 -- luaraft test in projects of several layouts. Each machine and scenario is
 -- tested or named. The fast specs ask only what would run.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local sim_command = require "spec.support.sim_command"
 
 -- Each file is correct until its GOOD becomes BAD.
@@ -83,8 +83,10 @@ local LAYOUTS = {
   { name = "a machine beside scripts",
     { "shop.lua", SERVICE, "machines" },
     { "write.lua", 'io.open("ran", "w"):close()', "skipped" },
-    { "shell.lua", 'require("raft.support.shell").run "touch ran"', "skipped" },
-    { "spec/setup.lua", 'require("raft.support.shell").run "touch ran"' },
+    { "shell.lua", 'require("raft.internal.support.shell").run "touch ran"',
+      "skipped" },
+    { "spec/setup.lua",
+      'require("raft.internal.support.shell").run "touch ran"' },
     { "loop.lua", "while true do pcall(function() while true do end end) end",
       "skipped" },
     { "bin/strings.lua", 'print "noise" getmetatable("").__index = nil' },
@@ -98,7 +100,7 @@ local LAYOUTS = {
 }
 
 local FIND = [[
-local found = require("raft.cli.test.test.project").find {}
+local found = require("raft.internal.cli.test.runner.project").find {}
 local fates, commands = {}, {}
 for part, list in pairs(found) do
   for _, file in ipairs(list) do
@@ -107,7 +109,7 @@ for part, list in pairs(found) do
     commands[file.path] = file.command
   end
 end
-print(require("raft.support.json").encode { fates, commands })]]
+print(require("raft.internal.support.json").encode { fates, commands })]]
 
 describe("luaraft test #once", function()
   local project

@@ -340,7 +340,7 @@ end)
 describe("cluster:upgrade", function ()
   local core = require "raft.core"
   local raft = require "raft"
-  local version = require "raft.upgrade.version"
+  local version = require "raft.internal.member.upgrade.version"
   local workshop = require "spec.support.workshop"
 
   local SOURCE = "return require \"raft.services.rate\" -- "

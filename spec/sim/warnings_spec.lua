@@ -2,8 +2,8 @@
 --
 -- warnings_spec.lua - warnings and invariants in scenarios, sim and lint.
 
-local input = require "raft.support.input"
-local json = require "raft.support.json"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
 local sim_command = require "spec.support.sim_command"
 
 local SHOP = [[

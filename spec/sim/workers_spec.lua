@@ -2,11 +2,11 @@
 --
 -- workers_spec.lua - functions in the option 'apps' of a scenario.
 
-local file_tree = require "raft.support.file_tree"
-local input = require "raft.support.input"
+local file_tree = require "raft.internal.support.file_tree"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
-local result_subject = require "raft.scenario.result.subject"
-local shrink = require "raft.scenario.result.shrink"
+local result_subject = require "raft.internal.harness.scenario.result.subject"
+local shrink = require "raft.internal.harness.scenario.result.shrink"
 local workshop = require "spec.support.workshop"
 
 local SAGA = "docs/examples/saga/"

@@ -2,10 +2,10 @@
 --
 -- What luaraft test says that the pass of a machine is worth.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local ordered = require "raft.ordered"
 local sim_command = require "spec.support.sim_command"
-local worth = require "raft.cli.test.test.worth"
+local worth = require "raft.internal.cli.test.runner.worth"
 
 local SEATS = [[
 local S = require("raft.service").new()

@@ -17,9 +17,9 @@ function brief_lint.run(options)
   if helper.full then
     return assert(lint.run(options))
   end
-  local restore_cluster = constants.lower("raft.fuzz.lint.tests",
+  local restore_cluster = constants.lower("raft.internal.fuzz.lint.tests",
     "CLUSTER_COMMANDS", 60, 8)
-  local restore_repeats = constants.lower("raft.fuzz.lint.strategies",
+  local restore_repeats = constants.lower("raft.internal.fuzz.lint.strategies",
     "REPEATS", 40, 10)
   local ok, report, message = pcall(lint.run, options)
   restore_cluster()

@@ -4,9 +4,9 @@
 -- judges them by brute force.
 
 local history = require "raft.history"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local naive = require "spec.support.naive_check"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local whole_file = require "spec.support.whole_file"
 
 local clocks = {}

@@ -34,7 +34,7 @@ local function find(module, path, name)
 end
 
 --- Changes a local of a module, and raises an error unless it was 'usual'.
----@param module string such as "raft.fuzz.run.runner"
+---@param module string such as "raft.internal.fuzz.run.runner"
 ---@param name string
 ---@param usual number
 ---@param lower number

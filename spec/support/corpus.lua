@@ -3,14 +3,14 @@
 -- corpus.lua - the services that judge lint, the search, sim and chaos. No tool
 -- may fail a correct service. BUGS says which tools must find each bug.
 
-local finding = require "raft.fuzz.save.finding"
-local input = require "raft.support.input"
-local json = require "raft.support.json"
-local report_story = require "raft.report.story"
-local search = require "raft.fuzz.search"
+local finding = require "raft.internal.fuzz.save.finding"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
+local report_story = require "raft.internal.harness.report.story"
+local search = require "raft.internal.fuzz.search"
 local sim_command = require "spec.support.sim_command"
-local story = require "raft.fuzz.save.story"
-local warnings = require "raft.watcher.warnings"
+local story = require "raft.internal.fuzz.save.story"
+local warnings = require "raft.internal.member.watcher.warnings"
 
 local corpus = {}
 

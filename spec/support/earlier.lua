@@ -11,7 +11,7 @@
 --   old:start(cluster, 1, { machine = "raft.kv" })
 
 local Cluster = require "spec.real.cluster"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local LUA = rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d"
 

@@ -6,7 +6,7 @@
 -- A line that ends with the name of a doubt must raise that doubt, and no other
 -- line may raise one.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 
 local every_verb = { SCRIPTS = {} }

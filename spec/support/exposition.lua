@@ -4,7 +4,7 @@
 --
 -- It returns the metric families, and reports anything that the format or its
 -- conventions forbid. It follows the format's description and shares no code
--- with lua/raft/node/metrics.lua.
+-- with lua/raft/internal/member/node/metrics.lua.
 
 local exposition = {}
 

@@ -9,8 +9,8 @@
 
 local helper = require("spec.support.helper")
 local history = require("raft.history")
-local interface = require("raft.backend.interface")
-local quantity = require("raft.support.quantity")
+local interface = require("raft.internal.harness.backend.interface")
+local quantity = require("raft.internal.support.quantity")
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 

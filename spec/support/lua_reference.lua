@@ -120,7 +120,7 @@ function reference.check_functions(prefix, functions, without)
 end
 
 --- Asserts that exactly the public options of a schema have rows, with the
---- schema's defaults. See lua/raft/support/options.lua.
+--- schema's defaults. See lua/raft/internal/support/options.lua.
 ---@param common string? the heading of further options
 function reference.check_options(heading, schema, common)
   local real, listed = {}, {}

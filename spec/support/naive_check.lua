@@ -3,7 +3,7 @@
 -- naive_check.lua - checks small histories for linearizability by trying every
 -- order.
 --
--- Its models share no code with lua/raft/check/models.lua, and its search has
+-- Its models share no code with checker/models.lua, and its search has
 -- no optimisations.
 
 local naive = { models = {} }

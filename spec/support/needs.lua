@@ -3,7 +3,7 @@
 -- needs.lua - specs that need something of the host. Without it they are
 -- pending, and never absent, so that scripts/test can say what has not run.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local needs = {}
 

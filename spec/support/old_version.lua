@@ -3,7 +3,7 @@
 -- old_version.lua - makes the code of a version as an earlier release would.
 
 local bare = require "raft.machine.bare"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 --- Returns the encoded code of a file, under these semantics or under the later
 -- ones that it asks for. 'given' is as for version.collect.

@@ -2,7 +2,7 @@
 --
 -- printed.lua - finds the command lines of luaraft in pages and scripts.
 
-local commands = require "raft.cli.commands"
+local commands = require "raft.internal.cli.commands"
 
 local printed = {}
 

@@ -4,7 +4,7 @@
 -- scenario causes.
 
 local assert = require("luassert")
-local scenario_file = require("raft.scenario.file")
+local scenario_file = require("raft.internal.harness.scenario.file")
 local workshop = require("spec.support.workshop")
 
 local scenario_mistake = {}

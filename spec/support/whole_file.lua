@@ -2,7 +2,7 @@
 --
 -- whole_file.lua - reads and writes files for specs. A failure raises an error.
 --
--- For a file that may be missing, use raft.support.input.
+-- For a file that may be missing, use raft.internal.support.input.
 
 local whole_file = {}
 

@@ -2,7 +2,7 @@
 --
 -- A waiting query is answered when the state changes, wherever it waits.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local story = require "spec.ticks.story"
 local workshop = require "spec.support.workshop"
 

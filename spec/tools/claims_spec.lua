@@ -3,7 +3,7 @@
 -- Compares statements of the manual with the product, and with the tree.
 
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 local function says(page, text)

@@ -68,7 +68,8 @@ end)
 
 describe("the counts of specs #once", function ()
   local function printed(variables, code)
-    local pipe = require("raft.support.shell").open("env %s lua5.4 -e %s",
+    local pipe =
+      require("raft.internal.support.shell").open("env %s lua5.4 -e %s",
       variables, "helper = require 'spec.support.helper' " .. code)
     local out = pipe:read "*a"
     pipe:close()

@@ -2,7 +2,7 @@
 --
 -- The rock's scripts on hosts that lack something, or that have other tools.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 describe("the rock's scripts #once #all", function ()

@@ -3,7 +3,7 @@
 -- The stage cppcheck of scripts/test, in a copy without any history.
 
 local Cluster = require "spec.real.cluster"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("cppcheck #once #all", function ()
   it("refuses a mistake in a new file, and reads no older one", function ()

@@ -3,7 +3,7 @@
 -- The builds of scripts/lib/compile: plain, and profile-guided.
 
 local Cluster = require "spec.real.cluster"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local sim = require "raft.sim"
 
 -- Stands for the compiler and for Lua. It fails if its arguments match the

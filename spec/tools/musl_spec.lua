@@ -2,7 +2,7 @@
 --
 -- The C files compile with the headers of musl, the C library of Alpine.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 -- The compiler sees the headers of Linux and of our libraries, but not glibc's.
 local CHECK = [[

@@ -3,11 +3,11 @@
 -- The parser of luaraft accepts each command line of the README, the manual and
 -- the deployment files, whether or not another spec runs it.
 
-local arguments = require "raft.cli.arguments"
-local json = require "raft.support.json"
+local arguments = require "raft.internal.cli.arguments"
+local json = require "raft.internal.support.json"
 local printed = require "spec.support.printed"
 local read = require("spec.support.whole_file").read
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 -- A sentence may name only a part of a command line. The parser reports these
 -- omissions after it has checked the flags and values that are there.

@@ -2,9 +2,9 @@
 --
 -- The generators of the pages of errors, limits and metrics.
 
-local bounds = require "raft.node.limits"
+local bounds = require "raft.internal.member.node.limits"
 local generators = require "scripts.lib.reference.generators"
-local names = require "raft.node.metric_names"
+local names = require "raft.internal.member.node.metric_names"
 local raft = require "raft"
 local sections = require "scripts.lib.reference.sections"
 
@@ -85,7 +85,8 @@ describe("the generated reference #once", function ()
     assert.matches("no metric has the label le",
       failure("metrics", names, "HISTOGRAMS", {}))
     assert.matches("nothing explains the label x",
-      failure("metrics", require "raft.node.metrics", "text", function ()
+      failure("metrics", require "raft.internal.member.node.metrics", "text",
+      function ()
         return '# HELP raft_up Up.\n# TYPE raft_up gauge\nraft_up{x="1"} 1'
       end))
   end)

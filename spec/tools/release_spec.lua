@@ -20,7 +20,7 @@ local FEW = [[core/base/release.h bindings/python bindings/javascript LICENSE \
   scripts/luarocks-offline.lua scripts/chaos/bridge.lua core/base/slice.c \
   scripts/machines/plain.lua scripts/gallery/install scripts/paper/terms.lua \
   lua/raft/init.lua lua/raft/lab/stages/01 \
-  lua/raft/cli/begin/template spec/bugs/clients spec/tla/Raft.tla \
+  lua/raft/internal/cli/project/template spec/bugs/clients spec/tla/Raft.tla \
   spec/tla/Model.cfg docs/clients docs/deploy/Containerfile \
   docs/examples/exchange docs/examples/registry]]
 local COMMAND = '#!/usr/bin/env lua\nprint("luaraft " .. os.getenv "REPORTED")'

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- scripts/rock must remove only files that an earlier run of it made.
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("scripts/rock #once", function ()
   it("refuses a folder that contains the user's files", function ()

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local modules = require "spec.support.modules"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 -- A stub for the compiler and the linker, which logs its arguments and creates
@@ -54,7 +54,7 @@ describe("the rock #once", function ()
         "scripts/machines/plain.lua", "scripts/paper/terms.lua",
         "scripts/gallery/install", "spec/tla/Raft.tla", "docs/clients",
         "bindings/python", "bindings/javascript", "lua/raft/lab/stages/01",
-        "lua/raft/cli/begin/template", "docs/examples/exchange",
+        "lua/raft/internal/cli/project/template", "docs/examples/exchange",
         "docs/examples/registry", "docs/examples/quota",
         "spec/fixture/services/1.8.0.tar.gz" }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local modules = require "spec.support.modules"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 local ROCKSPEC = [[
@@ -26,7 +26,7 @@ exec "$tree/lib/luarocks/rocks-5.4/luaraft/scm-1/bin/luaraft" "$@"
 local SPEC = [[
 it("has the luaraft of the tree", function()
   require "raft.cli"
-  local files = require "raft.support.files"
+  local files = require "raft.internal.support.files"
   assert.equal(%q .. "/share/lua/" .. _VERSION:match "%%d.%%d",
     (files.path "library"))
   assert.matches("/lua_modules/lib/lua/", (files.path "core"))

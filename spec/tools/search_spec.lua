@@ -4,15 +4,15 @@
 -- methods, and a clock on which each slice takes 100 seconds.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 local workshop = require "spec.support.workshop"
 
 local PASS = "echo search: passed 2; echo search: done"
 
 local DRIVER = [[
 package.path = "./?.lua;lua/?.lua"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local time, chosen = 0, {}
 local given = { time = 400, from = 5, jobs = 1, folder = %q,
   shard = { number = 1, count = 1 } }
@@ -59,7 +59,7 @@ end
 
 local function turn_of(subject)
   return { method = "any", subjects = { subject }, seconds = 0, seed = 7,
-    short_seed = 7, random = require("raft.support.random").new(1) }
+    short_seed = 7, random = require("raft.internal.support.random").new(1) }
 end
 
 -- Runs one slice of a real method.

@@ -4,7 +4,7 @@
 -- declarations that are incomplete.
 
 local bugs = require "scripts.lib.reference.pages.bugs"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local simulator = require "scripts.lib.reference.pages.simulator"
 
 describe("the generator of the simulator's page #once", function ()

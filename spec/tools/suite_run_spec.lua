@@ -8,7 +8,7 @@ local Runs = require "spec.real.chaos_runs"
 local plan = require "scripts.lib.suite.plan"
 local process = require "spec.real.process"
 local run = require "scripts.lib.suite.run"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local function counts(passed, failed)
   return ("echo 'specs: %d passed, %d failed, 0 pending'"):format(passed,

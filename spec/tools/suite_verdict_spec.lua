@@ -4,13 +4,13 @@
 -- These specs run the real command, in a repository with three small stages.
 
 local Cluster = require "spec.real.cluster"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local stages = require "scripts.lib.suite.stages"
 local whole_file = require "spec.support.whole_file"
 
 -- Each stage runs the script build/NAME, which git ignores.
 local STAGES = [[
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local one, two = { name = "part-one", minutes = 1 },
   { name = "part-two", minutes = 1 }
 local function stage(name, part)
@@ -57,7 +57,8 @@ describe("the release gate #once", function ()
   before_each(function ()
     dir = Cluster.folder()
     assert(shell.run("cp -r --parents .gitignore scripts/test"
-      .. " scripts/lib/lua54.sh scripts/lib/suite lua/raft/support %s", dir))
+      .. " scripts/lib/lua54.sh scripts/lib/suite lua/raft/internal/support %s",
+      dir))
     sh "git init -q; mkdir spec build; touch build/a build/b build/c"
     first = commit("scripts/lib/suite/stages.lua", STAGES)
   end)

@@ -6,7 +6,8 @@
 local backend = require "scripts.lib.rules.backend"
 
 local function complaints(text, path)
-  return backend.fields { path = path or "lua/raft/nemesis/new.lua",
+  return backend.fields {
+    path = path or "lua/raft/internal/harness/nemesis/new.lua",
                           text = "-- first line\n" .. text .. "\n" }
 end
 
@@ -31,6 +32,6 @@ describe("tidy: a caller of a back end", function()
 
   it("is not a back end itself", function()
     assert.same({}, complaints("return self.handle.turns",
-      "lua/raft/program/host.lua"))
+      "lua/raft/internal/harness/program/host.lua"))
   end)
 end)

@@ -15,13 +15,13 @@ end
 describe("tidy: commands", function ()
   it("are run by the shell module alone", function ()
     for _, path in ipairs { "lua/raft/x.lua", "scripts/x.lua" } do
-      assert.equal("2: os.execute: use raft.support.shell", said("commands",
-        path, "\nos.execute('rm -rf ' .. dir)"))
-      assert.equal("1: io.popen: use raft.support.shell", said("commands",
-        path, "local popen = io.popen"))
+      assert.equal("2: os.execute: use raft.internal.support.shell",
+        said("commands", path, "\nos.execute('rm -rf ' .. dir)"))
+      assert.equal("1: io.popen: use raft.internal.support.shell",
+        said("commands", path, "local popen = io.popen"))
     end
-    assert.equal("2: os.execute: use raft.support.shell", said("commands",
-      "scripts/x", "#!/usr/bin/env lua5.4\nos.execute 'ls'"))
+    assert.equal("2: os.execute: use raft.internal.support.shell",
+      said("commands", "scripts/x", "#!/usr/bin/env lua5.4\nos.execute 'ls'"))
     assert.equal("", said("commands", "lua/raft/x.lua",
       "-- os.execute\nlocal words = { ['io.popen'] = 1 }"))
     assert.equal("", said("commands", "spec/x.lua", "os.execute(x)"))
@@ -50,7 +50,8 @@ end)
 
 describe("tidy: files", function ()
   it("are opened for writing by the output module alone", function ()
-    local text = "1: a file is opened for writing: use raft.support.output"
+    local text =
+      "1: a file is opened for writing: use raft.internal.support.output"
     for _, bad in ipairs { "io.open(path, 'w')", 'io.open(path, "wb")',
       "io.open(path, 'a')", "io.open(a(1), 'r+b')", "io.open(path, mode)" } do
       assert.equal(text, said("writing", "lua/raft/x.lua", bad), bad)
@@ -59,19 +60,21 @@ describe("tidy: files", function ()
       "io.open(a .. b(1), \"r\")" } do
       assert.equal("", said("writing", "lua/raft/x.lua", good), good)
     end
-    assert.equal("", said("writing", "lua/raft/support/output.lua",
+    assert.equal("", said("writing", "lua/raft/internal/support/output.lua",
       "io.open(path, 'wb')"))
   end)
 end)
 
 describe("tidy: whole files", function ()
   it("are read by the input module alone", function ()
-    local text = "2: a whole file is read by hand: use raft.support.input"
+    local text =
+      "2: a whole file is read by hand: use raft.internal.support.input"
     for _, bad in ipairs { 'file:read "*a"', "f:read('a')",
       'io.open(path):read("*all")' } do
       assert.equal(text, said("reading", "lua/raft/x.lua", "\n" .. bad), bad)
       assert.equal(text, said("reading", "scripts/x.lua", "\n" .. bad), bad)
-      assert.equal("", said("reading", "lua/raft/support/input.lua", bad))
+      assert.equal("",
+        said("reading", "lua/raft/internal/support/input.lua", bad))
       assert.equal("", said("reading", "docs/examples/x.lua", bad))
     end
     for _, good in ipairs { 'job.pipe:read "*a"', 'file:read "*l"' } do
@@ -82,7 +85,7 @@ end)
 
 describe("tidy: lists", function ()
   it("are read by the list module alone", function ()
-    local text = "2: a list is read by hand: use raft.support.list"
+    local text = "2: a list is read by hand: use raft.internal.support.list"
     for _, bad in ipairs { 'for x in (t .. ","):gmatch "([^,]*)," do end',
       'for x in t:gmatch("[^,]+") do end', "t:gmatch('([^ ,]*)')" } do
       assert.equal(text, said("lists", "lua/raft/x.lua", "\n" .. bad), bad)

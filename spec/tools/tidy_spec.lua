@@ -286,6 +286,19 @@ describe("tidy: includes", function ()
         "| `core/a/low` | x |\n| `core/b` | x |\n| `core/a` | x |\n"))
   end)
 
+  it("finds a cycle between packages, also through public modules", function ()
+    local rows = "| `lua/raft/internal/a/low`, `lua/raft/low` | x |\n"
+      .. "| `lua/raft/internal/b` | x |\n| `lua/raft/internal/a/high` | x |\n"
+    for _, name in ipairs { "raft.internal.a.low", "raft.low" } do
+      assert.matches("^lua/raft/internal/b.lua:1: [^\n]* comes later[^\n]*$",
+        dependencies({ ["lua/raft/internal/a/low.lua"] = 'require "raft.low"',
+          ["lua/raft/low.lua"] = 'require "raft.internal.a.low"',
+          ["lua/raft/internal/b.lua"] = ("require %q"):format(name),
+          ["lua/raft/internal/a/high.lua"] = 'require "raft.internal.b"' },
+          rows))
+    end
+  end)
+
   it("finds directories without a row, and rows without files", function ()
     assert.is_truthy(changed("core/new/a.c", ""):find("core/new/a.c:1: its "
       .. "directory has no row", 1, true))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** copies.h - lists the tables that one call of a watched machine reads from
-** compact maps and writes to them, for lua/raft/watcher/checks/copies.lua. No
+** compact maps and writes to them, for member/watcher/checks/copies.lua. No
 ** Lua code runs meanwhile, so the machine's count of instructions stays.
 **
 ** While the registry has a table "raft.writers", each write also adds the

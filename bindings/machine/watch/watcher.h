@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** watcher.h - runs lua/raft/watcher/checks.lua in the Lua state of a machine
+** watcher.h - runs member/watcher/checks.lua in the Lua state of a machine
 ** that lint or the simulator has opened. Real members have no watcher.
 **
 ** The watcher runs between the calls of the machine, in protected calls of its

@@ -2,7 +2,7 @@
 **
 ** waiting.c - the option 'is_waiting': the member stands in for a host that has
 ** no log yet, so that the host answers status and /health. It runs on a scratch
-** directory. Its program (lua/raft/node/peers) decides what the status shows:
+** directory. Its program (member/node/peers) decides what the status shows:
 **
 **   show   [reason, founding]   the keys waiting_for and founding
 **   greet  ["host:port"]        counts as a greeting of the member at that

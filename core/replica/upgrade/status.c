@@ -9,7 +9,7 @@
 ** rules that all members support, and 'code_max' is the maximum size of the
 ** code in bytes. Up to 'library_max' bytes of luaraft's files do not count.
 **
-** With 'note_file', the member's program (lua/raft/upgrade/watch.lua) says that
+** With 'note_file', the member's program (member/upgrade/drift.lua) says that
 ** no version up to the given one had its file. The status shows that until the
 ** next upgrade. */
 

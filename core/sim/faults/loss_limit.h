@@ -14,7 +14,7 @@
 ** may refuse to start, or forget its votes and entries. That is safe as long as
 ** a peer tells it so before it takes part again (replica/members/position.c).
 ** Otherwise even a correct Raft can lose a write, and
-** lua/raft/scenario/verdict/amnesia.lua judges it. */
+** lua/raft/internal/harness/scenario/verdict/amnesia.lua judges it. */
 
 #ifndef RAFT_SIM_FAULTS_LOSS_LIMIT_H
 #define RAFT_SIM_FAULTS_LOSS_LIMIT_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** steps.h - what each step of a run changed, for the pictures of
-** lua/raft/report/film.lua. A step is one event or one action.
+** harness/report/frames.lua. A step is one event or one action.
 **
 ** Trace records are part of the trace hash, so they cannot gain fields. The
 ** descriptions here add what a picture needs: timers, logs, and the contents of

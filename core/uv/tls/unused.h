@@ -13,7 +13,7 @@
 
 struct tls_unused {
   /* Whose files count, besides tls.crt. RAFT_ID_NONE: those of every member, as
-  ** with the option 'peers' (lua/raft/node/peers/identity.lua). */
+  ** with the option 'peers' (member/node/peers/identity.lua). */
   raft_id member;
   uint64_t stamp;             /* of the files when they were last read */
   struct raft_detail finding; /* names the file and the reason; empty: none */

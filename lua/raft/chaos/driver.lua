@@ -13,10 +13,10 @@
 
 local bytes = require "raft.chaos.driver.bytes"
 local fields = require "raft.chaos.driver.fields"
-local messages = require "raft.support.messages"
-local source_file = require "raft.support.user_code.source"
-local shell = require "raft.support.shell"
-local system = require "raft.support.system"
+local messages = require "raft.internal.support.messages"
+local source_file = require "raft.internal.support.user_code.source"
+local shell = require "raft.internal.support.shell"
+local system = require "raft.internal.support.system"
 
 local driver = {}
 

@@ -3,14 +3,14 @@
 -- check.lua - runs one scenario of a stage, and reduces a failure to the run
 -- that shows it best.
 
-local json = require "raft.support.json"
-local outputs = require "raft.program.child.outputs"
-local processes = require "raft.scenario.processes"
-local prints = require "raft.support.user_code.prints"
+local json = require "raft.internal.support.json"
+local outputs = require "raft.internal.harness.program.child.outputs"
+local processes = require "raft.internal.harness.scenario.processes"
+local prints = require "raft.internal.support.user_code.prints"
 local program = require "raft.program"
 local rules = require "raft.lab.rules"
-local scenario_file = require "raft.scenario.file"
-local shrink_command = require "raft.scenario.result.shrink"
+local scenario_file = require "raft.internal.harness.scenario.file"
+local shrink_command = require "raft.internal.harness.scenario.result.shrink"
 local sim = require "raft.sim"
 local trace = require "raft.trace"
 

@@ -2,7 +2,7 @@
 --
 -- course.lua - the stages of the course, and where their files are.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local course = {}
 

@@ -3,7 +3,7 @@
 -- interface.lua - checks that a learner's Raft uses the names that the pages of
 -- the course document, since the rules can read no others.
 
-local messages = require "raft.support.messages"
+local messages = require "raft.internal.support.messages"
 
 local interface = {}
 

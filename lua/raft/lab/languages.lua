@@ -27,10 +27,11 @@ languages.all = {
     stages = 10 },
   { name = "python", file = "my_raft.py", stages = 10,
     program = '{ "python3", "../../my_raft.py" }',
-    files = { ["luaraft.py"] = "../program/python/luaraft.py" } },
+    files = { ["luaraft.py"] =
+      "../internal/harness/program/python/luaraft.py" } },
   { name = "go", file = "my_raft.go", program = '"../../my_raft.go"',
     stages = 10, files = { ["go.mod"] = "go/module.txt",
-      ["luaraft/luaraft.go"] = "../program/go/luaraft.go" } },
+      ["luaraft/luaraft.go"] = "../internal/harness/program/go/luaraft.go" } },
   -- Any other language: the learner's command follows the skeleton.
   { name = "program", file = "my_raft.sh",
     program = '{ "sh", "../../my_raft.sh" }' },

@@ -4,7 +4,7 @@
 
 local check_report = require "raft.check_report"
 local rules = require "raft.lab.rules"
-local scenario_result = require "raft.scenario.result"
+local scenario_result = require "raft.internal.harness.scenario.result"
 local story = require "raft.lab.story"
 
 local lesson = {}

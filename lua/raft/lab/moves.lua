@@ -3,7 +3,7 @@
 -- moves.lua - steps that the scripts of stages 6 to 10 share: questions to the
 -- store, and power losses at chosen moments.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local moves = {}
 

@@ -10,7 +10,7 @@
 
 local rules = require "raft.lab.rules"
 local trap = require "raft.lab.trap"
-local user_line = require "raft.support.user_code.user_line"
+local user_line = require "raft.internal.support.user_code.user_line"
 
 ---@class LabScript
 ---@field cluster Cluster

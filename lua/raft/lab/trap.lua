@@ -5,8 +5,8 @@
 -- A trap acts on the members' real messages, through actions of the simulator.
 -- So a recorded run has these actions, and replays without the script.
 
-local source = require "raft.schedule.source"
-local tables = require "raft.support.tables"
+local source = require "raft.internal.harness.schedule.source"
+local tables = require "raft.internal.support.tables"
 
 --- Selects messages. Any other key must equal that field of the message.
 ---@class LabFilter

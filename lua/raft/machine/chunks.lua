@@ -9,7 +9,7 @@
 -- luacheck: read globals package.searchers package.loaders loadstring
 
 local files = require "raft.machine.files"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local chunks = {}
 

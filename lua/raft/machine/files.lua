@@ -2,7 +2,7 @@
 --
 -- files.lua - finds and reads the source files of a machine.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local files = {}
 

@@ -4,7 +4,7 @@
 --
 -- luaraft dev and luaraft play both read their calls with it.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local line = {}
 

@@ -17,7 +17,7 @@
 
 -- luacheck: read globals table.unpack
 
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 local nondeterminism = {}
 

@@ -7,7 +7,7 @@
 -- found by hash, not by name, so two versions can share one directory.
 
 local files = require "raft.machine.files"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local plain = {}
 

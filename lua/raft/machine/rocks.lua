@@ -4,7 +4,7 @@
 -- its own package, and what luarocks has installed in lua_modules.
 
 local files = require "raft.machine.files"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local rocks = {}
 

@@ -9,7 +9,7 @@
 local Cluster = require("cluster")
 local load = require("lib.load")
 local raft = require("raft")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local costs = {}
 

@@ -9,7 +9,7 @@
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
 local raft = require("raft")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local unpack = rawget(table, "unpack")
 

@@ -8,7 +8,7 @@
 -- directory, so that scripts/lib/members.sh kills the processes at the end.
 
 local load = require("lib.load")
-local shell = require("raft.support.shell")
+local shell = require("raft.internal.support.shell")
 
 local peers = {}
 

@@ -9,8 +9,8 @@
 -- directory of the checkout.
 
 local diff = require "scripts.lib.patches.diff"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 local switched = require "scripts.lib.patches.switched"
 
 local patches = {}

@@ -5,8 +5,8 @@
 -- A generator is a module in pages/. Its function pages() maps the path of each
 -- of its pages to the text. It raises an error if a name lacks its meaning.
 
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local generators = {}
 

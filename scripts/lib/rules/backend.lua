@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- backend.lua - checks that the callers of a scenario's back end keep to
--- lua/raft/backend/interface.lua.
+-- lua/raft/internal/harness/backend/interface.lua.
 --
 -- scripts/types finds calls of methods that the interface lacks. This rule
 -- finds what would get past it: tests for a field, and casts.
@@ -12,7 +12,7 @@ local backend = {}
 
 -- In these parts of lua/raft/, a variable named 'handle' is a back end.
 local CALLERS = { "chaos%.lua", "chaos/directory", "chaos/schedule/",
-  "cli/test/chaos", "cli/test/sim", "lab", "nemesis", "play", "report",
+  "cli/test/chaos", "cli/test/sim", "lab", "nemesis", "learn/play", "report",
   "scenario", "schedule", "shrink", "trace", "workload" }
 
 -- The fields of the interface that are not methods.
@@ -20,8 +20,9 @@ local FIELDS = { kind = true, journal = true, startup_timeout = true,
                  member_count = true }
 
 local function is_caller(path)
+  local name = path:gsub("/internal/", "/"):gsub("/harness/", "/")
   for _, pattern in ipairs(CALLERS) do
-    if path:find("^lua/raft/" .. pattern) and path:find "%.lua$" then
+    if name:find("^lua/raft/" .. pattern) and path:find "%.lua$" then
       return true
     end
   end

@@ -5,43 +5,45 @@
 --
 -- Each rule is a function that takes a table with a file's 'path' and 'text',
 -- and returns a list of complaints. The rules apply to Lua files:
---   commands  only raft.support.shell runs shell commands, and their format
+--   commands  only support/shell.lua runs shell commands, and their format
 --             strings are fixed in the source
---   reading   only raft.support.input reads whole files
---   writing   only raft.support.output opens files for writing
---   lists     only raft.support.list parses lists that users write
+--   reading   only support/input.lua reads whole files
+--   writing   only support/output.lua opens files for writing
+--   lists     only support/list.lua parses lists that users write
 
 local source = require "scripts.lib.rules.source"
 
 local once = {}
 
-local SHELL = "lua/raft/support/shell.lua"
-local OUTPUT = "lua/raft/support/output.lua"
-local LIST = "lua/raft/support/list.lua"
+local SHELL = "lua/raft/internal/support/shell.lua"
+local OUTPUT = "lua/raft/internal/support/output.lua"
+local LIST = "lua/raft/internal/support/list.lua"
 
--- Files that may open files for writing without raft.support.output.
+-- Files that may open files for writing without raft.internal.support.output.
 local WRITERS = {
-  ["lua/raft/cli/test/test/busted/handler.lua"] = true, -- busted may lack raft
-  ["lua/raft/program/child/real_time.lua"] = true, -- appends to logs of its own
+  -- busted may lack raft
+  ["lua/raft/internal/cli/test/runner/busted/handler.lua"] = true,
+  -- appends to logs of its own
+  ["lua/raft/internal/harness/program/child/real_time.lua"] = true,
   [OUTPUT] = true,
-  ["lua/raft/chaos/disk.lua"] = true, -- damages the log of a member
-  ["lua/raft/chaos/supervisor/damage.lua"] = true,
-  ["lua/raft/chaos/supervisor/image.lua"] = true,
+  ["lua/raft/internal/chaos/disk.lua"] = true, -- damages the log of a member
+  ["lua/raft/internal/chaos/supervisor/damage.lua"] = true,
+  ["lua/raft/internal/chaos/supervisor/image.lua"] = true,
   -- These append to files in the directory of a run.
-  ["lua/raft/chaos/audit/audit.lua"] = true,
-  ["lua/raft/chaos/service/output.lua"] = true,
-  ["lua/raft/chaos/service/programs.lua"] = true,
-  ["lua/raft/chaos/supervisor/handle.lua"] = true,
-  ["lua/raft/chaos/supervisor/journal.lua"] = true,
-  ["lua/raft/chaos/supervisor/main.lua"] = true,
+  ["lua/raft/internal/chaos/audit/audit.lua"] = true,
+  ["lua/raft/internal/chaos/external/output.lua"] = true,
+  ["lua/raft/internal/chaos/external/programs.lua"] = true,
+  ["lua/raft/internal/chaos/supervisor/handle.lua"] = true,
+  ["lua/raft/internal/chaos/supervisor/journal.lua"] = true,
+  ["lua/raft/internal/chaos/supervisor/main.lua"] = true,
 }
 
--- Files that may read a file to its end without raft.support.input.
+-- Files that may read a file to its end without raft.internal.support.input.
 local READERS = {
-  ["lua/raft/support/input.lua"] = true,
+  ["lua/raft/internal/support/input.lua"] = true,
   -- These begin in the middle of a member's log.
-  ["lua/raft/chaos/process.lua"] = true,
-  ["lua/raft/chaos/records.lua"] = true,
+  ["lua/raft/internal/chaos/process.lua"] = true,
+  ["lua/raft/internal/chaos/records.lua"] = true,
 }
 
 local function is_ours(file, folder)
@@ -90,7 +92,7 @@ function once.commands(file)
   for _, name in ipairs { "os%.execute", "io%.popen" } do
     for at in bare:gmatch("()%f[%w_]" .. name) do
       found[#found + 1] = { line = line_at(bare, at),
-        text = name:gsub("%%", "") .. ": use raft.support.shell" }
+        text = name:gsub("%%", "") .. ": use raft.internal.support.shell" }
     end
   end
   local callers = wrappers_of(bare)
@@ -111,8 +113,8 @@ end
 
 -- ---- reading ---------------------------------------------------------------
 
---- Reports code that reads a whole file without raft.support.input. The output
---- of a command is no file: its variable is called "pipe".
+--- Reports code that reads a whole file without raft.internal.support.input.
+--- The output of a command is no file: its variable is called "pipe".
 function once.reading(file)
   local found = {}
   if READERS[file.path]
@@ -122,7 +124,7 @@ function once.reading(file)
   for at in file.text:gmatch "():read%s*%(?%s*[\"']%*?al?l?[\"']" do
     if file.text:sub(at - 4, at - 1) ~= "pipe" then
       found[#found + 1] = { line = line_at(file.text, at),
-        text = "a whole file is read by hand: use raft.support.input" }
+        text = "a whole file is read by hand: use raft.internal.support.input" }
     end
   end
   return found
@@ -130,7 +132,8 @@ end
 
 -- ---- writing ---------------------------------------------------------------
 
---- Reports code that opens a file for writing without raft.support.output.
+--- Reports code that opens a file for writing without
+--- raft.internal.support.output.
 function once.writing(file)
   local found = {}
   if WRITERS[file.path] or not is_ours(file, "lua/") then
@@ -140,7 +143,8 @@ function once.writing(file)
     local mode = arguments:match ",%s*([^,]-)%s*%)$"
     if mode and not mode:find '^["\']rb?["\']$' then
       found[#found + 1] = { line = line_at(file.text, at),
-        text = "a file is opened for writing: use raft.support.output" }
+        text = "a file is opened for writing:"
+          .. " use raft.internal.support.output" }
     end
   end
   return found
@@ -148,7 +152,7 @@ end
 
 -- ---- lists -----------------------------------------------------------------
 
---- Reports code that splits text at commas without raft.support.list.
+--- Reports code that splits text at commas without raft.internal.support.list.
 function once.lists(file)
   local found = {}
   if file.path == LIST or file.path:find "^scripts/lib/rules/"
@@ -157,7 +161,7 @@ function once.lists(file)
   end
   for at in file.text:gmatch "()gmatch%s*%(?%s*[\"'][^\"'\n]*%[%^[^%]\n]*," do
     found[#found + 1] = { line = line_at(file.text, at),
-      text = "a list is read by hand: use raft.support.list" }
+      text = "a list is read by hand: use raft.internal.support.list" }
   end
   return found
 end

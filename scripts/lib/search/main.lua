@@ -5,14 +5,14 @@
 
 package.path = "./?.lua;lua/?.lua"
 
-local exit_code = require "raft.support.exit_code"
-local list = require "raft.support.list"
+local exit_code = require "raft.internal.support.exit_code"
+local list = require "raft.internal.support.list"
 local methods = require "scripts.lib.search.methods"
 local prepare = require "scripts.lib.search.prepare"
-local profile_names = require "raft.sim.profile_names"
-local quantity = require "raft.support.quantity"
+local profile_names = require "raft.internal.harness.sim.profile_names"
+local quantity = require "raft.internal.support.quantity"
 local run = require "scripts.lib.search.run"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 ---@class search.Options
 ---@field time number seconds

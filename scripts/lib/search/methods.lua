@@ -3,9 +3,9 @@
 -- methods.lua - the methods of the search. docs/internals/seeds.md has the
 -- same table.
 
-local profile_names = require "raft.sim.profile_names"
-local profiles = require "raft.sim.profiles"
-local shell = require "raft.support.shell"
+local profile_names = require "raft.internal.harness.sim.profile_names"
+local profiles = require "raft.internal.harness.sim.profiles"
+local shell = require "raft.internal.support.shell"
 local specs = require "scripts.lib.search.specs"
 
 local methods = {}

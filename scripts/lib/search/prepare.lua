@@ -3,7 +3,7 @@
 -- prepare.lua - installs and builds what the methods of a search need. The
 -- builds are those of scripts/test.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local prepare = {}
 

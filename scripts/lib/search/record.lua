@@ -3,8 +3,8 @@
 -- record.lua - keeps the results of slices, groups equal failures, and prints
 -- the summary.
 
-local exit_code = require "raft.support.exit_code"
-local shell = require "raft.support.shell"
+local exit_code = require "raft.internal.support.exit_code"
+local shell = require "raft.internal.support.shell"
 
 local Record = {}
 Record.__index = Record

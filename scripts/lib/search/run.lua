@@ -7,9 +7,9 @@
 
 local Record = require "scripts.lib.search.record"
 local Workers = require "scripts.lib.suite.workers"
-local input = require "raft.support.input"
-local random = require "raft.support.random"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local random = require "raft.internal.support.random"
+local shell = require "raft.internal.support.shell"
 local slice = require "scripts.lib.search.slice"
 local tree = require "scripts.lib.suite.tree"
 

@@ -2,9 +2,9 @@
 --
 -- specs.lua - which specs the search runs, and the commands of their slices.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local selection = require "scripts.lib.suite.selection"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local specs = {}
 

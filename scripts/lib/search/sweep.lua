@@ -16,10 +16,10 @@ package.path = "./?.lua;lua/?.lua;lua/?/init.lua;" .. package.path
 package.cpath = os.getenv "RAFT_BUILD" .. "/lua-5.4/?.so;" .. package.cpath
 
 local core = require "raft.core"
-local scenario_result = require "raft.scenario.result"
-local shell = require "raft.support.shell"
+local scenario_result = require "raft.internal.harness.scenario.result"
+local shell = require "raft.internal.support.shell"
 local slice = require "scripts.lib.search.slice"
-local subjects = require "raft.cli.test.sim.subjects"
+local subjects = require "raft.internal.cli.test.sim.subjects"
 
 local seconds, seed, lua = tonumber(arg[1]), tonumber(arg[2]), arg[3]
 local bug = arg[4]:match ".+"

@@ -13,8 +13,8 @@
 --                   and the output
 --   NAME.N.flaky    that job passed only when repeated; holds its first output
 
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local Folder = {}
 Folder.__index = Folder

@@ -6,10 +6,10 @@
 package.path = "./?.lua;lua/?.lua"
 
 local Folder = require "scripts.lib.suite.folder"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local plan = require "scripts.lib.suite.plan"
 local run = require "scripts.lib.suite.run"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local stages = require "scripts.lib.suite.stages"
 local verdict = require "scripts.lib.suite.verdict"
 

@@ -6,7 +6,7 @@ local Folder = require "scripts.lib.suite.folder"
 local Workers = require "scripts.lib.suite.workers"
 local plan = require "scripts.lib.suite.plan"
 local result = require "scripts.lib.suite.result"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local verdict = require "scripts.lib.suite.verdict"
 
 local run = {}

@@ -2,8 +2,8 @@
 --
 -- selection.lua - decides which specs run at a level, in each variant.
 
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local selection = {}
 

@@ -6,8 +6,8 @@
 -- a job has a mark in its environment, which its processes inherit. A process
 -- that has cleared its environment is found through its parent.
 
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local tree = {}
 

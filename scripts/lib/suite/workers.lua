@@ -6,8 +6,8 @@
 -- processor. So they have workers of their own, and all other jobs run at a
 -- lower priority, one for each core.
 
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 local tree = require "scripts.lib.suite.tree"
 
 local Workers = {}

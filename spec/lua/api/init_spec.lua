@@ -14,7 +14,7 @@ describe('require "raft"', function ()
       end
     end
     assert(require("raft").ordered)
-    require "raft.support.options"
+    require "raft.internal.support.options"
     for name in pairs(_G) do
       assert.is_true(before[name] ~= nil, name)
     end

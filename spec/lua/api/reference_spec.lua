@@ -4,11 +4,11 @@
 -- functions, options and defaults that members, clients and machines really
 -- have, and no others.
 
-local methods = require "raft.client.methods"
+local methods = require "raft.internal.client.common.methods"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local reference = require "spec.support.lua_reference"
-local schemas = require "raft.node.schemas"
+local schemas = require "raft.internal.member.node.schemas"
 local whole_file = require "spec.support.whole_file"
 
 local function local_of(fn, name)
@@ -41,14 +41,16 @@ local admin = local_of(raft.admin, "Admin")
 local client = local_of(raft.client.around, "Client")
 local plain = local_of(raft.plain.new, "Client")
 local unit = local_of(raft.unit, "Unit")
-local grant = require("raft.client.lease").grant
-local lock = require("raft.client.lock").start
-local take = require("raft.client.job").take
-local mirror = local_of(require("raft.client.freshness").extend, "Mirror")
+local grant = require("raft.internal.client.common.lease").grant
+local lock = require("raft.internal.client.common.lock").start
+local take = require("raft.internal.client.common.job").take
+local mirror = local_of(require("raft.internal.client.common.freshness").extend,
+  "Mirror")
 
 local FUNCTIONS = {
   ["admin:"] = admin,
-  ["call:"] = local_of(require("raft.client.calls").open, "Call"),
+  ["call:"] =
+    local_of(require("raft.internal.client.common.calls").open, "Call"),
   ["client:"] = client,
   ["directory:"] = local_of(raft.inspect, "Directory"),
   ["job:"] = local_of(take, "Job"),
@@ -73,12 +75,14 @@ local OPTIONS = {
   ["client:failed_timers"] = local_of(client.failed_timers, "LIST"),
   ["client:lease"] = local_of(grant, "LEASE"),
   ["client:lock"] = local_of(lock, "LOCK"),
-  ["client:mirror"] = local_of(require("raft.client.mirror").steps, "MIRROR"),
+  ["client:mirror"] =
+    local_of(require("raft.internal.client.common.mirror").steps, "MIRROR"),
   ["client:propose"] = methods.by_name.propose.schema,
   ["client:query"] = methods.by_name.query.schema,
   ["client:status"] = methods.by_name.status.schema,
   ["client:take"] = local_of(take, "TAKE"),
-  ["client:watch"] = local_of(require("raft.client.steps").of_watch, "WATCH"),
+  ["client:watch"] =
+    local_of(require("raft.internal.client.common.steps").of_watch, "WATCH"),
   ["mirror:sync"] = local_of(mirror.sync, "SYNC"),
   ["raft.admin"] = either(local_of(raft.admin, "LOCAL"),
     local_of(raft.admin, "REMOTE")),

@@ -2,7 +2,7 @@
 --
 -- An old name of an option or a flag gives an error that names the new one.
 
-local arguments = require "raft.cli.arguments"
+local arguments = require "raft.internal.cli.arguments"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"

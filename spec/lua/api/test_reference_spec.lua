@@ -3,13 +3,13 @@
 -- The pages of the Lua functions for tests and for learning must list every
 -- public function and option of the running product, and no others.
 
-local cluster = require "raft.scenario.cluster"
-local faults = require "raft.scenario.faults"
-local kinds = require "raft.nemesis.kinds"
+local cluster = require "raft.internal.harness.scenario.cluster"
+local faults = require "raft.internal.harness.scenario.faults"
+local kinds = require "raft.internal.harness.nemesis.kinds"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local reference = require "spec.support.lua_reference"
-local scenario_client = require "raft.scenario.client"
+local scenario_client = require "raft.internal.harness.scenario.client"
 
 local local_of = reference.local_of
 
@@ -24,8 +24,8 @@ local FUNCTIONS = {
   ["cluster_call:"] = { scenario_client.Call },
   ["raft.workload."] = { raft.workload, "parts" },
   ["raft.nemesis."] = { raft.nemesis },
-  ["simulation:"] = { require "raft.sim.simulation", "of" },
-  ["sim_client:"] = { require "raft.sim.client", "new" },
+  ["simulation:"] = { require "raft.internal.harness.sim.simulation", "of" },
+  ["sim_client:"] = { require "raft.internal.harness.sim.client", "new" },
   ["raft.history."] = { raft.history,
     "begin client_of conclude next_process" },
   ["history:"] = { raft.history.History },
@@ -46,15 +46,20 @@ local FUNCTIONS = {
 
 -- By heading: a function, and the name of its schema.
 local OPTIONS = {
-  ["raft.scenario"] = { require("raft.scenario.options").read, "SCHEMA" },
+  ["raft.scenario"] = { require("raft.internal.harness.scenario.options").read,
+    "SCHEMA" },
   ["scenario:run"] = { raft.scenario.Scenario.run, "RUN" },
-  ["scenario:check"] = { require("raft.scenario.result.check").run, "CHECK" },
-  Expectations = { require("raft.scenario.result.expect").read, "SCHEMA" },
-  ["cluster:upgrade"] = { require("raft.scenario.upgrade").run, "SCHEMA" },
-  ["cluster:rot"] = { require("raft.scenario.devices").rot, "ROT" },
+  ["scenario:check"] =
+    { require("raft.internal.harness.scenario.result.check").run, "CHECK" },
+  Expectations = { require("raft.internal.harness.scenario.result.expect").read,
+    "SCHEMA" },
+  ["cluster:upgrade"] =
+    { require("raft.internal.harness.scenario.upgrade").run, "SCHEMA" },
+  ["cluster:rot"] =
+    { require("raft.internal.harness.scenario.devices").rot, "ROT" },
   ["Options of built-in workloads"] = { raft.workload.register, "SCHEMA" },
   ["Options of workloads for services"] = {
-    require("raft.workload.services").new, "SCHEMA" },
+    require("raft.internal.harness.workload.services").new, "SCHEMA" },
   ["raft.history.new"] = { raft.history.new, "SCHEMA" },
   ["history:check"] = { require("raft.check").run, "SCHEMA" },
   ["raft.lint.run"] = { require("raft.lint").run, "SCHEMA" },

@@ -2,8 +2,8 @@
 --
 -- Checks the option 'apps' and named targets, without real processes.
 
-local partition = require "raft.nemesis.partition"
-local quiet_phase = require "raft.chaos.quiet_phase"
+local partition = require "raft.internal.harness.nemesis.partition"
+local quiet_phase = require "raft.internal.chaos.quiet_phase"
 local raft = require "raft"
 
 local function scenario(apps)

@@ -8,7 +8,7 @@ local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 local http = require "raft.chaos.driver.http"
 local json = require "raft.chaos.driver.json"
-local wire = require "raft.chaos.service.wire"
+local wire = require "raft.internal.chaos.external.wire"
 
 describe("the connection of a driver", function()
   local listener, server, conn, heard

@@ -9,7 +9,7 @@ local driver = require "raft.chaos.driver"
 local driver_command = require "raft.chaos.driver.command"
 local etcd = require "raft.chaos.driver.etcd"
 local redis = require "raft.chaos.driver.redis"
-local service_calls = require "raft.chaos.service.calls"
+local service_calls = require "raft.internal.chaos.external.calls"
 
 local function http(code, body)
   return ("HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s"):format(code, #body,
@@ -362,9 +362,9 @@ describe("a client of a service", function ()
 end)
 
 describe("the ports that all peers of a member share", function ()
-  local proxy = require "raft.chaos.service.proxy"
-  local links = require "raft.chaos.service.links"
-  local places = require "raft.chaos.service.places"
+  local proxy = require "raft.internal.chaos.external.proxy"
+  local links = require "raft.internal.chaos.external.links"
+  local places = require "raft.internal.chaos.external.places"
 
   local function options(cuts)
     return { driver = { cuts = cuts, faults = {}, peer_port = 100 }, dir = "d",

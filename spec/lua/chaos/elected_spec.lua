@@ -3,12 +3,12 @@
 -- The ledger of a service that elects its leader has each member's own claim.
 
 local connection = require "raft.chaos.driver.connection"
-local elected = require "raft.chaos.service.elected"
-local ledger = require "raft.chaos.service.ledger"
+local elected = require "raft.internal.chaos.external.elected"
+local fault_log = require "raft.internal.chaos.external.fault_log"
 
 describe("the leaders of a service", function ()
   it("may be two, and a restarted one leads no longer", function ()
-    local terms, book = {}, ledger.new(10)
+    local terms, book = {}, fault_log.new(10)
     local poll, close = connection.poll, connection.close
     finally(function ()
       connection.poll, connection.close = poll, close

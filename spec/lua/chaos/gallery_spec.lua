@@ -5,9 +5,9 @@
 
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
-local files = require "raft.support.files"
-local input = require "raft.support.input"
-local scenario_file = require "raft.scenario.file"
+local files = require "raft.internal.support.files"
+local input = require "raft.internal.support.input"
+local scenario_file = require "raft.internal.harness.scenario.file"
 
 describe("the gallery", function()
   local gallery, names = assert(files.path "gallery"), {}

@@ -2,7 +2,7 @@
 --
 -- Tests which evidence supports a pass, on a service that is only described.
 
-local gaps = require "raft.chaos.evidence.gaps"
+local gaps = require "raft.internal.chaos.evidence.gaps"
 
 -- Each of three members has answered, written to its files, and had no fault,
 -- unless 'given' has other facts under its id.

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
-local records = require "raft.chaos.records"
+local records = require "raft.internal.chaos.records"
 
 local function line(wall, member, term, text, json)
   return ("%d\t%d\t%d\t%s\t%s\n"):format(wall, member, term, text,

@@ -2,7 +2,7 @@
 --
 -- Tests the decisions of the relay that a service cannot observe exactly.
 
-local network = require "raft.chaos.relay.network"
+local network = require "raft.internal.chaos.relay.network"
 
 describe("the relay #once", function()
   local net, arrived, told

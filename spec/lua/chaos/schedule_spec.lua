@@ -2,10 +2,10 @@
 --
 -- Tests the schedules of real processes: recording, replaying and shortening.
 
-local file = require "raft.chaos.schedule.file"
-local journal = require "raft.nemesis.journal"
+local file = require "raft.internal.chaos.schedule.file"
+local journal = require "raft.internal.harness.nemesis.journal"
 local raft = require "raft"
-local shorten = require "raft.chaos.schedule.shorten"
+local shorten = require "raft.internal.chaos.schedule.shorten"
 local sim_command = require "spec.support.sim_command"
 
 local nemesis = raft.nemesis

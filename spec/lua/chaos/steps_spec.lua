@@ -2,7 +2,7 @@
 --
 -- Tests how the relay finds the steps of a job, on a connection from 1 to 2.
 
-local network = require "raft.chaos.relay.network"
+local network = require "raft.internal.chaos.relay.network"
 
 describe("the steps of a job #once", function()
   local SYN, ACK, SYN_ACK = 2, 16, 18

@@ -3,11 +3,11 @@
 -- Tests the decisions of nemesis.tour in simulated time, on a model of a worker
 -- that calls the store, and sends heartbeats to the part "stats".
 
-local grid = require "raft.tour.grid"
+local grid = require "raft.internal.harness.tour.grid"
 local raft = require "raft"
-local tour_run = require "raft.tour.run"
-local unwrap = require("raft.support.user_code.user_line").unwrap
-local verdict = require "raft.tour.verdict"
+local tour_run = require "raft.internal.harness.tour.run"
+local unwrap = require("raft.internal.support.user_code.user_line").unwrap
+local verdict = require "raft.internal.harness.tour.verdict"
 
 local SECOND = 1000 * 1000
 local APPS = { { name = "stats", count = 1 }, { name = "worker", count = 2 } }

@@ -309,7 +309,7 @@ end)
 
 describe("the counter model", function()
   it("shows negative and large states exactly", function()
-    local counter = require("raft.check.models").counter
+    local counter = require("raft.internal.checker.models").counter
     for _, value in ipairs { 0, 200, -5, -256, 2 ^ 53 - 1, 1 - 2 ^ 53 } do
       assert.equal(value, counter.shown(counter.initial(value)))
     end

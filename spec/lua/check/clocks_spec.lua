@@ -5,14 +5,14 @@
 
 local check = require "raft.check"
 local check_report = require "raft.check_report"
-local checkers = require "raft.check.checkers"
+local checkers = require "raft.internal.checker.checkers"
 local clocks = require "spec.support.clocks"
 local command_line = require "spec.support.command_line"
 local helper = require "spec.support.helper"
 local history = require "raft.history"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local naive = require "spec.support.naive_check"
-local ties = require "raft.check.ties"
+local ties = require "raft.internal.checker.ties"
 local whole_file = require "spec.support.whole_file"
 
 local function witnesses_of(operations, result)

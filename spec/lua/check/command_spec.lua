@@ -3,7 +3,7 @@
 -- command_spec.lua - tests the output and exit codes of luaraft check.
 
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local whole_file = require "spec.support.whole_file"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")

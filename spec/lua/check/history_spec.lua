@@ -2,7 +2,7 @@
 --
 -- history_spec.lua - recording, reading and writing client histories.
 
-local edn = require "raft.history.edn"
+local edn = require "raft.internal.checker.history.edn"
 local helper = require "spec.support.helper"
 local history = require "raft.history"
 local whole_file = require "spec.support.whole_file"

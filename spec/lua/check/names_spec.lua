@@ -3,7 +3,7 @@
 -- names_spec.lua - tests unusual names of operations in reports and files.
 
 local check_report = require "raft.check_report"
-local file = require "raft.history.file"
+local file = require "raft.internal.checker.history.file"
 local history = require "raft.history"
 
 local NEVER = { init = function () return 0 end,

@@ -5,7 +5,7 @@
 
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
-local request = require "raft.admin.request"
+local request = require "raft.internal.member.admin.request"
 
 describe("luaraft bootstrap --to", function ()
   local snapshot, hosts

@@ -2,7 +2,7 @@
 --
 -- luaraft bugs: lists the patches of spec/bugs and prints one.
 
-local bugs = require "raft.cli.test.bugs.run"
+local bugs = require "raft.internal.cli.test.bugs.run"
 
 local function run(given, folder)
   local out, err = {}, {}

@@ -244,7 +244,7 @@ describe("luaraft", function()
           machine_version = versions[id], machine_version_hash = "ab12",
           machine_version_index = 7, troubles = {} }
       end }
-      require "raft.cli.inspect.status.report".status(
+      require "raft.internal.cli.inspect.status.report".status(
         { out = function(text) out[#out + 1] = text end }, client,
         { to = { "a:1", "b:2", "c:3" } }, error)
       return table.concat(out):match "\nc:3.-\n(.*)"

@@ -2,13 +2,13 @@
 --
 -- The declarations of the commands, and what is made from them.
 
-local arguments = require "raft.cli.arguments"
+local arguments = require "raft.internal.cli.arguments"
 local command_line = require "spec.support.command_line"
-local commands = require "raft.cli.commands"
+local commands = require "raft.internal.cli.commands"
 local flag_tree = require "spec.support.flag_tree"
 local generator = require "scripts.lib.reference.pages.commands"
-local input = require "raft.support.input"
-local json = require "raft.support.json"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
 
 describe("the commands of luaraft", function ()
   it("take the remaining flags of 1.0.0 as that version did", function ()
@@ -49,7 +49,7 @@ describe("the commands of luaraft", function ()
   end)
 
   it("report on stderr if --lcov has stdout", function ()
-    local write = stub(require "raft.support.output", "write", true)
+    local write = stub(require "raft.internal.support.output", "write", true)
     finally(function () write:revert() end)
     local code, out, err = command_line.run { "sim", "--profile", "quiet",
       "--lcov", "-" }

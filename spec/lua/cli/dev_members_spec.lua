@@ -3,7 +3,7 @@
 -- The members of luaraft dev, with answers that real ones give only for an
 -- instant.
 
-local Members = require "raft.cli.begin.dev.members"
+local Members = require "raft.internal.cli.project.dev.members"
 
 describe("the members of luaraft dev", function ()
   it("have no leader until it has applied the log of earlier terms", function ()

@@ -3,7 +3,7 @@
 -- Tests luaraft members against a leader that only answers and records.
 
 local cli = require "raft.cli"
-local cli_members = require "raft.cli.change.members"
+local cli_members = require "raft.internal.cli.change.members"
 local core = require "raft.core"
 local raft = require "raft"
 

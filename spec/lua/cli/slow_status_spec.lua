@@ -3,7 +3,7 @@
 -- luaraft status names a slow member or an unasked voter, but reports no
 -- trouble.
 
-local report = require "raft.cli.inspect.status.report"
+local report = require "raft.internal.cli.inspect.status.report"
 
 describe("luaraft status", function ()
   it("names a slow member and its part, and exits with 0", function ()

@@ -4,14 +4,15 @@
 
 local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
-local parsers = require "raft.cli.parsers"
+local parsers = require "raft.internal.cli.parsers"
 
 local MIB = 1024 * 1024
 
 describe("JSON on stdin", function ()
   local function feed(text)
     local file = assert(io.tmpfile())
-    local restore = constants.lower("raft.cli.parsers", "STDIN_MIB", 64, 1)
+    local restore = constants.lower("raft.internal.cli.parsers", "STDIN_MIB",
+      64, 1)
     finally(function ()
       restore()
       io.input(io.stdin)

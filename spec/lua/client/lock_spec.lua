@@ -3,8 +3,8 @@
 -- How client:lock counts its lease. The spec plays the clock and the cluster.
 
 local core = require "raft.core"
-local locks = require "raft.client.lock"
-local tasks = require "raft.client.task"
+local locks = require "raft.internal.client.common.lock"
+local tasks = require "raft.internal.client.common.task"
 
 local SECOND = 1000 * 1000
 

@@ -84,7 +84,7 @@ describe("raft.plain: the gate of a pool", function()
 
   before_each(function()
     time, calls, pooled, handshake_ms = 1, {}, 0, 200
-    gate = require("raft.plain.gate").new(now, new_semaphore)
+    gate = require("raft.internal.client.pure.gate").new(now, new_semaphore)
     gate.fastest_us = 0 -- a member nearby
   end)
 

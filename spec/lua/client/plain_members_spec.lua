@@ -3,8 +3,8 @@
 -- Tests the order in which raft.plain tries given and learned addresses.
 
 local core = require "raft.core"
-local exchange = require "raft.plain.exchange"
-local plain_members = require "raft.plain.members"
+local exchange = require "raft.internal.client.pure.exchange"
+local plain_members = require "raft.internal.client.pure.members"
 
 -- Returns the members a:1 and b:1, after the leaders x1:1, x2:1, … have served.
 local function aged(count)

@@ -200,7 +200,8 @@ describe("raft.plain behind a balancer", function()
     assert(client:query "x")
     assert(client:propose "x")
     assert(client:query("x", { wait = "1s" }))
-    assert(require("raft.plain.request").propose({ client = client,
+    assert(require("raft.internal.client.pure.request")
+      .propose({ client = client,
       sender = client, is_over = function() end }, "x", nil, nil, "urgent"))
     assert.equal(gates[1], gates[2])
     assert.is_unique { gates[2], gates[3], gates[4] }

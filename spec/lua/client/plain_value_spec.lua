@@ -3,9 +3,9 @@
 -- Compares the values and error codes of raft.plain with those of the C module.
 
 local core = require "raft.core"
-local decode = require "raft.plain.decode"
-local encode = require "raft.plain.encode"
-local errors = require "raft.plain.errors"
+local decode = require "raft.internal.client.pure.decode"
+local encode = require "raft.internal.client.pure.encode"
+local errors = require "raft.internal.client.pure.errors"
 local helper = require "spec.support.helper"
 local random_value = require "spec.support.random_value"
 

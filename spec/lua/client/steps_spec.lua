@@ -2,7 +2,7 @@
 --
 -- The steps of a command that waits. The spec plays the clock and the cluster.
 
-local steps = require "raft.client.steps"
+local steps = require "raft.internal.client.common.steps"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 

@@ -3,8 +3,8 @@
 -- Calls of raft.client that consist of several requests, without a cluster.
 
 local raft = require "raft"
-local tasks = require "raft.client.task"
-local tickets = require "raft.client.tickets"
+local tasks = require "raft.internal.client.common.task"
+local tickets = require "raft.internal.client.common.tickets"
 
 local HOUR = 3600 * 1000 * 1000
 

@@ -2,7 +2,7 @@
 --
 -- A change of failed timers that takes several commands.
 
-local timers = require "raft.client.timers"
+local timers = require "raft.internal.client.common.timers"
 
 describe("client:drop_timers", function()
   it("says what it has done before it failed", function()

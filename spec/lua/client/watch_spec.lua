@@ -2,7 +2,7 @@
 --
 -- The steps of a watch, which raft.client and raft.plain share.
 
-local steps = require "raft.client.steps"
+local steps = require "raft.internal.client.common.steps"
 
 -- Runs a watch whose requests end with 'codes'. Returns the waits of these
 -- requests, and what on_contact was told after which of them.
@@ -86,7 +86,8 @@ describe("a call that follows a reported failure", function()
     removals = {} }
   for name, case in pairs { watch = { steps.of_watch, "a", "b" },
     follow = { steps.of_follow, { "a" }, { "b" } },
-    mirror = { require("raft.client.mirror").steps, "a", "b" } } do
+    mirror = { require("raft.internal.client.common.mirror").steps, "a",
+      "b" } } do
     it("has contact, by its subject or callback: " .. name, function()
       local client, told = { timeout_us = 5e6 }, {}
       local function note(has) told[#told + 1] = has end

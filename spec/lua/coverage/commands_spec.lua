@@ -2,8 +2,8 @@
 --
 -- commands_spec.lua - what sim and lint say about lines that never ran.
 
-local json = require "raft.support.json"
-local scenario_file = require "raft.scenario.file"
+local json = require "raft.internal.support.json"
+local scenario_file = require "raft.internal.harness.scenario.file"
 local sim_command = require "spec.support.sim_command"
 
 local MACHINE = [[

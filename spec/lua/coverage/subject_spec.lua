@@ -2,15 +2,15 @@
 --
 -- subject_spec.lua - the tools load and measure services of unusual shapes.
 
-local Commands = require "raft.fuzz.generate.commands"
+local Commands = require "raft.internal.fuzz.generate.commands"
 local bare = require "raft.machine.bare"
-local cli_coverage = require "raft.cli.test.coverage"
+local cli_coverage = require "raft.internal.cli.test.coverage"
 local coverage = require "raft.coverage"
-local limits = require "raft.support.user_code.limits"
+local limits = require "raft.internal.support.user_code.limits"
 local lint = require "raft.lint"
 local raft = require "raft"
 local rewrite = require "raft.machine.atomic.rewrite"
-local sim_subjects = require "raft.cli.test.sim.subjects"
+local sim_subjects = require "raft.internal.cli.test.sim.subjects"
 local whole_file = require "spec.support.whole_file"
 
 local directory

@@ -2,7 +2,7 @@
 --
 -- project.lua - a temporary project with a directory lua_modules.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local workshop = require "spec.support.workshop"
 
 local Project = {}

@@ -6,10 +6,10 @@ local Project = require "spec.lua.libraries.project"
 local old_version = require "spec.support.old_version"
 local probe = require "raft.probe"
 local rocks = require "raft.machine.rocks"
-local settings = require "raft.upgrade.settings"
-local slips = require "raft.fuzz.static.slips"
-local upgrading = require "raft.cli.change.upgrade.report"
-local version = require "raft.upgrade.version"
+local settings = require "raft.internal.member.upgrade.settings"
+local mistakes = require "raft.internal.fuzz.static.mistakes"
+local upgrading = require "raft.internal.cli.change.upgrade.report"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local SHARE = Project.SHARE
@@ -118,7 +118,7 @@ describe("lua_modules", function()
     local path = main(nil, "machines/main.lua")
     local function remarks()
       local machine = assert(probe.machine_open { machine = path })
-      local notes = slips.find(machine, path)
+      local notes = mistakes.find(machine, path)
       machine:close()
       return notes
     end
@@ -136,7 +136,8 @@ describe("lua_modules", function()
     local code = version.collect(given, {})
     settings.compare_codes(result, given, { old = code, new = code })
     result.trial_warnings
-      = select(2, require("raft.upgrade.findings").notices(result))
+      = select(2,
+        require("raft.internal.member.upgrade.findings").notices(result))
     local printed = ""
     local function print(text) printed = printed .. text end
     upgrading.warn({ err = print }, result)

@@ -3,7 +3,7 @@
 -- Tests how long serve --upgrade keeps clients waiting.
 
 local core = require "raft.core"
-local watch = require "raft.upgrade.watch"
+local drift = require "raft.internal.member.upgrade.drift"
 
 describe("a member that awaits its upgrade", function ()
   it("admits clients 10 s after its replay, if no leader comes", function ()
@@ -21,7 +21,7 @@ describe("a member that awaits its upgrade", function ()
         return 0
       end,
     }
-    local task = watch.new { machine = "m.lua", awaits_upgrade = true }
+    local task = drift.new { machine = "m.lua", awaits_upgrade = true }
     for passed = 1, 60 do
       second = passed
       assert.is_false(task:step(handle))

@@ -2,7 +2,7 @@
 --
 -- bare_spec.lua - how tools open a machine, and recognise a service's state.
 
-local backend_state = require "raft.backend.state"
+local backend_state = require "raft.internal.harness.backend.state"
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
 

@@ -3,8 +3,8 @@
 -- Tests that machines share the compiled files of luaraft, and nothing else.
 
 local core = require "raft.core"
-local input = require "raft.support.input"
-local version = require "raft.upgrade.version"
+local input = require "raft.internal.support.input"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local MAIN = [[local part = require "raft.service.part"

@@ -7,7 +7,7 @@ local core = require "raft.core"
 local helper = require "spec.support.helper"
 local probe = require "raft.probe"
 local random_value = require "spec.support.random_value"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local workshop = require "spec.support.workshop"
 
 -- Opens a machine for which the command { value } replaces the state, and a

@@ -3,7 +3,7 @@
 local helper = require("spec.support.helper")
 local probe = require("raft.probe")
 local null = require("raft").null
-local version = require("raft.upgrade.version")
+local version = require("raft.internal.member.upgrade.version")
 local workshop = require("spec.support.workshop")
 
 describe("raft.kv", function()
@@ -34,7 +34,7 @@ describe("raft.kv", function()
 
   -- This is why raft.kv may do without rollback where it runs alone.
   it("changes nothing with a command that fails, nor with a query", function()
-    local numbers = require("raft.support.random").new(helper.seed)
+    local numbers = require("raft.internal.support.random").new(helper.seed)
     local WORDS = { "add", "append", "cas", "delete", "get", "set", "keys",
       "size", "other", 1, null }
     local KEYS = { "a", "b", 1, 2, 1.5, 2 ^ 53, true, null, {} }

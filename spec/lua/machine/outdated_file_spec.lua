@@ -4,9 +4,9 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local gate = require "raft.upgrade.gate"
-local version = require "raft.upgrade.version"
-local watch = require "raft.upgrade.watch"
+local preflight = require "raft.internal.member.upgrade.preflight"
+local version = require "raft.internal.member.upgrade.version"
+local drift = require "raft.internal.member.upgrade.drift"
 local workshop = require "spec.support.workshop"
 local NEWEST = require("raft.machine.semantics").NEWEST
 
@@ -28,7 +28,7 @@ local function warning_of(text, versions)
     now.hash = core.machine_hash(now.code)
   end
   workshop.write(Rig.file_of(text), path)
-  local task = watch.new { machine = path, dir = path, upgrade = true,
+  local task = drift.new { machine = path, dir = path, upgrade = true,
     is_reported = true, on_log = function (record) warning = record.text end }
   local handle = {
     phase = function () return "open" end,
@@ -50,8 +50,8 @@ describe("a member with a newer service library", function ()
   local A, B = "S.version = 1", "S.version = 2"
 
   -- This member has no directory, on which a trial could be made.
-  setup(function () stub(gate, "pass", function () return {} end) end)
-  teardown(function () gate.pass:revert() end)
+  setup(function () stub(preflight, "pass", function () return {} end) end)
+  teardown(function () preflight.pass:revert() end)
 
   it("does not go back to an outdated file", function ()
     assert.matches("it was version 1", warning_of(A, { A, B }))

@@ -8,7 +8,7 @@
 -- copying them.
 
 local core = require "raft.core"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local MIB = 1024 * 1024

@@ -4,7 +4,7 @@
 -- error texts here can be results of commands: they must never change.
 
 local core = require "raft.core"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local NEWEST = require("raft.machine.semantics").NEWEST

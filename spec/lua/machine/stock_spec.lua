@@ -3,10 +3,10 @@
 -- The rewritten service library that a build stores.
 
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local modules = require "spec.support.modules"
 local rewrite = require "raft.machine.atomic.rewrite"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local workshop = require "spec.support.workshop"
 local NEWEST = require("raft.machine.semantics").LIBRARY_REWRITTEN_AS
 
@@ -77,7 +77,8 @@ describe("a stored text of the library #slow", function()
   it("is ignored after a change of any part of the rewriter", function()
     package.path = dir .. "/?.lua;" .. path
     for _, part in ipairs { "machine/atomic/rewrite", "machine/semantics",
-      "machine/syntax/expressions", "machine/tokens", "support/list" } do
+      "machine/syntax/expressions", "machine/tokens",
+      "internal/support/list" } do
       local name = "/raft/" .. part .. ".lua"
       assert(shell.run("install -D %s %s", "lua" .. name, dir .. name))
       assert.is_true(is_used())

@@ -4,7 +4,7 @@
 -- runs without its source files, and how state migrates to the next version.
 
 local core = require "raft.core"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local LIST = [[

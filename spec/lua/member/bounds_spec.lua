@@ -3,7 +3,7 @@
 -- Invalid timings and limits are rejected before anything starts. The error
 -- names the option, its bound and the given value.
 
-local bounds = require "raft.node.limits"
+local bounds = require "raft.internal.member.node.limits"
 local core = require "raft.core"
 local raft = require "raft"
 
@@ -156,7 +156,7 @@ describe("the simulator's limits of time", function ()
   end)
 
   it("reach the real members of luaraft chaos", function ()
-    local member = require("raft.chaos.translate").member(
+    local member = require("raft.internal.chaos.translate").member(
       { seed = 1, limits = { close_us = 2e6 } }, {}, {})
     assert.equal(2e6, bounds.limits("f", member.limits, 1).close_us)
   end)

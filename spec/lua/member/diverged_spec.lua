@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
-local diverged = require "raft.node.diverged"
+local diverged = require "raft.internal.member.node.diverged"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 

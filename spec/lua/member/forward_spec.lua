@@ -4,7 +4,7 @@
 -- requests. spec/real/cli/target_spec.lua does so with real members.
 
 local raft = require "raft"
-local request = require "raft.admin.request"
+local request = require "raft.internal.member.admin.request"
 
 local UNKNOWN = { nil, "the leader has not answered", "unknown" }
 local BUSY = { nil, "another request is in progress", "busy" }

@@ -5,7 +5,7 @@
 
 local command_line = require "spec.support.command_line"
 local fixture = require "spec.fixture.log"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 

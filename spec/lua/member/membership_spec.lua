@@ -2,10 +2,10 @@
 --
 -- What a member that joins or leaves asks of a leader with scripted answers.
 
-local Job = require "raft.node.membership.job"
-local address = require "raft.support.address"
-local join = require "raft.node.membership.join"
-local leave = require "raft.node.membership.leave"
+local Job = require "raft.internal.member.node.membership.job"
+local address = require "raft.internal.support.address"
+local join = require "raft.internal.member.node.membership.join"
+local leave = require "raft.internal.member.node.membership.leave"
 
 local ask = Job.ask
 local node, own, status, requests, codes

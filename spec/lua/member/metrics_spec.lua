@@ -4,7 +4,7 @@
 -- spec/support/exposition.lua.
 
 local exposition = require "spec.support.exposition"
-local metrics = require "raft.node.metrics"
+local metrics = require "raft.internal.member.node.metrics"
 
 local function status(id, more)
   local row = { id = id, name = "shop", cluster = "0123456789abcdef",
@@ -19,7 +19,7 @@ local function status(id, more)
   return row
 end
 
-describe("raft.node.metrics", function ()
+describe("raft.internal.member.node.metrics", function ()
   it("produces valid output for several members", function ()
     local text = metrics.text({ status(1, { role = "leader", members = {
       { id = 1 }, { id = 2, match = 9, lag = 3, inflight_messages = 1,

@@ -4,9 +4,9 @@
 -- task that commits those addresses as a membership change.
 
 local core = require "raft.core"
-local moved = require "raft.node.moved"
+local moved = require "raft.internal.member.node.moved"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("raft.move", function()
   local MOVES = { { id = 1, old = "old:1", address = "new:1" } }

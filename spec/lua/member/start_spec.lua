@@ -3,9 +3,9 @@
 -- The Lua side of starting a member, and of running it in luv.
 
 local core = require "raft.core"
-local luv = require "raft.node.luv"
+local luv = require "raft.internal.member.node.luv"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local function nothing() end
 

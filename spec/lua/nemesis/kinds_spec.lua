@@ -4,7 +4,7 @@
 -- it ends. The cluster is a mock that only records the calls.
 
 local fake = require("spec.support.fake_cluster")
-local kinds = require("raft.nemesis.kinds")
+local kinds = require("raft.internal.harness.nemesis.kinds")
 local nemesis = require("raft.nemesis")
 
 -- Each row has a fault's name, its options, the calls that start it and the

@@ -4,9 +4,9 @@
 -- cluster, such as a partition of a single member.
 
 local fake = require("spec.support.fake_cluster")
-local kinds = require("raft.nemesis.kinds")
+local kinds = require("raft.internal.harness.nemesis.kinds")
 local nemesis = require("raft.nemesis")
-local partition = require("raft.nemesis.partition")
+local partition = require("raft.internal.harness.nemesis.partition")
 
 -- Each row has a fault's name, its kind and the minimum cluster size. Faults
 -- that are not listed work with a single member.

@@ -2,10 +2,10 @@
 --
 -- Tests nemeses against a mock cluster that only records their calls.
 
-local boards = require("raft.nemesis.active")
+local boards = require("raft.internal.harness.nemesis.active")
 local fake = require("spec.support.fake_cluster")
 local nemesis = require("raft.nemesis")
-local partition = require("raft.nemesis.partition")
+local partition = require("raft.internal.harness.nemesis.partition")
 
 local function attack(one, given)
   return fake.attack(one, given or { lasts = "4s" })

@@ -2,8 +2,8 @@
 --
 -- What scenarios, schedules and the shrinker read in the table of faults.
 
-local faults = require "raft.backend.faults"
-local interface = require "raft.backend.interface"
+local faults = require "raft.internal.harness.backend.faults"
+local interface = require "raft.internal.harness.backend.interface"
 local raft = require "raft"
 
 describe("the table of faults", function()

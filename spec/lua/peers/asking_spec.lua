@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 
-local Asking = require "raft.node.peers.asking"
+local Asking = require "raft.internal.member.node.peers.asking"
 
 describe("a mismatch of the list a, b, c", function ()
   -- The member is the first of the voters, which have one letter each.

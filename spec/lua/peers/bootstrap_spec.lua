@@ -2,7 +2,7 @@
 --
 -- Tests node/peers/bootstrap.lua in all its states, and without each rule.
 
-local bootstrap = require "raft.node.peers.bootstrap"
+local bootstrap = require "raft.internal.member.node.peers.bootstrap"
 local model = require "spec.lua.peers.model"
 local whole_file = require "spec.support.whole_file"
 
@@ -109,7 +109,8 @@ describe("the bootstrap #once", function ()
 
   for _, row in ipairs(CONTROLS) do
     it("fails without the rule: " .. row[1], function ()
-      local source = whole_file.read "lua/raft/node/peers/bootstrap.lua"
+      local source =
+        whole_file.read "lua/raft/internal/member/node/peers/bootstrap.lua"
       local from, to = source:find(row[2], 1, true)
       assert.is_nil(source:find(row[2], assert(to, row[2]), true))
       check(row[5], assert(load_text(source:sub(1, from - 1) .. row[3]

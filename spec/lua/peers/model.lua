@@ -19,7 +19,7 @@
 --   "stuck"    a minority of the disks was lost, but no steps without faults
 --              make every host a voter
 
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local model = {}
 

@@ -4,11 +4,11 @@
 -- address, and whom the leader drops.
 
 local core = require "raft.core"
-local drop = require "raft.node.peers.drop"
-local listening = require "raft.node.peers.listening"
-local options = require "raft.node.peers.options"
+local drop = require "raft.internal.member.node.peers.drop"
+local listening = require "raft.internal.member.node.peers.listening"
+local options = require "raft.internal.member.node.peers.options"
 local raft = require "raft"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local NAMES = { "db-1.test:7101", "db-2.test:7101", "db-3.test:7101" }
 

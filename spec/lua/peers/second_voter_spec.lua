@@ -3,11 +3,11 @@
 -- Tests when a restored host admits clients. Its member is a stub, since a real
 -- one commits a second voter too soon for a spec to look in between.
 
-local files = require "raft.node.peers.files"
-local join = require "raft.node.membership.join"
-local opening = require "raft.node.opening"
-local options = require "raft.node.peers.options"
-local peers = require "raft.node.peers"
+local files = require "raft.internal.member.node.peers.files"
+local join = require "raft.internal.member.node.membership.join"
+local opening = require "raft.internal.member.node.opening"
+local options = require "raft.internal.member.node.peers.options"
+local peers = require "raft.internal.member.node.peers"
 
 describe("a host that is marked as alone", function ()
   local snapshot, status, orders, node, clear

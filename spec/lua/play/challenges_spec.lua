@@ -2,9 +2,9 @@
 --
 -- Each challenge can be solved, but not by waiting or by a near miss.
 
-local challenges = require "raft.play.challenges"
+local challenges = require "raft.internal.learn.play.challenges"
 local open = require "spec.lua.play.player"
-local requests = require "raft.play.requests"
+local requests = require "raft.internal.learn.play.requests"
 
 local function begin(name)
   local player = open { challenge = requests.challenge(name) }

@@ -3,9 +3,9 @@
 -- player.lua - plays as the page of luaraft play does: it sends requests, and
 -- keeps its own copy of the film.
 
-local json = require "raft.support.json"
-local requests = require "raft.play.requests"
-local scenario_file = require "raft.scenario.file"
+local json = require "raft.internal.support.json"
+local requests = require "raft.internal.learn.play.requests"
+local scenario_file = require "raft.internal.harness.scenario.file"
 
 local Player = {}
 Player.__index = Player

@@ -3,8 +3,8 @@
 -- Playing the engine: actions, going back, limits, and Save.
 
 local open = require "spec.lua.play.player"
-local replay = require "raft.play.replay"
-local requests = require "raft.play.requests"
+local replay = require "raft.internal.learn.play.replay"
+local requests = require "raft.internal.learn.play.requests"
 
 describe("a play", function()
   local player, leader, others

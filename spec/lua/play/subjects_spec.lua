@@ -3,15 +3,15 @@
 -- What can be played: stories, machines, programs and failed runs.
 
 local command_line = require "spec.support.command_line"
-local film = require "raft.report.film"
-local json = require "raft.support.json"
+local report_frames = require "raft.internal.harness.report.frames"
+local json = require "raft.internal.support.json"
 local learner = require "spec.lab.learner"
 local open = require "spec.lua.play.player"
 local ordered = require "raft.ordered"
-local requests = require "raft.play.requests"
-local scenario_file = require "raft.scenario.file"
+local requests = require "raft.internal.learn.play.requests"
+local scenario_file = require "raft.internal.harness.scenario.file"
 local sim = require "raft.sim"
-local stories = require "raft.play.stories"
+local stories = require "raft.internal.learn.play.stories"
 local trace = require "raft.trace"
 local workshop = require "spec.support.workshop"
 
@@ -39,7 +39,7 @@ describe("a story #once", function()
     local made
     local result = scenario_file.load(stories.path(name)):run {
       keep_steps = 20000, keep_traces = 200000, watch = function(handle, own)
-        made = film.of(trace.of(sim.of(handle, own.nodes), own))
+        made = report_frames.of(trace.of(sim.of(handle, own.nodes), own))
       end }
     return made, result
   end
@@ -91,7 +91,7 @@ describe("a story #once", function()
     } do
       assert.is_nil(assert(player:find(text), text).quiet)
     end
-    local ok, decoded = json.decode(film.json(player.frames))
+    local ok, decoded = json.decode(report_frames.json(player.frames))
     assert.same(player.frames, ok and decoded)
   end)
 
@@ -244,7 +244,7 @@ describe("a failed run", function()
     assert.matches("it <broke>", last.violation.text)
     assert.is_true(#player.frames - player.go.frame < 10)
     assert.is_true(player.go.frame < #player.frames)
-    assert.is_nil(film.json(last):find "<")
+    assert.is_nil(report_frames.json(last):find "<")
     assert.matches("judges only this recording.* Go back",
       player:refusal "heal")
     player:act("heal", { frame = player.go.frame })
@@ -327,7 +327,7 @@ describe("a failed run", function()
       ["local node, unused = ...\nnode.state.n = 1"] = true,
       ["local _ = ...\nreturn require 'raft'.scenario { run = function() end }"]
         = false } do
-      local subject = assert(require("raft.play.subjects").of {
+      local subject = assert(require("raft.internal.learn.play.subjects").of {
         file = file(source) })
       assert.equal(is_program, subject.scenario:resolved().program ~= nil)
     end
@@ -338,7 +338,7 @@ describe("a failed run", function()
       ["(...).state.n = 1 -- no term, no leader"] = false,
       ["local state = (...).state; state.term, state.role = 0, 'follower'"]
         = true } do
-      local subject = assert(require("raft.play.subjects").of {
+      local subject = assert(require("raft.internal.learn.play.subjects").of {
         file = file(source) })
       assert.equal(is_raft, subject.scenario:resolved().invariants ~= nil)
     end

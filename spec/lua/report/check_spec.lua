@@ -8,7 +8,8 @@ local sim_command = require "spec.support.sim_command"
 local function failing_at(seed)
   return raft.scenario { name = "third/try", run = function(cluster)
     cluster:client():propose { "set", "x", 1 }
-    assert(require("raft.support.user_code.user_line").unwrap(cluster).handle
+    assert(require("raft.internal.support.user_code.user_line").unwrap(cluster)
+      .handle
       :result().seed ~= seed, "bad luck")
   end }
 end

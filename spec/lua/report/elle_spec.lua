@@ -4,9 +4,9 @@
 -- Elle's published examples (spec/fixture/elle).
 
 local NIL = require("raft.core").null
-local edn = require "raft.history.edn"
-local history_file = require "raft.history.file"
-local input = require "raft.support.input"
+local edn = require "raft.internal.checker.history.edn"
+local history_file = require "raft.internal.checker.history.file"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
@@ -86,7 +86,7 @@ describe("workload.list_append", function()
   end)
 
   it("leaves a history that is too long to luaraft check", function()
-    local transactions = require "raft.check.transactions"
+    local transactions = require "raft.internal.checker.transactions"
     local most = transactions.JUDGED_MAX
     finally(function() transactions.JUDGED_MAX = most end)
     transactions.JUDGED_MAX = 10
@@ -117,7 +117,8 @@ describe("workload.list_append", function()
       local steps = { { "r", keys[1], {} }, { "append", keys[2], 1 } }
       history:ok(history:invoke("<i>", "txn", nil, steps), steps)
     end
-    local html = require("raft.report.anomalies").section { anomalies =
+    local html =
+      require("raft.internal.harness.report.anomalies").section { anomalies =
       require("raft.check").transactions(history).counterexample.examples }
     assert.matches("&lt;i&gt;", html)
     assert.is_nil(html:find "<i>")

@@ -2,10 +2,10 @@
 --
 -- Tests workload.exactly_once, and the reports of a guilty operation.
 
-local guilty = require "raft.scenario.result.guilty"
+local culprit = require "raft.internal.harness.scenario.result.culprit"
 local raft = require "raft"
 local report = require "raft.report"
-local summary = require "raft.chaos.directory.summary"
+local summary = require "raft.internal.chaos.directory.summary"
 
 local function run(workload)
   return raft.scenario { machine = "raft.kv", duration = "1s",
@@ -162,7 +162,7 @@ describe("a guilty operation", function()
       operations = {}, violation = result.violation,
       faults = { { name = "pause", targets = { 2 }, from = 8e6, to = 9e6 } },
       records = { line(8e6, "charging pay-2"), line(15e6, "charging pay-22") } }
-    guilty.show(shown, result)
+    culprit.show(shown, result)
     local text = summary.text(shown, result, "")
     assert.matches("at 1.000 s: page.html#t=5.250s&w=9.500s", text)
     assert.matches("pause worker, 8.000 s", text)

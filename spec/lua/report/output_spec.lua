@@ -2,9 +2,9 @@
 --
 -- Tests how the output of another service gets on the time line.
 
-local chaos_records = require "raft.chaos.records"
-local printable = require "raft.support.printable"
-local service_output = require "raft.chaos.service.output"
+local chaos_records = require "raft.internal.chaos.records"
+local printable = require "raft.internal.support.printable"
+local service_output = require "raft.internal.chaos.external.output"
 local sim_command = require "spec.support.sim_command"
 
 describe("printable.text", function()

@@ -3,9 +3,9 @@
 -- Tests the operations of workload.exactly_once after the faults, and its
 -- set-up.
 
-local evidence = require "raft.scenario.evidence"
+local evidence = require "raft.internal.harness.scenario.evidence"
 local raft = require "raft"
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 
 local SHOP = "spec/fixture/sold_out.lua"
 

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
-local picture = require "raft.scenario.result.picture"
+local picture = require "raft.internal.harness.scenario.result.picture"
 local report = require "raft.report"
 local whole_file = require "spec.support.whole_file"
 

@@ -2,12 +2,12 @@
 --
 -- Tests the statistics of calls, their charts, and the option 'expect'.
 
-local charts = require "raft.report.charts"
-local expectations = require "raft.scenario.result.expect"
+local charts = require "raft.internal.harness.report.charts"
+local expectations = require "raft.internal.harness.scenario.result.expect"
 local raft = require "raft"
 local report = require "raft.report"
-local result_calls = require "raft.scenario.result.calls"
-local statistics = require "raft.trace.statistics"
+local result_calls = require "raft.internal.harness.scenario.result.calls"
+local statistics = require "raft.internal.harness.trace.statistics"
 
 local function write(from, to, outcome, message)
   return { f = "set", is_write = true, from = from, to = to,

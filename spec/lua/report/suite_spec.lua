@@ -2,7 +2,7 @@
 --
 -- Tests --junit and --tap with outside readers: Python's XML parser and prove.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local sim_command = require "spec.support.sim_command"
 
 local READ_XML = [[

@@ -6,7 +6,7 @@
 
 local core = require "raft.core"
 local files = require "raft.machine.files"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local FROZEN = {
   ["kv"] = "3b717b1b5f0da946",

@@ -5,8 +5,8 @@
 
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
-local search = require "raft.fuzz.search"
-local tables = require "raft.support.tables"
+local search = require "raft.internal.fuzz.search"
+local tables = require "raft.internal.support.tables"
 
 local function run(text, steps)
   return tables.copy(search.run { seed = 1, sandbox = true,
@@ -205,7 +205,8 @@ describe("the guided search #slow", function()
     generator = 'function S.commands() spin(); return { "idle" } end',
   } do
     it("counts the work of a slow " .. name, function()
-      finally(constants.lower("raft.fuzz.search", "WORK", 9500000, 200000))
+      finally(constants.lower("raft.internal.fuzz.search", "WORK", 9500000,
+        200000))
       local report = run([[
         local function spin() for _ = 1, 5e5 do end end
         function S.command:idle() end ]] .. text)
@@ -230,7 +231,8 @@ describe("the guided search #slow", function()
     ["many handlers"] = "for i = 1, 800 do S.query['q' .. i] = print end",
   } do
     it("counts the work of " .. name, function()
-      finally(constants.lower("raft.fuzz.search", "WORK", 9500000, 200000))
+      finally(constants.lower("raft.internal.fuzz.search", "WORK", 9500000,
+        200000))
       local report = run(text .. " function S.command:go() end")
       assert.equal("work", report.ended)
       assert.is_true(report.calls < 100, report.calls)

@@ -2,7 +2,7 @@
 --
 -- What libraries do while they load: they look at names that the sandbox lacks.
 
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local LOOKS = [[local seed, clock = math.randomseed, os and os.clock

@@ -3,15 +3,15 @@
 -- The search must make a short spec that fails in raft.unit,
 -- and that passes once the mistake is mended.
 
-local Runner = require "raft.fuzz.run.runner"
+local Runner = require "raft.internal.fuzz.run.runner"
 local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
-local finding = require "raft.fuzz.save.finding"
-local input = require "raft.support.input"
+local finding = require "raft.internal.fuzz.save.finding"
+local input = require "raft.internal.support.input"
 local lint = require "spec.support.brief_lint"
 local raft = require "raft"
-local search = require "raft.fuzz.search"
+local search = require "raft.internal.fuzz.search"
 local whole_file = require "spec.support.whole_file"
 
 local function runner_of(path)
@@ -172,7 +172,7 @@ describe("the search #slow", function()
       end
       function S.query:log() return { self.log, self:time() } end]]
     local runner, unit = runner_of(path), raft.unit(path)
-    local random = require("raft.support.random").new(1)
+    local random = require("raft.internal.support.random").new(1)
     runner:reset()
     for seed = 1, 40 do
       local name = ({ "after", "at" })[random:number(4)]
@@ -193,7 +193,8 @@ describe("the search #slow", function()
   end)
 
   it("finds a timer that never lets time pass #slow #once", function()
-    finally(constants.lower("raft.fuzz.run.runner", "TICKS_MAX", 10000, 20))
+    finally(constants.lower("raft.internal.fuzz.run.runner", "TICKS_MAX", 10000,
+      20))
     local found = searched(files.service [[
       function S.command:go() self:after(0, "again") end
       function S.timer:again() self:after(0, "again") end]], 5)
@@ -253,7 +254,7 @@ describe("the search #slow", function()
   end)
 
   it("compares copies of a machine with rollback only if it must", function()
-    local compare = require "raft.fuzz.compare"
+    local compare = require "raft.internal.fuzz.compare"
     local all = spy.on(compare, "all")
     finally(function() all:revert() end)
     local GO = [[

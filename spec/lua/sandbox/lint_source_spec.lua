@@ -2,7 +2,7 @@
 --
 -- Tests how lint reads the text of a machine, which may not compile.
 
-local lint_source = require "raft.fuzz.static.source"
+local lint_source = require "raft.internal.fuzz.static.source"
 
 describe("lint: the text of a machine", function()
   it("may end anywhere", function()

@@ -6,9 +6,9 @@
 local command_line = require("spec.support.command_line")
 local constants = require("spec.support.constants")
 local helper = require("spec.support.helper")
-local json = require("raft.support.json")
+local json = require("raft.internal.support.json")
 local lint = require("raft.lint")
-local lint_source = require("raft.fuzz.static.source")
+local lint_source = require("raft.internal.fuzz.static.source")
 local workshop = require("spec.support.workshop")
 
 local FOLDER = "spec/lua/lint_machines/"
@@ -29,7 +29,8 @@ end
 if not helper.full then
   local restore
   before_each(function()
-    restore = constants.lower("raft.fuzz.shrink", "CALLS_MAX", 100000, 0)
+    restore = constants.lower("raft.internal.fuzz.shrink", "CALLS_MAX", 100000,
+      0)
   end)
   after_each(function() restore() end)
 end
@@ -292,7 +293,7 @@ describe("luaraft lint #long", function()
   end)
 
   it("takes its time limit as --limit-time", function()
-    local read = require("raft.cli.arguments").read
+    local read = require("raft.internal.cli.arguments").read
     assert.equal("10s", read("1", { "lint", "m" }).limit_time)
     assert.equal("2s", read("1", { "lint", "m", "--limit-time",
       "2s" }).limit_time)

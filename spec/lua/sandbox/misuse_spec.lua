@@ -3,7 +3,7 @@
 -- A machine can store the text of an error. So each revision of the sandbox
 -- keeps the texts of the release that defined it.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local misuse = require "spec.fixture.semantics.misuse"
 
 -- Returns the set of the positions in luaraft that the texts name.

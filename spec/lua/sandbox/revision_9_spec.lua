@@ -8,7 +8,7 @@ local changes = require "spec.fixture.semantics.9.changes"
 local core = require "raft.core"
 local first_library = require "spec.services.first_library"
 local semantics = require "raft.machine.semantics"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local PLAIN = [=[

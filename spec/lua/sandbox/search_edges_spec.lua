@@ -3,12 +3,12 @@
 -- The edges that a search tries once it is stale: constants of the source, the
 -- last moment of a timer, and high counts.
 
-local Edges = require "raft.fuzz.search.edges"
+local Edges = require "raft.internal.fuzz.search.edges"
 local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
-local literals = require "raft.fuzz.static.literals"
-local search = require "raft.fuzz.search"
-local tables = require "raft.support.tables"
+local literals = require "raft.internal.fuzz.static.literals"
+local search = require "raft.internal.fuzz.search"
+local tables = require "raft.internal.support.tables"
 
 describe("the literals of a source", function()
   it("are the compared numbers, also through a name", function()
@@ -40,7 +40,7 @@ describe("the edges of a search", function()
 end)
 
 describe("a search that tries edges #slow", function()
-  local guided, restores = "raft.fuzz.search.guided", nil
+  local guided, restores = "raft.internal.fuzz.search.guided", nil
 
   local function run(text)
     return tables.copy(search.run { seed = 1, sandbox = true,
@@ -55,7 +55,7 @@ describe("a search that tries edges #slow", function()
       constants.lower(guided, "STALE_STEPS_PER_FEATURE", 45, 0),
       constants.lower(guided, "NAMES_STEPS", 600, 50),
       constants.lower(guided, "EDGES_SPAN", 1000000, 200000),
-      constants.lower("raft.fuzz.search", "WORK", 9500000, 600000) }
+      constants.lower("raft.internal.fuzz.search", "WORK", 9500000, 600000) }
   end)
 
   after_each(function()
@@ -111,7 +111,8 @@ describe("a search that tries edges #slow", function()
   end)
 
   it("ends early although an edge has made the state large", function()
-    local restore = constants.lower("raft.fuzz.search", "WORK", 600000, 9500000)
+    local restore = constants.lower("raft.internal.fuzz.search", "WORK", 600000,
+      9500000)
     finally(restore)
     local report = run([[
       function S.command:fill(n)

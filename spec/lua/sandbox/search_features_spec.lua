@@ -2,9 +2,9 @@
 --
 -- Which steps the guided search takes for new.
 
-local Rows = require "raft.fuzz.search.rows"
+local Rows = require "raft.internal.fuzz.search.rows"
 local core = require "raft.core"
-local features = require "raft.fuzz.search.features"
+local features = require "raft.internal.fuzz.search.features"
 
 -- Changes one row to each of these in turn. Returns for each change whether it
 -- has shown a new pair of facts.

@@ -8,7 +8,7 @@ local calls = require "spec.fixture.semantics.calls"
 local core = require "raft.core"
 local files = require "raft.machine.files"
 local semantics = require "raft.machine.semantics"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 describe("the sandbox", function()

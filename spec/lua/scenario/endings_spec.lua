@@ -3,10 +3,10 @@
 -- What a verdict says of the end of a script: the final settling, code that
 -- still waits, a schedule's open requests, and what came before a failure.
 
-local doubts = require "raft.check.doubts"
+local doubts = require "raft.internal.checker.doubts"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local function run(script, more)
   return raft.scenario(tables.copy({ run = script }, more)):run()

@@ -3,7 +3,7 @@
 -- An invalid option in a scenario must give a one-line error with the user's
 -- file and line, never an internal traceback or a hang.
 
-local scenario_file = require("raft.scenario.file")
+local scenario_file = require("raft.internal.harness.scenario.file")
 local scenario_mistake = require("spec.support.scenario_mistake")
 local workshop = require("spec.support.workshop")
 

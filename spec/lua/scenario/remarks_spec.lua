@@ -2,7 +2,7 @@
 --
 -- Tests the doubts about a script that ends without doing what it says.
 
-local doubts = require "raft.check.doubts"
+local doubts = require "raft.internal.checker.doubts"
 local raft = require "raft"
 
 -- Runs each script as one seed of a test, and returns the test's doubts.

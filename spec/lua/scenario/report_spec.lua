@@ -2,7 +2,7 @@
 --
 -- Tests the reports of a run: plain text, JSON lines and HTML.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local report = require "raft.report"
 local trace = require "raft.trace"

@@ -5,10 +5,10 @@
 -- adds a script to the page to inspect it.
 
 local Cluster = require "spec.real.cluster"
-local Simulation = require "raft.sim.simulation"
-local guilty = require "raft.scenario.result.guilty"
-local json = require "raft.support.json"
-local picture = require "raft.scenario.result.picture"
+local Simulation = require "raft.internal.harness.sim.simulation"
+local culprit = require "raft.internal.harness.scenario.result.culprit"
+local json = require "raft.internal.support.json"
+local picture = require "raft.internal.harness.scenario.result.picture"
 local raft = require "raft"
 local report = require "raft.report"
 local trace = require "raft.trace"
@@ -430,7 +430,7 @@ describe("the HTML report in a browser #once #all", function()
       run.operations[i] = { client = 1, f = "busy", from = 19000000,
         to = 21000000, outcome = "ok" }
     end
-    guilty.show(run, { violation = { operation = 1 }, history = {
+    culprit.show(run, { violation = { operation = 1 }, history = {
       operations = { { f = "call", input = 1007, call_time = 1000000 } } } })
     assert.equal(22000000, run.focus.to)
     local found, complaints = open(run, [[

@@ -20,8 +20,8 @@ describe("raft.scenario: a mistake in run #long", function()
   local restore
 
   lazy_setup(function()
-    restore = constants.lower("raft.scenario.processes", "RESUMES_MAX", 100000,
-      2000)
+    restore = constants.lower("raft.internal.harness.scenario.processes",
+      "RESUMES_MAX", 100000, 2000)
   end)
   lazy_teardown(function() restore() end)
 
@@ -162,7 +162,7 @@ describe("raft.scenario: a mistake in run #long", function()
 
   it("is reported without an internal path, even a shortened one",
     function()
-      local blame = require "raft.support.user_code.user_line"
+      local blame = require "raft.internal.support.user_code.user_line"
       local thread = coroutine.create(function() end)
       for _, name in ipairs { blame.prefix:sub(2), "..." .. blame.prefix:sub(-6)
       } do
@@ -183,7 +183,7 @@ describe("raft.scenario: a mistake in run #long", function()
   end)
 
   it("that needs more and more memory ends in time", function()
-    local limits = require("raft.support.user_code.limits").LIMITS.run
+    local limits = require("raft.internal.support.user_code.limits").LIMITS.run
     local before = limits.bytes
     finally(function()
       limits.bytes = before

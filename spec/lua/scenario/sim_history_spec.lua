@@ -6,7 +6,7 @@
 
 local core = require("raft.core")
 local history = require("raft.history")
-local sim_history = require("raft.scenario.recorder")
+local sim_history = require("raft.internal.harness.scenario.recorder")
 
 local function bytes(value)
   return value ~= nil and select(2, core.encode(value)) or ""

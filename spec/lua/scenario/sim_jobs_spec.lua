@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
-local jobs = require "raft.cli.test.sim.jobs"
-local shell = require "raft.support.shell"
+local jobs = require "raft.internal.cli.test.sim.jobs"
+local shell = require "raft.internal.support.shell"
 
 local function count(program, given, last)
   local before = _G.arg

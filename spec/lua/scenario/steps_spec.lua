@@ -2,9 +2,9 @@
 --
 -- A step of a script takes effect, or is named with its line.
 
-local doubts = require "raft.check.doubts"
+local doubts = require "raft.internal.checker.doubts"
 local every_verb = require "spec.support.every_verb"
-local faults = require "raft.backend.faults"
+local faults = require "raft.internal.harness.backend.faults"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"

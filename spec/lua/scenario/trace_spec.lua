@@ -5,7 +5,7 @@
 
 local raft = require "raft"
 local trace = require "raft.trace"
-local trace_fault = require "raft.trace.fault"
+local trace_fault = require "raft.internal.harness.trace.fault"
 
 local sim = raft.sim
 

@@ -62,9 +62,11 @@ describe("a verdict", function()
   end)
 
   it("is assigned in one file #once", function()
-    local paths = assert(io.popen("cd lua/raft; find scenario* chaos* tour"
-      .. " nemesis* program* fuzz/drive cli/test/sim cli/test/chaos -name"
-      .. " '*.lua'"))
+    local paths = assert(io.popen("cd lua/raft; find scenario.lua chaos*"
+      .. " nemesis.lua program.lua internal/harness/scenario internal/chaos"
+      .. " internal/harness/tour internal/harness/nemesis internal/fuzz/drive"
+      .. " internal/harness/program internal/cli/test/sim"
+      .. " internal/cli/test/chaos -name '*.lua'"))
     local found = {}
     for path in paths:lines() do
       local text = whole_file.read("lua/raft/" .. path)
@@ -76,6 +78,6 @@ describe("a verdict", function()
       end
     end
     paths:close()
-    assert.same({ ["scenario/verdict.lua"] = true }, found)
+    assert.same({ ["internal/harness/scenario/verdict.lua"] = true }, found)
   end)
 end)

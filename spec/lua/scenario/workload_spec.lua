@@ -5,7 +5,7 @@
 local fake = require("spec.support.fake_cluster")
 local helper = require("spec.support.helper")
 local history = require("raft.history")
-local judge = require("raft.workload.judge")
+local judge = require("raft.internal.harness.workload.judge")
 local workload = require("raft.workload")
 
 local NAMES = { "register", "cas_register", "counter", "append", "set",

@@ -3,11 +3,11 @@
 -- Tests how luaraft state finds a path in a machine, and how it writes values.
 
 local core = require "raft.core"
-local json = require "raft.support.json"
-local path = require "raft.state.path"
-local shown = require "raft.state.shown"
-local text = require "raft.state.text"
-local version = require "raft.upgrade.version"
+local json = require "raft.internal.support.json"
+local path = require "raft.internal.member.state.path"
+local shown = require "raft.internal.member.state.shown"
+local text = require "raft.internal.member.state.text"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local machine, index

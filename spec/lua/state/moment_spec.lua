@@ -2,8 +2,8 @@
 --
 -- The times that luaraft state accepts.
 
-local moment = require "raft.state.moment"
-local time = require "raft.state.time"
+local moment = require "raft.internal.member.state.moment"
+local time = require "raft.internal.member.state.time"
 
 describe("state: a moment", function ()
   it("is an ISO date, in UTC unless it has an offset", function ()

@@ -3,9 +3,9 @@
 -- The rows of a story, and their text.
 
 local files = require "spec.lua.unit.files"
-local report_story = require "raft.report.story"
-local story = require "raft.state.story"
-local version = require "raft.upgrade.version"
+local report_story = require "raft.internal.harness.report.story"
+local story = require "raft.internal.member.state.story"
+local version = require "raft.internal.member.upgrade.version"
 
 local SECOND = 1000000
 

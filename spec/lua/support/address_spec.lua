@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
-local address = require "raft.support.address"
+local address = require "raft.internal.support.address"
 
 describe("address.parse", function ()
   it("takes names, IPv4 and bracketed IPv6", function ()

@@ -2,7 +2,7 @@
 --
 -- The loops with which the shrinkers remove items from a list.
 
-local chunks = require "raft.support.chunks"
+local chunks = require "raft.internal.support.chunks"
 
 for _, direction in ipairs { "forward", "backward" } do
   describe("chunks." .. direction, function()

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 
 local core = require "raft.core"
-local file_tree = require "raft.support.file_tree"
-local shell = require "raft.support.shell"
+local file_tree = require "raft.internal.support.file_tree"
+local shell = require "raft.internal.support.shell"
 
 describe("file_tree", function()
   local dir

@@ -2,9 +2,9 @@
 --
 -- Tests the heap of things that are due at some time.
 
-local heap = require "raft.support.heap"
+local heap = require "raft.internal.support.heap"
 
-describe("raft.support.heap", function()
+describe("raft.internal.support.heap", function()
   it("gives what is due by time, and equal times in their order", function()
     local all, wanted, taken = heap.new(), {}, {}
     for name = 1, 100 do

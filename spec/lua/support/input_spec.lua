@@ -2,9 +2,9 @@
 --
 -- Tests the reading of whole files.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
-describe("raft.support.input", function()
+describe("raft.internal.support.input", function()
   it("reads a file, or names it in the message", function()
     assert.matches("^MIT", (input.read "LICENSE"))
     assert.same({ nil, "absent: No such file or directory" },

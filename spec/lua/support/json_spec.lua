@@ -2,7 +2,7 @@
 
 local core = require("raft.core")
 local helper = require("spec.support.helper")
-local json = require("raft.support.json")
+local json = require("raft.internal.support.json")
 
 describe("json", function()
   local function back(text)

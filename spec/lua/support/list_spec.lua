@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A list given by the user is either parsed completely or rejected.
-local address = require "raft.support.address"
+local address = require "raft.internal.support.address"
 local fake = require "spec.support.fake_raft"
-local list = require "raft.support.list"
+local list = require "raft.internal.support.list"
 
 local IDS = { noun = "members", example = "1,2,4" }
 

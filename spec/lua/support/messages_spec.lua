@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
-local messages = require "raft.support.messages"
+local messages = require "raft.internal.support.messages"
 
 describe("messages.describe", function ()
   it("names values in one line, alike on every Lua", function ()

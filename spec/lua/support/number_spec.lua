@@ -1,21 +1,21 @@
 -- SPDX-License-Identifier: MIT
 
-local number = require "raft.support.number"
+local number = require "raft.internal.support.number"
 local whole_file = require "spec.support.whole_file"
 
 -- Tests luaraft in a program whose locale uses a decimal comma.
 local PROGRAM = [[
 assert(os.setlocale "de_DE", "no such locale")
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local history = require "raft.history"
-local number = require "raft.support.number"
+local number = require "raft.internal.support.number"
 -- LuaJIT formats numbers itself, always with a point.
 assert(jit or ("%.1f"):format(0.5) == "0,5", "the locale has a point")
 assert(number.text(2.5) == "2.5" and number.parse "2.5" == 2.5)
 assert(number.parse "x.5" == nil and number.parse "1e3" == 1000)
 assert(json.encode { price = { 2.5, 3 } } == '{"price":[2.5,3]}')
 assert(select(2, json.decode "[2.5]")[1] == 2.5)
-assert(require("raft.support.quantity").duration "2.5s" == 2500000)
+assert(require("raft.internal.support.quantity").duration "2.5s" == 2500000)
 local h = history.new { model = "register" }
 h:ok(h:invoke(1, "write", "price", 2.5, 1000), 2.5, 1500)
 h:ok(h:invoke(2, "read", "price", nil, 2000), 2.5, 2500)

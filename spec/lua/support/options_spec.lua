@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
-local options = require "raft.support.options"
+local options = require "raft.internal.support.options"
 
 local SCHEMA = {
   dir = { "string", required = true },

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests which existing files an output file may overwrite.
-local output = require "raft.support.output"
+local output = require "raft.internal.support.output"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
@@ -40,7 +40,8 @@ describe("output", function ()
         return history:write(path, "edn")
       end,
       metrics = function ()
-        local text = require("raft.node.metrics").text({}, { { "h:1", false } })
+        local text = require("raft.internal.member.node.metrics").text({},
+          { { "h:1", false } })
         return output.swap(path, "metrics", text)
       end,
       schedule = function ()

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
-local quantity = require "raft.support.quantity"
+local quantity = require "raft.internal.support.quantity"
 
 describe("quantity.duration", function ()
   it("is whole microseconds", function ()

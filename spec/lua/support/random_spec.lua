@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 
-local random = require("raft.support.random")
+local random = require("raft.internal.support.random")
 
-describe("raft.support.random", function()
+describe("raft.internal.support.random", function()
   it("gives every number of 1 to its bound, and no other", function()
     local own, seen = random.new(7), {}
     for _ = 1, 2000 do

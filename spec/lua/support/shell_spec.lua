@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Shell arguments are quoted correctly, whatever characters they contain.
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local HOSTILE = { "x' y 'z", "$(touch never)", "`touch never`", 'a"b', "a\\",
   "a\nb", "", "*", "~", "a;b", "#", "é", "-n", "A=b", "%s", "{a,b}" }

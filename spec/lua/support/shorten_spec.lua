@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 
-local messages = require "raft.support.messages"
-local shorten = require "raft.support.shorten"
+local messages = require "raft.internal.support.messages"
+local shorten = require "raft.internal.support.shorten"
 
 describe("shorten", function()
   it("keeps whole characters only", function()

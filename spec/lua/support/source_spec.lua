@@ -2,8 +2,8 @@
 --
 -- Tests loading Lua files that were saved by editors on Windows.
 
-local scenario_file = require "raft.scenario.file"
-local source = require "raft.support.user_code.source"
+local scenario_file = require "raft.internal.harness.scenario.file"
+local source = require "raft.internal.support.user_code.source"
 local whole_file = require "spec.support.whole_file"
 
 describe("a Lua file", function ()

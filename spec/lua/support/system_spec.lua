@@ -4,8 +4,8 @@
 
 local core = require "raft.core"
 local fake = require "spec.support.fake_raft"
-local shell = require "raft.support.shell"
-local system = require "raft.support.system"
+local shell = require "raft.internal.support.shell"
+local system = require "raft.internal.support.system"
 
 local function grep(pattern, paths)
   return (select(2, shell.finish("grep -rlE -e %s " .. paths .. " | sort",
@@ -47,19 +47,19 @@ describe("the operating system", function()
   end)
 
   it("is known to one module #once", function()
-    assert.equal("lua/raft/support/system.lua",
+    assert.equal("lua/raft/internal/support/system.lua",
       grep([[core\.system|uname|Darwin|jit\.os]], "lua"))
   end)
 
   -- The portable build has a /proc too, so the exercise would miss a new use.
   it("needs no /proc, except for what refuses or does without #once", function()
-    local known = { "chaos/hosts", "chaos/service/", "chaos/supervisor/",
-      "cli/client/lock/", "cli/begin/dev/editing", "cli/begin/dev/foreground",
-      "plain/luasocket",
-      "cli/test/test/busted/handler" } -- macOS has a /dev/fd of its own
+    local known = { "chaos/hosts", "chaos/external/", "chaos/supervisor/",
+      "cli/client/lock/", "cli/project/dev/editing",
+      "cli/project/dev/foreground", "client/pure/luasocket",
+      "cli/test/runner/busted/handler" } -- macOS has a /dev/fd of its own
     local rest = grep([[/proc/|"/proc"|"/dev/(std|fd)]], "lua") .. "\n"
     for _, prefix in ipairs(known) do
-      rest = rest:gsub("lua/raft/" .. prefix .. "[^\n]*\n", "")
+      rest = rest:gsub("lua/raft/internal/" .. prefix .. "[^\n]*\n", "")
     end
     assert.equal("", rest)
   end)

@@ -2,7 +2,7 @@
 --
 -- The list of a call's arguments, which the search and the shrinker change.
 
-local arguments = require "raft.fuzz.generate.arguments"
+local arguments = require "raft.internal.fuzz.generate.arguments"
 local saved = require "raft.saved"
 
 local ORDER = { name = "order", parameters = { "lines" },

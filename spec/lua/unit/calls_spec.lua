@@ -35,7 +35,7 @@ describe("the manual's example of raft.unit:", function()
   end
 
   it("is on its page", function()
-    local input = require "raft.support.input"
+    local input = require "raft.internal.support.input"
     local example = input.read(path):match "\n.*"
     assert.truthy(input.read("docs/debugging.md"):find(example, 1, true))
   end)

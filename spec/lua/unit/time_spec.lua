@@ -2,7 +2,7 @@
 --
 -- raft.unit: the clock, timers, restarts and upgrades.
 
-local date = require "raft.unit.date"
+local date = require "raft.internal.harness.unit.date"
 local files = require "spec.lua.unit.files"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
@@ -185,7 +185,7 @@ describe("unit:upgrade", function()
   end)
 
   it("remarks on what a real upgrade refuses, and passes", function()
-    local stderr = require "raft.support.warnings"
+    local stderr = require "raft.internal.support.warnings"
     local once, written = stderr.once, {}
     finally(function() stderr.once = once end)
     function stderr.once(text) written[#written + 1] = text end

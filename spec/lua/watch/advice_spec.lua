@@ -6,7 +6,7 @@
 local bare = require "raft.machine.bare"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 
 local service = watched.service

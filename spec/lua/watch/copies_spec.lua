@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local raft = require "raft"
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 local workshop = require "spec.support.workshop"
 

@@ -2,7 +2,7 @@
 --
 -- errors_spec.lua - which errors of a machine are warnings.
 
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 
 local service = watched.service

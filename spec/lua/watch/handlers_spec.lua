@@ -2,7 +2,7 @@
 --
 -- handlers_spec.lua - why a handler has never succeeded.
 
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 
 local function text_of(machine)

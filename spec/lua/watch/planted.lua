@@ -7,7 +7,7 @@
 -- One that 'is_rare' needs more commands. One that 'opts_out' is a mistake only
 -- in a machine without rollback.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local planted = {}
 

@@ -11,8 +11,8 @@ local lint = require "spec.support.brief_lint"
 local planted = require "spec.lua.watch.planted"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
-local trial = require "raft.upgrade.trial"
-local version = require "raft.upgrade.version"
+local recent_calls = require "raft.internal.member.upgrade.recent_calls"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local OPENING = { { "join", "ann", "child" }, { "join", "bob", "adult" },
@@ -24,7 +24,7 @@ describe("a lending library", function()
 
   -- These specs read no shrunk steps, and shrinking would take half their time.
   setup(function()
-    restore = constants.lower("raft.fuzz.shrink", "CALLS_MAX", 100000,
+    restore = constants.lower("raft.internal.fuzz.shrink", "CALLS_MAX", 100000,
       helper.full and 100000 or 1)
   end)
   teardown(function() restore() end)
@@ -145,8 +145,8 @@ describe("a lending library", function()
 
   it("has a dry run name it too", function()
     local report = { untried = {} }
-    trial.run({ machine = upgraded(NO_RESTORE), index = 9 }, nil, {}, error,
-      { on_step = tostring }, report)
+    recent_calls.run({ machine = upgraded(NO_RESTORE), index = 9 }, nil, {},
+      error, { on_step = tostring }, report)
     assert.matches("has not called self:restore", report.warnings[1].text)
   end)
 

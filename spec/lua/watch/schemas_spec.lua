@@ -2,10 +2,10 @@
 --
 -- schemas_spec.lua - the warning of a write that a schema refuses each time.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local null = require("raft").null
 local sim_command = require "spec.support.sim_command"
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local watched = require "spec.lua.watch.watched"
 
 local TOP = [[local args = require "raft.arguments"

@@ -4,7 +4,7 @@
 -- leaves alone.
 
 local parser = require "raft.machine.syntax.parser"
-local slips = require "raft.fuzz.static.slips"
+local mistakes = require "raft.internal.fuzz.static.mistakes"
 local workshop = require "spec.support.workshop"
 
 local function globals_of(text)
@@ -25,7 +25,7 @@ local function kinds_of(body, top)
     function S.command:act(key) %s end
     return S]]):format(top or "", body)))
   local kinds = {}
-  for i, note in ipairs(slips.find(machine)) do
+  for i, note in ipairs(mistakes.find(machine)) do
     kinds[i] = note.kind
   end
   machine:close()

@@ -3,13 +3,14 @@
 -- syntax_spec.lua - lint's parser finds the same globals as Lua's compiler, in
 -- the files of the product and in damaged copies that still compile.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local parser = require "raft.machine.syntax.parser"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 local load_text = rawget(_G, "loadstring") or load
 
-local FILES = { "lua/raft/machine/tokens.lua", "lua/raft/support/json.lua",
+local FILES = { "lua/raft/machine/tokens.lua",
+  "lua/raft/internal/support/json.lua",
   "lua/raft/services/rate.lua", "spec/fixture/library/library.lua" }
 local PIECES = { "--", "[[", "]]", "[=[", "]=]", "'", '"', "\\", "local ",
   "do ", " end ", " function() ", "(", ")", ",", "=", " x ", "0x", "e", ".",

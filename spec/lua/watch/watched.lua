@@ -2,7 +2,7 @@
 --
 -- watched.lua - a watched machine for specs, without a cluster.
 
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local workshop = require "spec.support.workshop"
 
 local Watched = {}

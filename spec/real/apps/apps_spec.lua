@@ -8,7 +8,8 @@ local core = require "raft.core"
 local installed = require "spec.real.installed"
 local process = require "spec.real.process"
 
-local it_with_links = require("raft.chaos.hosts").obstacle() and pending or it
+local it_with_links = require("raft.internal.chaos.hosts").obstacle()
+  and pending or it
 local it_with_redis = installed("redis") and it or pending
 
 local HEAD = [[
@@ -120,7 +121,7 @@ describe("an application #once", function()
   it("has the status named with which it is not ready #all", function()
     assert.matches("does not succeed (HTTP status 301)", run(1, [[
       run = function() end, apps = { api = { PYTHON, ECHO, ready = (function()
-        require("raft.chaos.apps.cluster").limits.ready_us = 4e6
+        require("raft.internal.chaos.apps.cluster").limits.ready_us = 4e6
         return "/status/301"
       end)() } }]]), 1, true)
   end)

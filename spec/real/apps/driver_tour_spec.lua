@@ -5,7 +5,8 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 
-local it_with_links = require("raft.chaos.hosts").obstacle() and pending or it
+local it_with_links = require("raft.internal.chaos.hosts").obstacle()
+  and pending or it
 
 -- The worker repeats jobs. It is correct here, since effects are idempotent.
 local TEST = [[

@@ -5,7 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local installed = require "spec.real.installed"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local user = require "spec.real.supervisor.user"
 
 local TEST = assert(input.read "docs/examples/orders/test.lua")
@@ -18,7 +18,7 @@ local MISTAKES = { { "retry", "api>store reset", "REPEATED" },
   { "fence", "worker pause", "ERASED" } }
 
 local function it_with(store)
-  if require("raft.chaos.hosts").obstacle() then
+  if require("raft.internal.chaos.hosts").obstacle() then
     return pending
   elseif store == "postgres" and not (installed(store)
          and Cluster.sh(user.PYTHON .. " -c 'import psycopg2'") == 0) then

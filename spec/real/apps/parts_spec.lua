@@ -5,8 +5,8 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local input = require "raft.support.input"
-local needs = require("raft.chaos.service.needs").new {
+local input = require "raft.internal.support.input"
+local needs = require("raft.internal.chaos.external.needs").new {
   driver = { faults = {} }, owns_process = true }
 
 local it_with_links = needs:network() and pending or it

@@ -5,10 +5,11 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local process = require "spec.real.process"
 
-local it_with_links = require("raft.chaos.hosts").obstacle() and pending or it
+local it_with_links = require("raft.internal.chaos.hosts").obstacle()
+  and pending or it
 
 local TEST = [[
 local PYTHON, JOBS = "/usr/bin/python3", %q

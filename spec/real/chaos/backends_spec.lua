@@ -1,16 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs the same checks against each back end of scenarios: it has what
--- lua/raft/backend/interface.lua declares, and agrees with the table of faults.
+-- harness/backend/interface.lua declares, and agrees with the table of faults.
 
 local Cluster = require "spec.real.cluster"
 local chaos = require "raft.chaos"
-local faults = require "raft.backend.faults"
-local kinds = require "raft.nemesis.kinds"
+local faults = require "raft.internal.harness.backend.faults"
+local kinds = require "raft.internal.harness.nemesis.kinds"
 local process = require "spec.real.process"
 local raft = require "raft"
-local service_cluster = require "raft.chaos.service.cluster"
-local user_line = require "raft.support.user_code.user_line"
+local service_cluster = require "raft.internal.chaos.external.cluster"
+local user_line = require "raft.internal.support.user_code.user_line"
 
 local BACKENDS = {
   { kind = "simulator", options = { machine = "raft.kv" } },
@@ -27,7 +27,7 @@ local LUA_TYPES = { fun = "function", BackendKind = "string", string = "string",
 -- Returns the Lua type of each field that a back end must have.
 local function declared(is_real)
   local types, class = {}, ""
-  for line in io.lines "lua/raft/backend/interface.lua" do
+  for line in io.lines "lua/raft/internal/harness/backend/interface.lua" do
     class = line:match "^%-%-%-@class (%w+)" or class
     local name, written = line:match "^%-%-%-@field ([%w_]+) (%a+)"
     local is_optional = line:find "^%S+ %S+ %a+%?"

@@ -5,8 +5,8 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
-local json = require "raft.support.json"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
 local probe = require "raft.probe"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
@@ -74,7 +74,7 @@ return raft.scenario { members = 3, run = function(cluster)
     until cluster:wait_until(function() return is_done end, "5s")
   end)
   local handle =
-    require("raft.support.user_code.user_line").unwrap(cluster).handle
+    require("raft.internal.support.user_code.user_line").unwrap(cluster).handle
   local members = raft.admin(handle.members[1].dir)
   local function votes()
     local ok, now = members:members()
@@ -296,7 +296,7 @@ return raft.scenario { members = 3, duration = "100ms", concurrency = 1,
 
   it("draws a failure that happened early in the run", function ()
     local chaos = require "raft.chaos"
-    local evidence = require "raft.chaos.directory.evidence"
+    local evidence = require "raft.internal.chaos.directory.evidence"
     local history, failed_at = { model = "register", client = function () end }
     function history:setup(cluster) -- luacheck: no self
       local list = cluster:history()

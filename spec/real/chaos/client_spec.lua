@@ -7,7 +7,7 @@ local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local client = require "raft.chaos.driver.client"
 local process = require "spec.real.process"
-local programs = require "raft.chaos.service.programs"
+local programs = require "raft.internal.chaos.external.programs"
 local raft = require "raft"
 local user = require "spec.real.supervisor.user"
 

@@ -3,7 +3,7 @@
 -- Tests how luaraft chaos reads and damages the log of a stopped member. The
 -- cost must not grow with the length of the log.
 
-local chaos_disk = require "raft.chaos.disk"
+local chaos_disk = require "raft.internal.chaos.disk"
 local whole_file = require "spec.support.whole_file"
 local host_of = require("spec.real.cluster").host
 local raft = require "raft"
@@ -92,7 +92,7 @@ describe("the disk of a member that is down #long", function ()
   end)
 
   it("is damaged in one byte of a batch known to be durable", function ()
-    local generator = require("raft.support.random").new(7)
+    local generator = require("raft.internal.support.random").new(7)
     local thousands, is_done, must_refuse = instructions_of(chaos_disk.rot,
       dirs[1], function (bound)
         return generator:number(bound)

@@ -8,10 +8,10 @@ local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local driver = require "raft.chaos.driver"
 local installed = require "spec.real.installed"
-local elections = require("raft.chaos.service.elected").elections
+local elections = require("raft.internal.chaos.external.elected").elections
 local raft = require "raft"
-local readiness = require "raft.chaos.service.readiness"
-local service_cluster = require "raft.chaos.service.cluster"
+local readiness = require "raft.internal.chaos.external.readiness"
+local service_cluster = require "raft.internal.chaos.external.cluster"
 local user = require "spec.real.supervisor.user"
 
 local function it_with(name)
@@ -66,7 +66,7 @@ describe("a driver #once", function()
     assert.same({ "2", "a\n1099511627776\nmore\n",
       "it's $HOME " .. (own == "0" and 65534 or own) .. "\n" },
       { runs:read "2/id", runs:read "2/conf/a", runs:read "2/seen" })
-    assert.equal(6, require("raft.support.messages").count(ports))
+    assert.equal(6, require("raft.internal.support.messages").count(ports))
   end)
 
   it("sets up all members once, and durably, before any starts", function()

@@ -135,7 +135,7 @@ end }
         cluster:await_leader()
         cluster:kill(2)
         local behind =
-          require("raft.support.user_code.user_line").unwrap(cluster)
+          require("raft.internal.support.user_code.user_line").unwrap(cluster)
         tell(behind.handle.members[2])
         cluster:restart(2)
         cluster:sleep "20s"

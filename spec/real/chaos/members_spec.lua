@@ -8,7 +8,7 @@ local core = require "raft.core"
 local installed = require "spec.real.installed"
 local enough = require "spec.real.enough"
 local raft = require "raft"
-local recovery = require("raft.chaos.service.readiness").recovery
+local recovery = require("raft.internal.chaos.external.readiness").recovery
 local user = require "spec.real.supervisor.user"
 
 describe("a driver that changes members #once", function()

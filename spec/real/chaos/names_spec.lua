@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local HOSTILE = "x' y 'z$(touch made)\"`touch made`;touch made"
 

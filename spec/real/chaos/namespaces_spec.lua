@@ -41,7 +41,8 @@ return raft.scenario { members = 3, run = function(cluster)
   client:propose { "set", "x", 1 }
   cluster:settle()
   local hosts =
-    require("raft.support.user_code.user_line").unwrap(cluster).handle.hosts
+    require("raft.internal.support.user_code.user_line").unwrap(cluster)
+      .handle.hosts
   local function established()
     return count(hosts, leader)
   end

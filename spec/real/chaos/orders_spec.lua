@@ -141,7 +141,7 @@ return raft.scenario { members = 3, %s, run = function(cluster)
   local leader, client = cluster:await_leader(), client_of(cluster)
   client:try("propose", { "set", "x", 1 })
   local handle =
-    require("raft.support.user_code.user_line").unwrap(cluster).handle
+    require("raft.internal.support.user_code.user_line").unwrap(cluster).handle
   local members, other = handle.members, cluster:others(leader)[1]
   %s
   cluster:sleep "20s"

@@ -2,8 +2,8 @@
 --
 -- Tests how luaraft chaos finds out which process made a TCP connection.
 
-local owner = require "raft.chaos.service.owner"
-local wire = require "raft.chaos.service.wire"
+local owner = require "raft.internal.chaos.external.owner"
+local wire = require "raft.internal.chaos.external.wire"
 
 describe("service_owner", function ()
   it("knows the process that made a connection, and no other", function ()

@@ -19,7 +19,7 @@ describe("luaraft chaos --plain #once", function ()
   it("counts each increment once amid duplicates and kills", function ()
     local wanted = { faults = { kill = 2 }, calls = 20 }
     local path = runs:until_enough(wanted, "counter", [[
-      local request = require "raft.plain.request"
+      local request = require "raft.internal.client.pure.request"
       local propose = request.propose
       function request.propose(...)
         print "through raft.plain"

@@ -77,7 +77,8 @@ return raft.scenario { members = 1, run = function(cluster)
   end)
 
   it("reserves a folder name even while the folder is empty", function ()
-    local folder, name = require "raft.chaos.directory", runs.dir .. "/found"
+    local folder, name = require "raft.internal.chaos.directory",
+      runs.dir .. "/found"
     assert.equal(name, folder.new(name))
     assert.equal(name .. "-2", folder.new(name))
     assert.equal(runs.dir .. "/no/found", folder.new(runs.dir .. "/no/found"))

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 describe("luaraft chaos #once", function()
   local runs

@@ -6,10 +6,10 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
-local directory = require "raft.chaos.directory"
-local evidence = require "raft.chaos.directory.evidence"
+local directory = require "raft.internal.chaos.directory"
+local evidence = require "raft.internal.chaos.directory.evidence"
 local raft = require "raft"
-local service_cluster = require "raft.chaos.service.cluster"
+local service_cluster = require "raft.internal.chaos.external.cluster"
 
 local PROBE = [[<script>
 const out = document.body.dataset, labels = [];

@@ -4,9 +4,9 @@
 
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
-local evidence_text = require "raft.chaos.evidence.text"
+local evidence_text = require "raft.internal.chaos.evidence.text"
 local raft = require "raft"
-local readiness = require "raft.chaos.service.readiness"
+local readiness = require "raft.internal.chaos.external.readiness"
 
 describe("a driver #once", function()
   local runs, warning
@@ -185,8 +185,9 @@ describe("a driver #once", function()
     local hit = { leader = {}, follower = {} }
     assert.is_true(run(":", { several_leaders = true,
       leads = function(_, place) return place.id ~= 2 end }, function(cluster)
-      local own = require("raft.support.user_code.user_line").unwrap(cluster)
-      local active = require("raft.nemesis.active").of(own)
+      local own =
+        require("raft.internal.support.user_code.user_line").unwrap(cluster)
+      local active = require("raft.internal.harness.nemesis.active").of(own)
       for _ = 1, 40 do
         for target, ids in pairs(hit) do
           ids[active:pick(own, target, "process")] = true

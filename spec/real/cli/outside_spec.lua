@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local raft = require "raft"
-local request = require "raft.admin.request"
+local request = require "raft.internal.member.admin.request"
 
 describe("an operator outside the cluster's network", function ()
   local ask, cluster, turn, sessions = core.ask, nil, 0, 100

@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local exposition = require "spec.support.exposition"
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 
@@ -189,7 +189,7 @@ describe("the status of members #once", function ()
   it("knows no lag of a member that has confirmed nothing", function ()
     local row, text = cluster:status(leader), nil
     row.members[leader % 3 + 1].match = 0
-    require("raft.cli.inspect.status.report").status(
+    require("raft.internal.cli.inspect.status.report").status(
       { out = function (printed) text = printed end },
       { status = function () return true, row end },
       { to = { "a:1" }, long = true }, {})

@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 
 describe("the target of a command", function ()

@@ -5,7 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local MACHINE = [[
 local S = require("raft.service").new()

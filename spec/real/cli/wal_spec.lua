@@ -4,7 +4,7 @@
 -- and on a damaged log.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
-local decode = require "raft.plain.decode"
+local decode = require "raft.internal.client.pure.decode"
 local probe = require "raft.probe"
 
 local PORT = 7100

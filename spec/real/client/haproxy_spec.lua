@@ -86,7 +86,7 @@ describe("HAProxy #once #all", function ()
     finally(function () Cluster.sh("rm -rf " .. dir) end)
     local site = web.write(dir .. "/site.lua", [[
       core.register_task(function()
-        coroutine.wrap(require) "raft.client.shield"
+        coroutine.wrap(require) "raft.internal.client.common.shield"
         os.exit(7)
       end)]])
     local file = web.write(dir .. "/site.cfg",

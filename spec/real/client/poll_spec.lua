@@ -122,8 +122,8 @@ describe("the option poll", function()
 
     spec("does not poll, and ends all waits when the client closes", function()
       -- On a slow host, the waiters would check the driver meanwhile.
-      finally(constants.lower("raft.client.scheduler", "LOOK_MAX_US", 250000,
-        60000000))
+      finally(constants.lower("raft.internal.client.common.scheduler",
+        "LOOK_MAX_US", 250000, 60000000))
       open()
       local ended, idle = {}, nil
       run(function(spawn)

@@ -6,8 +6,8 @@ local Cluster = require "spec.real.cluster"
 local Host = require "spec.real.client.preempting"
 local core = require "raft.core"
 local helper = require "spec.support.helper"
-local methods = require "raft.client.methods"
-local shield = require "raft.client.shield"
+local methods = require "raft.internal.client.common.methods"
+local shield = require "raft.internal.client.common.shield"
 
 local MACHINE = "spec/real/client/sums.lua"
 local CAN_PREEMPT = require("raft.probe").preempt_every ~= nil
@@ -240,7 +240,8 @@ describe("a shared client", function()
       end, "l", 100)
       BOTH.propose(client, n)
       debug.sethook()
-      check(coroutine.running(), true, seen[require("raft.client.calls").await])
+      check(coroutine.running(), true,
+        seen[require("raft.internal.client.common.calls").await])
     end))
   end)
 

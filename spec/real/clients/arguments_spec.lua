@@ -4,7 +4,7 @@
 -- has sent, wherever nil and null stand among them.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local plain = require "raft.plain"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"

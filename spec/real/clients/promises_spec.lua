@@ -4,8 +4,8 @@
 -- Python and JavaScript have told their callers. Meanwhile leaders are killed,
 -- and relay.py loses and delays answers.
 
-local json = require "raft.support.json"
-local promises = require "raft.workload.promises"
+local json = require "raft.internal.support.json"
+local promises = require "raft.internal.harness.workload.promises"
 local rig = require "spec.real.clients.rig"
 
 -- Waits for 'writes' further writes at first, and after each kill.

@@ -7,7 +7,7 @@
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local web = require "spec.real.http.web"
 
 local LUA = { ending = "lua", command = Cluster.COMMAND:match "%S+" }

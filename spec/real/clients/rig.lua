@@ -5,8 +5,8 @@
 -- The variables SPEC_PYTHON and SPEC_NODE name other interpreters.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 local web = require "spec.real.http.web"
 
 local rig = {}

@@ -5,7 +5,7 @@
 
 local core = require "raft.core"
 local helper = require "spec.support.helper"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 local web = require "spec.real.http.web"

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.support.helper"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local web = require "spec.real.http.web"
 local whole_file = require "spec.support.whole_file"

@@ -7,9 +7,9 @@ local Cluster = require "spec.real.cluster"
 local Member = require "spec.real.crossings.kept_member"
 local Rig = require "spec.services.rig"
 local kept = require "spec.services.kept"
-local objections = require "raft.upgrade.objections"
+local blockers = require "raft.internal.member.upgrade.blockers"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local ALARMS = "spec/fixture/services/1.10.0/alarms.lua"
 local HOUR = 3600 * 1000 * 1000
@@ -120,7 +120,7 @@ describe("the check of forms", function()
   it("forgets a command after ten minutes", function()
     local function count_kept(minutes)
       local sent = {}
-      objections.note_command(sent, { index = 1,
+      blockers.note_command(sent, { index = 1,
         time = raft.core.wall() - minutes * HOUR / 60,
         payload = select(2, raft.core.encode { "lease.grant", HOUR }) })
       return require("raft.ordered").count(sent)

@@ -4,7 +4,7 @@
 -- change the archive; spec/fixture/services/1.1.0/make.lua says what it holds.
 
 local Member = require "spec.real.crossings.kept_member"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local SELLERS = { directory = { "ann", "bob", "cy" }, backup = { "ann" } }
 

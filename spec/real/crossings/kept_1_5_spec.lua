@@ -10,7 +10,7 @@ local Site = require "spec.real.membership.site"
 local inspect = require "raft.inspect"
 local kept = require "spec.services.kept"
 local raft = require "raft"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local whole_file = require "spec.support.whole_file"
 
 local BOOKS, SPARE = 600, 50

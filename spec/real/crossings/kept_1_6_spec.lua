@@ -9,8 +9,8 @@ local Site = require "spec.real.membership.site"
 local kept = require "spec.services.kept"
 local old_version = require "spec.support.old_version"
 local raft = require "raft"
-local shell = require "raft.support.shell"
-local version = require "raft.upgrade.version"
+local shell = require "raft.internal.support.shell"
+local version = require "raft.internal.member.upgrade.version"
 local whole_file = require "spec.support.whole_file"
 
 local BOOKS = 600

@@ -6,7 +6,7 @@
 local Site = require "spec.real.peers.site"
 local kept = require "spec.services.kept"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("an offer of version 1.8.0", function()
   it("leads to the same cluster", function()

@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local kept = require "spec.services.kept"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local SEATS = "spec/fixture/services/1.9.0/seats.lua"
 

@@ -7,8 +7,8 @@ local Member = require "spec.real.crossings.kept_member"
 local Site = require "spec.real.peers.site"
 local kept = require "spec.services.kept"
 local raft = require "raft"
-local shell = require "raft.support.shell"
-local version = require "raft.upgrade.version"
+local shell = require "raft.internal.support.shell"
+local version = require "raft.internal.member.upgrade.version"
 
 local MINUTE = 60 * 1000 * 1000
 local DAY = 24 * 60 * MINUTE

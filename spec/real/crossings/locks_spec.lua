@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local LOCK = { machine = "raft.services.lock" }
 local TWO = { count = 2, ttl = "1h", wait = "60s" }

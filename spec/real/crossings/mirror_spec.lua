@@ -101,7 +101,8 @@ describe("a real client", function()
       end
       assert.same({ 2, { false, "denied" } }, { #told, told[1] })
       assert.matches(case[1] .. " has ended: .*%(denied%)\n", told[2])
-      require("raft.client.steps").new_report("it", {})(nil, "a\n\27", "full")
+      require("raft.internal.client.common.steps").new_report("it", {})(nil,
+        "a\n\27", "full")
       assert.equal("luaraft: it has ended: a \\x1B (full)\n", told[3])
     end)
   end

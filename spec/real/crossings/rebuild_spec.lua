@@ -4,7 +4,7 @@
 -- queries, older semantics and --repair.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"

@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local STORE = { machine = "raft.services.store" }
 

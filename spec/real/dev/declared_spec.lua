@@ -7,7 +7,7 @@ local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
 local line = require "raft.machine.line"
 local null = require("raft").null
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local CAFE = [[
 require "raft.atomic"

@@ -7,8 +7,8 @@ local Project = require "spec.lua.libraries.project"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 -- It loads faster than the project's service.
 local SMALL = [[

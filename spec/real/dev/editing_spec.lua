@@ -5,9 +5,9 @@
 local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local process = require "spec.real.process"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local UP, LEFT = "\27[A", "\27[D"
 

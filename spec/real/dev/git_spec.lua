@@ -6,9 +6,9 @@ local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("git #slow", function ()
   local host, top = Cluster.host(), nil

@@ -5,7 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local MACHINE = [[
 local Notes = require("raft.service").new(require "part")

@@ -6,9 +6,9 @@ local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
-local json = require "raft.support.json"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
+local shell = require "raft.internal.support.shell"
 
 -- Runs shell commands in a project, with this build of luaraft on the PATH.
 local function run_in(dir, commands)

@@ -2,9 +2,9 @@
 --
 -- runner.lua - drives luaraft dev through pipes, as a user would.
 
-local chaos_process = require "raft.chaos.process"
+local chaos_process = require "raft.internal.chaos.process"
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local process = require "spec.real.process"
 
 local Runner = {}

@@ -5,8 +5,8 @@
 local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local MACHINE = [[
 local S = require("raft.service").new()

@@ -4,7 +4,7 @@
 -- and each way on that its message names must work.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 
 local LOST = "the log lacks applied entry %d+, and ends at %d+: replace the"

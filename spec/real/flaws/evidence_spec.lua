@@ -5,10 +5,11 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local service = require "spec.real.flaws.service"
 
-local IMPATIENT = 'require("raft.chaos.service.readiness").recovery.limit_us'
+local IMPATIENT =
+  'require("raft.internal.chaos.external.readiness").recovery.limit_us'
   .. " = 2000000"
 
 describe("the evidence for a run of another service #once", function()
@@ -92,7 +93,7 @@ describe("the evidence for a run of another service #once", function()
     assert.matches("member 3 has not recovered .* %(cannot connect",
       (check(1, { run = "cluster:kill(3)", driver = IMPATIENT .. [[
 
-        require("raft.chaos.service.cluster").SETTLE_US = 0
+        require("raft.internal.chaos.external.cluster").SETTLE_US = 0
         local start = driver.start
         function driver.start(place)
           return place.start == "again" and { "sleep", 1000 } or start(place)
@@ -111,7 +112,8 @@ describe("the evidence for a run of another service #once", function()
   it("only warns of a wiped member that hangs", function()
     assert.matches("warning: member 3 has not recovered from the loss",
       (check(0, { flaw = "hangs", concurrency = 2,
-        driver = 'require("raft.chaos.service.cluster").SETTLE_US = 500000',
+        driver = 'require("raft.internal.chaos.external.cluster")'
+          .. ".SETTLE_US = 500000",
         wanted = { faults = { wipe = 1 }, calls = 20 },
         nemesis = 'nemesis.wipe { target = 3, every = "100ms" }' })))
   end)

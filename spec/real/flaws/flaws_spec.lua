@@ -60,7 +60,8 @@ local ROWS = {
   { nemesis = often "pause" },
 }
 
-local IMPATIENT = ' require("raft.chaos.service.readiness").recovery.limit_us'
+local IMPATIENT =
+  ' require("raft.internal.chaos.external.readiness").recovery.limit_us'
   .. " = 3000000"
 
 local function add_specs(it, row, run, quick)

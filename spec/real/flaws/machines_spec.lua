@@ -3,7 +3,7 @@
 -- luaraft chaos refuses a user's service that has a flaw, and passes its twin.
 
 local Runs = require "spec.real.chaos_runs"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local SERVICE = [[
 local service = require "raft.service"
@@ -45,7 +45,7 @@ local SMALL_LOG = [[sim_options = { limits = { retained_entries = 1,
 -- Takes snapshots until the log has lost the story.
 local CUT = [[
 local handle =
-  require("raft.support.user_code.user_line").unwrap(cluster).handle
+  require("raft.internal.support.user_code.user_line").unwrap(cluster).handle
 local story = cluster:status(1).last
 repeat
   for _ = 1, 4 do client:propose { "reset", ("x"):rep(20000) } end
@@ -55,7 +55,8 @@ repeat
 until found.log.base > story
 ]]
 local AUDIT =
-  'require("raft.support.user_code.user_line").unwrap(cluster).handle.audit'
+  'require("raft.internal.support.user_code.user_line").unwrap(cluster)'
+  .. ".handle.audit"
 
 describe("luaraft chaos on a user's service #slow", function()
   local runs

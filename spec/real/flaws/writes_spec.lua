@@ -20,7 +20,7 @@ end }]]
 
 -- Shortens the wait for the last write, but not the wait for a member.
 local IMPATIENT = [[
-local last_write = require "raft.chaos.evidence.last_write"
+local last_write = require "raft.internal.chaos.evidence.last_write"
 local try = last_write.try
 function last_write.try(service, writer) return try(service, writer, 0) end
 ]]
@@ -134,7 +134,7 @@ describe("the writes of another service #once #slow", function()
 
   it("have a scripted kill in the summary, beside named faults", function()
     check(1, { run = [[
-      local active = require("raft.nemesis.active").of(cluster)
+      local active = require("raft.internal.harness.nemesis.active").of(cluster)
       active:open(cluster, "other", {}).to = cluster:now()
       cluster:sleep "10ms"
       cluster:kill(1)

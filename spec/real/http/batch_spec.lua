@@ -2,7 +2,7 @@
 --
 -- Tests requests that carry several calls, with TLS.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local web = require "spec.real.http.web"
 
 local FORWARD = { "-H", "Luaraft-Forward: 1" }

@@ -185,7 +185,8 @@ describe("HTTP", function ()
     local function waits()
       return get(leader .. "/status").json.waiting_reads
     end
-    local waiting = assert(require("raft.support.shell").open("curl %s", {
+    local waiting =
+      assert(require("raft.internal.support.shell").open("curl %s", {
       "-qs", "--noproxy", "*", "--json", '["size"]', "-H", sender .. 1, "-H",
       "Idempotency-Key: w", leader .. "/query?read=stale&index=99999&wait=1min",
     }))

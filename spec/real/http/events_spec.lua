@@ -3,7 +3,7 @@
 -- Services over HTTP: server-sent events, long polls, and the webhook example.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local web = require "spec.real.http.web"
 

@@ -4,7 +4,7 @@
 -- identifies each command, so that the cluster applies it only once.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local web = require "spec.real.http.web"
 
 local function kill_leaders(rounds)

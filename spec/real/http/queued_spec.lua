@@ -2,7 +2,7 @@
 --
 -- Tests the header Luaraft-Queued, from which clients learn of an overload.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local web = require "spec.real.http.web"
 
 -- A call computes for as many milliseconds as it says.

@@ -4,7 +4,7 @@
 -- them.
 
 local exposition = require "spec.support.exposition"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local web = require "spec.real.http.web"
 

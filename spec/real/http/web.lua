@@ -3,8 +3,8 @@
 -- web.lua - runs curl and the Python programs of this directory, for specs.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
-local shell = require "raft.support.shell"
+local json = require "raft.internal.support.json"
+local shell = require "raft.internal.support.shell"
 local whole_file = require "spec.support.whole_file"
 
 local web = {}

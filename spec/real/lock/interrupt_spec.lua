@@ -5,7 +5,7 @@
 
 local Rig = require "spec.real.lock.rig"
 local process = require "spec.real.process"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("a subcommand that waits", function ()
   local rig

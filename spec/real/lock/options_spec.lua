@@ -4,9 +4,9 @@
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.real.lock.rig"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 describe("luaraft lock", function ()
   local rig

@@ -2,9 +2,9 @@
 --
 -- Which signals the holder of luaraft lock passes on, by where they arrive.
 
-local Relay = require "raft.cli.client.lock.relay"
+local Relay = require "raft.internal.cli.client.lock.relay"
 local core = require "raft.core"
-local family = require "raft.cli.client.lock.family"
+local process_tree = require "raft.internal.cli.client.lock.process_tree"
 
 local TERM = core.posix.TERM
 
@@ -28,9 +28,9 @@ describe("the relay of luaraft lock", function ()
   end)
 
   it("signals a command that has left the unit", function ()
-    local read = family.read
-    finally(function () family.read = read end)
-    function family.read(pid)
+    local read = process_tree.read
+    finally(function () process_tree.read = read end)
+    function process_tree.read(pid)
       return "the cgroup of " .. pid
     end
     assert.equal("signal", decision { holder = true, witness = true })

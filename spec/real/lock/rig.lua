@@ -7,7 +7,7 @@
 local Cluster = require "spec.real.cluster"
 local process = require "spec.real.process"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local user = require "spec.real.supervisor.user"
 
 local Rig = {}

@@ -4,7 +4,7 @@
 
 local Rig = require "spec.real.lock.rig"
 local process = require "spec.real.process"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local user = require "spec.real.supervisor.user"
 
 describe("luaraft lock on a terminal", function ()

@@ -2,7 +2,7 @@
 --
 -- Runs the commands and the programs of docs/built-in.md on real members.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local page = require "spec.real.page"
 
 local PATH = "docs/built-in.md"

@@ -80,7 +80,8 @@ describe("a member in the loop of #once", function ()
     file:write [=[
       local value = vim.json.decode '[null, {}, []]'
       local bytes = "\147\192\128\144"
-      io.write(tostring(require "raft.plain.encode"(value) == bytes), " ",
+      io.write(tostring(
+        require "raft.internal.client.pure.encode"(value) == bytes), " ",
         tostring(select(2, require "raft.core".encode(value)) == bytes))]=]
     file:close()
     assert.same({ 0, "true true" }, { Cluster.sh(("LUA_PATH='lua/?.lua'"

@@ -7,7 +7,7 @@
 -- a common name prefix and is removed at the end.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"

@@ -3,7 +3,7 @@
 -- Follows docs/machines.md, and makes the mistakes that it warns of. Also gives
 -- each complete machine of the guides to the lint that luaraft test runs.
 
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local shell_page = require "spec.real.page"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"

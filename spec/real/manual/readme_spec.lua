@@ -2,7 +2,7 @@
 --
 -- Follows the README: saves its files, and types its commands.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 

@@ -4,7 +4,7 @@
 -- checks what the page says after each. Also runs the lease and the database of
 -- docs/reference/machines.md.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local shell_page = require "spec.real.page"
 local sim_command = require "spec.support.sim_command"

@@ -3,7 +3,7 @@
 -- People copy the manual's handlers, so each one that takes a duration, deletes
 -- or overwrites must refuse a missing, a surplus and a mistyped argument.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"

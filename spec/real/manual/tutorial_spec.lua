@@ -15,8 +15,8 @@
 local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local core = require "raft.core"
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local ROOT = core.file_link "/proc/self/cwd"
 local TREE = os.getenv "SPEC_TREE"

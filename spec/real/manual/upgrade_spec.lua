@@ -4,7 +4,7 @@
 -- says.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local page = require "spec.real.page"
 
 -- page.run finds only the files below data/.

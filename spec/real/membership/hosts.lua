@@ -8,8 +8,8 @@ local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
 local process = require "spec.real.process"
 local raft = require "raft"
-local request = require "raft.admin.request"
-local shell = require "raft.support.shell"
+local request = require "raft.internal.member.admin.request"
+local shell = require "raft.internal.support.shell"
 
 local Hosts = { NAME = "raft.test:7100", LUA = Cluster.COMMAND:match "%S+" }
 Hosts.__index = Hosts

@@ -3,7 +3,7 @@
 -- Tests the options create, join and admit of raft.node, and node:leave.
 
 local Site = require "spec.real.membership.site"
-local join = require "raft.node.membership.join"
+local join = require "raft.internal.member.node.membership.join"
 local raft = require "raft"
 
 local site

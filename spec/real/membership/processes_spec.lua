@@ -10,8 +10,10 @@ local LUA = Cluster.COMMAND:match "%S+"
 
 -- Kills itself when it calls a function.
 local VICTIM = [[
-local raft, Job = require "raft", require "raft.node.membership.job"
-local core, join = raft.core, require "raft.node.membership.join"
+local raft, Job = require "raft",
+  require "raft.internal.member.node.membership.job"
+local core, join = raft.core,
+  require "raft.internal.member.node.membership.join"
 %s = function () core.posix.kill(core.posix.getpid(), 9) end
 raft.node { dir = %q, listen = %q, join = %q, machine = "raft.kv",
   limits = { segment_bytes = 65536 }, %s }:run()

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Hosts = require "spec.real.membership.hosts"
-local configuration = require "raft.support.member.configuration"
+local configuration = require "raft.internal.support.member.configuration"
 local raft = require "raft"
 
 local OLD, JOINT, NEW = 1, 2, 3 -- the configurations of a replacement

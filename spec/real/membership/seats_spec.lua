@@ -3,7 +3,7 @@
 -- Tests what a leader with the option voters shows, and whom it obeys.
 
 local Site = require "spec.real.membership.site"
-local report = require "raft.cli.inspect.status.report"
+local report = require "raft.internal.cli.inspect.status.report"
 
 describe("real: a leader with the option voters", function ()
   local site

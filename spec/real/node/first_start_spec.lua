@@ -120,7 +120,7 @@ describe("the first start of a cluster #once", function ()
     it("is over for a used cluster, which keeps serving", function ()
       create(1)
       old_logs.install(cluster, "halved_tank")
-      local source = require("raft.support.input").read(old_logs.TANK)
+      local source = require("raft.internal.support.input").read(old_logs.TANK)
       cluster:start(1, nil, { machine = write(source .. PADDING),
         machine_options = { level = 1 }, limits = SMALL })
       assert.matches("^was 500", (select(2, client:propose "halve")))

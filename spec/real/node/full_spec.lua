@@ -9,7 +9,7 @@
 --   set a 1   set big ...   set big2 ...   set b 2 (refused)   delete a
 
 local Cluster = require "spec.real.cluster"
-local metrics = require "raft.node.metrics"
+local metrics = require "raft.internal.member.node.metrics"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 local web = require "spec.real.http.web"

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local exposition = require "spec.support.exposition"
-local metrics = require "raft.node.metrics"
+local metrics = require "raft.internal.member.node.metrics"
 local web = require "spec.real.http.web"
 
 local MIB = 1024 * 1024

@@ -5,7 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local raft = require "raft"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local web = require "spec.real.http.web"
 local workshop = require "spec.support.workshop"
 

@@ -99,7 +99,7 @@ describe("a cluster with ticks", function ()
       (select(2, cluster:luaraft("wal dump --dir %s", dir))))
     local code, out, err = cluster:luaraft("lint %s --replay %s", LEASE, dir)
     assert.equal(0, code, out .. err)
-    local text = require "raft.support.input".read(LEASE)
+    local text = require "raft.internal.support.input".read(LEASE)
     local broken = workshop.write((text:gsub("entry.elapsed", "entry.lapsed")),
       cluster.dir .. "/lease.lua")
     out = select(2, cluster:luaraft("upgrade %s --dir %s --dry-run", broken,

@@ -6,8 +6,8 @@
 local Cluster = require "spec.real.cluster"
 local Fleet = require "spec.real.peers.fleet"
 local raft = require "raft"
-local shell = require "raft.support.shell"
-local tables = require "raft.support.tables"
+local shell = require "raft.internal.support.shell"
+local tables = require "raft.internal.support.tables"
 local whole_file = require "spec.support.whole_file"
 
 -- Each program adds 1 to a counter of its own, and reads it.

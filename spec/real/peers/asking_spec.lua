@@ -4,7 +4,7 @@
 -- configuration (node/peers/asking.lua).
 
 local Cluster = require "spec.real.cluster"
-local Job = require "raft.node.membership.job"
+local Job = require "raft.internal.member.node.membership.job"
 local Site = require "spec.real.peers.site"
 local raft = require "raft"
 
@@ -247,7 +247,8 @@ describe("a member with the option peers", function ()
     assert(raft.cert.client { tls = site.tls, name = "ann", role = "admin" })
     assert(site:run(1))
     local function greet(file, ...)
-      return select(3, require("raft.admin.request").at(site:at(1),
+      return select(3,
+        require("raft.internal.member.admin.request").at(site:at(1),
         site.tls .. "/" .. file, "greet", { ... }, Cluster.WAIT * 1e6))
     end
     assert.equal("denied", greet("member-7.crt", site:at(4)))

@@ -6,9 +6,9 @@
 -- It counts the calls that change the disk. It names each by its verb and its
 -- file, as in "rename /data/peers.d/offers.new".
 
-local arguments = require "raft.chaos.supervisor.arguments"
-local disk = require "raft.chaos.supervisor.disk"
-local names = require "raft.chaos.supervisor.names"
+local arguments = require "raft.internal.chaos.supervisor.arguments"
+local disk = require "raft.internal.chaos.supervisor.disk"
+local names = require "raft.internal.chaos.supervisor.names"
 local supervisor = require("raft.core").supervisor
 local whole_file = require "spec.support.whole_file"
 

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
-local identity = require "raft.node.peers.identity"
+local identity = require "raft.internal.member.node.peers.identity"
 local raft = require "raft"
 
 describe("a host with the option peers #all", function ()

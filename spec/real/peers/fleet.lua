@@ -10,8 +10,8 @@
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local raft = require "raft"
-local request = require "raft.admin.request"
-local tables = require "raft.support.tables"
+local request = require "raft.internal.member.admin.request"
+local tables = require "raft.internal.support.tables"
 local whole_file = require "spec.support.whole_file"
 
 local Fleet = { LUA = Cluster.COMMAND:match "%S+" }

@@ -3,9 +3,9 @@
 -- Tests the rules of the option 'peers' that matter only after a mishap.
 
 local Cluster = require "spec.real.cluster"
-local Job = require "raft.node.membership.job"
+local Job = require "raft.internal.member.node.membership.job"
 local Site = require "spec.real.peers.site"
-local files = require "raft.node.peers.files"
+local files = require "raft.internal.member.node.peers.files"
 local raft = require "raft"
 
 describe("a host with the option peers", function ()

@@ -4,11 +4,11 @@
 -- joins.
 
 local Cluster = require "spec.real.cluster"
-local Job = require "raft.node.membership.job"
+local Job = require "raft.internal.member.node.membership.job"
 local Site = require "spec.real.peers.site"
 local core = require "raft.core"
-local identity = require "raft.node.peers.identity"
-local opening = require "raft.node.opening"
+local identity = require "raft.internal.member.node.peers.identity"
+local opening = require "raft.internal.member.node.opening"
 local web = require "spec.real.http.web"
 
 describe("a joining host #all", function ()

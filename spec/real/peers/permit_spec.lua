@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
-local files = require "raft.node.peers.files"
+local files = require "raft.internal.member.node.peers.files"
 local raft = require "raft"
 local web = require "spec.real.http.web"
 

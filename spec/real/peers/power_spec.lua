@@ -11,8 +11,8 @@
 local Cluster = require "spec.real.cluster"
 local Fleet = require "spec.real.peers.fleet"
 local core = require "raft.core"
-local handle = require "raft.chaos.supervisor.handle"
-local input = require "raft.support.input"
+local handle = require "raft.internal.chaos.supervisor.handle"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 
 local LIMITS = { segment_bytes = 65536 }

@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
 local raft = require "raft"
-local request = require "raft.admin.request"
+local request = require "raft.internal.member.admin.request"
 local web = require "spec.real.http.web"
 
 describe("after a rescue,", function ()

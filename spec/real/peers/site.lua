@@ -6,7 +6,7 @@
 local Base = require "spec.real.membership.site"
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local Site = setmetatable({}, { __index = Base })
 Site.__index = Site

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.peers.site"
-local files = require "raft.node.peers.files"
+local files = require "raft.internal.member.node.peers.files"
 local raft = require "raft"
 local web = require "spec.real.http.web"
 
@@ -189,9 +189,10 @@ describe("a host that waits", function ()
   end)
 
   it("opens its room again if that has failed", function ()
-    local Room = require "raft.node.peers.room"
-    local room = assert(Room.open { dir = site:dir_of(1), name = "spec",
-      peers = site.addresses, listen = site:at(1) })
+    local StatusListener =
+      require "raft.internal.member.node.peers.status_listener"
+    local room = assert(StatusListener.open { dir = site:dir_of(1),
+      name = "spec", peers = site.addresses, listen = site:at(1) })
     finally(function () room:close() end)
     room.server:stop()
     site:wait("its end", function () return room.server:phase() == "ended" end)

@@ -4,9 +4,9 @@
 -- types, and reports what it has seen.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
-local shell = require "raft.support.shell"
-local source = require "raft.support.user_code.source"
+local json = require "raft.internal.support.json"
+local shell = require "raft.internal.support.shell"
+local source = require "raft.internal.support.user_code.source"
 
 local function run(format, ...)
   local _, text = shell.finish(format .. " 2>&1", ...)

@@ -3,8 +3,8 @@
 -- The command luaraft play and its HTTP server.
 
 local core = require "raft.core"
-local json = require "raft.support.json"
-local shell = require "raft.support.shell"
+local json = require "raft.internal.support.json"
+local shell = require "raft.internal.support.shell"
 local web = require "spec.real.http.web"
 
 local function await(what)

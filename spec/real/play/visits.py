@@ -144,7 +144,8 @@ def motion(page):
     """Lets the cluster play, drags the time line, and acts in the past."""
     page.screen(1280, 720, motion="no-preference")
     page.play("--members", "3",
-              first='require("raft.play.requests").limits.seconds = 0')
+              first='require("raft.internal.learn.play.requests")'
+                    '.limits.seconds = 0')
     page.screen(1280, 720)
     page.value("stage.player.speed = 16")
     page.wait(".ring", lambda _: "leader" in page.roles().values())

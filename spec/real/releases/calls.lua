@@ -15,8 +15,8 @@ package.loaded["spec.support.workshop"] = {}
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local json = require "raft.support.json"
-local version = require "raft.upgrade.version"
+local json = require "raft.internal.support.json"
+local version = require "raft.internal.member.upgrade.version"
 
 local mode, machine, path, seed = arg[1], arg[2], arg[3], tonumber(arg[4])
 local is_idle = arg[5] == "idle"

@@ -7,7 +7,7 @@
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 local helper = require "spec.support.helper"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local V1_3, V1_4 = "3ca9a472", "a11bd9f7"
 -- Lines of a release that were wrong, and what later releases print instead.

@@ -8,8 +8,8 @@ local Fleet = require "spec.real.peers.fleet"
 local core = require "raft.core"
 local earlier = require "spec.support.earlier"
 local raft = require "raft"
-local shell = require "raft.support.shell"
-local tables = require "raft.support.tables"
+local shell = require "raft.internal.support.shell"
+local tables = require "raft.internal.support.tables"
 local whole_file = require "spec.support.whole_file"
 
 -- Each restart then finds a snapshot and a log of the other release.

@@ -4,10 +4,10 @@
 
 local Cluster = require "spec.real.cluster"
 local anchors = require "spec.support.anchors"
-local input = require "raft.support.input"
-local json = require "raft.support.json"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
 local ordered = require "raft.ordered"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 -- What a reader types, and the page that must come first.
 local FIRST = {

@@ -10,7 +10,7 @@
 -- until it is killed.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local rig = require "spec.real.clients.rig"
 local routes = require "spec.real.situations.routes"
 local whole_file = require "spec.support.whole_file"

@@ -15,7 +15,7 @@ local clients = require "spec.real.situations.clients"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 local routes = require "spec.real.situations.routes"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local socket = require "socket"
 local whole_file = require "spec.support.whole_file"
 

@@ -3,7 +3,7 @@
 -- A backup never destroys the only copy of other data.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "raft.support.backup.earlier"
+local earlier = require "raft.internal.support.backup.earlier"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 

@@ -203,7 +203,8 @@ describe("real: luaraft erase-history", function ()
       tls)
     assert.same({ 0, false }, { code, has_secret(1) }, err)
     assert(raft.cert.client { tls = tls, name = "app", role = "write" })
-    assert.equal("denied", select(3, require("raft.admin.request").at(at,
+    assert.equal("denied",
+      select(3, require("raft.internal.member.admin.request").at(at,
       tls .. "/client-app.pem", "erase_history", {}, 60e6)))
   end)
 

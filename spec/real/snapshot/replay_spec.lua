@@ -4,7 +4,7 @@
 -- file "diverged" until their state is replaced.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 
 local MACHINE = "spec/real/machines/memoised.lua"

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local process = require "spec.real.process"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 local SECONDS = tonumber(os.getenv "SPEC_SOAK_SECONDS" or "600")
 local WARM_UP = math.min(60, SECONDS / 2)

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
@@ -119,7 +119,7 @@ describe("luaraft state", function ()
     for i = 1, 3 do
       propose { "set", "k" .. i, ("x"):rep(200000) }
     end
-    local progress, core = require "raft.support.progress", raft.core
+    local progress, core = require "raft.internal.support.progress", raft.core
     local bytes, now, ahead = progress.LONG_BYTES, core.now, 0
     finally(function () progress.LONG_BYTES, core.now = bytes, now end)
     progress.LONG_BYTES = 500000

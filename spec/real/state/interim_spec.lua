@@ -4,13 +4,13 @@
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
-local connection = require "raft.admin.connection"
+local connection = require "raft.internal.member.admin.connection"
 local core = require "raft.core"
-local player = require "raft.upgrade.player"
+local log_replay = require "raft.internal.member.log_replay"
 local raft = require "raft"
-local rehearsal = require "raft.upgrade.rehearsal"
-local remote_log = require "raft.admin.remote_log"
-local request = require "raft.admin.request"
+local dry_run = require "raft.internal.member.upgrade.dry_run"
+local remote_log = require "raft.internal.member.admin.remote_log"
+local request = require "raft.internal.member.admin.request"
 local workshop = require "spec.support.workshop"
 
 local COUNTER = [[
@@ -133,10 +133,10 @@ describe("a member with interim snapshots #slow", function ()
     end
     local early, late = need(raft.inspect(dir)), need(raft.inspect(dir))
     local gone = late.snapshots[#late.snapshots].index
-    local start = table.remove(player.starts(early))
+    local start = table.remove(log_replay.starts(early))
     work()
-    assert.is_string((select(2, player.snapshot(early, start))))
-    assert.is_true(table.remove(player.starts(late)) < gone)
+    assert.is_string((select(2, log_replay.snapshot(early, start))))
+    assert.is_true(table.remove(log_replay.starts(late)) < gone)
   end)
 
   it("refuses no operator's snapshot because of one", function ()
@@ -210,7 +210,7 @@ describe("a member with interim snapshots #slow", function ()
         assert.equal(count + 1, found.value)
         local new = { commands = 1, memory = 8 * 2 ^ 20,
           machine = workshop.write(COUNTER:format "", folder .. "/new.lua") }
-        assert.equal(0, need(rehearsal.run(dir, new)).differing)
+        assert.equal(0, need(dry_run.run(dir, new)).differing)
       end)
     end
   end

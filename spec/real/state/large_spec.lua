@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 

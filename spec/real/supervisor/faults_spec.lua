@@ -5,14 +5,14 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local handle = require "raft.chaos.supervisor.handle"
+local handle = require "raft.internal.chaos.supervisor.handle"
 local process = require "spec.real.process"
 local user = require "spec.real.supervisor.user"
 
 -- The service starts through a shell that forks. see(expression) evaluates the
 -- expression in member 1, and is(expected, expression) checks its value.
 local SCENARIO = [[
-require("raft.chaos.service.cluster").SETTLE_US = 0
+require("raft.internal.chaos.external.cluster").SETTLE_US = 0
 local witness = { name = "witness", faults = %s }
 function witness.start(place)
   return { "sh", "-c", place.id > 1 and "sleep 1000" or '"$@"; exit', "sh", %q,
@@ -25,7 +25,8 @@ function witness.decode(bytes)
   return "ok", tonumber(line) or line, rest
 end
 function witness.connect(place)
-  return require("raft.chaos.service.wire").connect(place.host, place.port)
+  return require("raft.internal.chaos.external.wire").connect(place.host,
+    place.port)
 end
 return raft.scenario { driver = witness, members = %d,
 -- One story crashes a killed member, and one expects a wipe to be refused.
@@ -137,7 +138,7 @@ describe("a service under the supervisor #once", function()
       see "os.write(log, b'a'), begin(os.fsync, log), time.sleep(0.1)"
       local supervisor = see "os.getpgrp()"
       -- The sync becomes due while the crash has suspended the supervisor.
-      require("raft.support.shell").run("kill -STOP %d", supervisor)
+      require("raft.internal.support.shell").run("kill -STOP %d", supervisor)
       cluster:sleep "2s"
       cluster:crash(1) cluster:restart(1)
       is("", READ)]])
@@ -155,7 +156,7 @@ describe("a service under the supervisor #once", function()
 
   it("stops with all its threads in a pause", function()
     check(0, [[
-      local input = require "raft.support.input"
+      local input = require "raft.internal.support.input"
       see "[begin(time.sleep, 1000) for _ in range(8)]"
       local tasks = ("/proc/%d/task/"):format(see "os.getpid()")
       for _ = 1, 3 do

@@ -4,13 +4,13 @@
 -- what it has done.
 
 local Cluster = require "spec.real.cluster"
-local cache = require "raft.chaos.supervisor.cache"
+local cache = require "raft.internal.chaos.supervisor.cache"
 local core = require "raft.core"
-local handle = require "raft.chaos.supervisor.handle"
-local journal = require "raft.chaos.supervisor.journal"
+local handle = require "raft.internal.chaos.supervisor.handle"
+local journal = require "raft.internal.chaos.supervisor.journal"
 local report = require "raft.report"
-local service_devices = require "raft.chaos.service.devices"
-local threads = require "raft.chaos.supervisor.threads"
+local service_devices = require "raft.internal.chaos.external.devices"
+local threads = require "raft.internal.chaos.supervisor.threads"
 local user = require "spec.real.supervisor.user"
 
 local UNDO, CUT = 2, 3

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
-local handle = require "raft.chaos.supervisor.handle"
+local handle = require "raft.internal.chaos.supervisor.handle"
 local whole_file = require "spec.support.whole_file"
 
 local PYTHON = "/usr/bin/python3"

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local user = require "spec.real.supervisor.user"
 
 local TINY = [[{ name = "tiny",
@@ -55,7 +55,7 @@ local UNSAFE_ETCD = [[setmetatable({ start = function(place)
 -- The power of all members fails while three clients write. Each client must
 -- then read its last acknowledged value, or a later one.
 local SCENARIO = [[
-require("raft.chaos.service.cluster").SETTLE_US = 0
+require("raft.internal.chaos.external.cluster").SETTLE_US = 0
 return raft.scenario { driver = %s, members = %d, timeout = "30min",
   run = function(cluster)
   local function until_done(client, command)

@@ -4,8 +4,8 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
-local handle = require "raft.chaos.supervisor.handle"
-local input = require "raft.support.input"
+local handle = require "raft.internal.chaos.supervisor.handle"
+local input = require "raft.internal.support.input"
 
 local LOSE, UNDO, CUT = 1, 2, 3
 local ALL = math.huge

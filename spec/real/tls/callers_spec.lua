@@ -11,7 +11,7 @@ local chaos = require "raft.chaos"
 local plain = require "raft.plain"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 -- Each program prints Ann's first event, drops the topic while only a hidden
 -- event is left to pass, prints the next one, and then tries the topic "audit".

@@ -4,10 +4,10 @@
 -- a word in every way that it can, and the specs search every response.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local first_library = require "spec.services.first_library"
 local raft = require "raft"
-local request = require "raft.admin.request"
+local request = require "raft.internal.member.admin.request"
 local web = require "spec.real.http.web"
 
 local core = raft.core

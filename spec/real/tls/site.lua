@@ -5,7 +5,7 @@
 -- The caller must close each Site.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
 local whole_file = require "spec.support.whole_file"
 

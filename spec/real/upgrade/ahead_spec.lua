@@ -3,7 +3,7 @@
 -- Members rewrite new code for raft.atomic while commands go on.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local workshop = require "spec.support.workshop"
 
 local MACHINE = [[require "raft.atomic"
@@ -18,7 +18,7 @@ return M]]
 -- call for the new code, and waits while the file $GATE exists.
 local GATED = [[
 local dir, real = %q, dofile "lua/raft/machine/atomic/rewrite.lua"
-local input, source = require "raft.support.input", real.source
+local input, source = require "raft.internal.support.input", real.source
 function real.source(text, revision)
   if text:find "second" and not input.read "/proc/self/comm":find "snap" then
     local file = io.open(dir .. "/calls", "a") file:write "x" file:close()

@@ -4,7 +4,7 @@
 -- machine file that it is started with.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local ledger = require "spec.real.upgrade.ledger"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"

@@ -5,8 +5,8 @@
 
 local Cluster = require "spec.real.cluster"
 local old_logs = require "spec.real.old_logs"
-local request = require "raft.admin.request"
-local version = require "raft.upgrade.version"
+local request = require "raft.internal.member.admin.request"
+local version = require "raft.internal.member.upgrade.version"
 
 local USUAL = { machine = "raft.services" }
 local ODD = { machine = "raft.services", machine_options = { claim = "2s" } }

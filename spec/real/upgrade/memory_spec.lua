@@ -3,7 +3,7 @@
 -- A member returns the memory of a state that an upgrade has replaced.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local workshop = require "spec.support.workshop"
 
 local MIB = 1024 * 1024

@@ -3,8 +3,8 @@
 -- Tests that an upgrade to the wrong code is noticed, and destroys nothing.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
-local keep = require "raft.upgrade.keep"
+local json = require "raft.internal.support.json"
+local backup = require "raft.internal.member.upgrade.backup"
 local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
@@ -200,7 +200,7 @@ describe("a mistaken upgrade #once", function ()
   end)
 
   it("keeps the backup if the outcome is unknown", function ()
-    local copy = keep.new {}
+    local copy = backup.new {}
     copy.saved = { file = machine("saved", "") }
     copy:finish(nil, "too late", "timeout")
     assert.equal("file", (raft.core.file_look(copy.saved.file)))

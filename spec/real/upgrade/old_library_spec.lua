@@ -4,11 +4,11 @@
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.services.rig"
-local earlier = require "raft.upgrade.earlier"
+local earlier = require "raft.internal.member.upgrade.earlier"
 local first_library = require "spec.services.first_library"
 local raft = require "raft"
-local request = require "raft.admin.request"
-local version = require "raft.upgrade.version"
+local request = require "raft.internal.member.admin.request"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local SOURCE = [[local records = require "raft.records"

@@ -3,11 +3,11 @@
 -- Which revision of the sandbox real clusters get without asking.
 
 local Cluster = require "spec.real.cluster"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
-local request = require "raft.admin.request"
-local version = require "raft.upgrade.version"
+local request = require "raft.internal.member.admin.request"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local NEWEST = require("raft.machine.semantics").NEWEST

@@ -5,7 +5,7 @@
 
 local Rig = require "spec.services.rig"
 local null = require("raft").null
-local random_numbers = require "raft.support.random"
+local random_numbers = require "raft.internal.support.random"
 local workshop = require "spec.support.workshop"
 
 local MIB = 1024 * 1024

@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
-local random_numbers = require "raft.support.random"
+local random_numbers = require "raft.internal.support.random"
 local semantics = require "raft.machine.semantics"
 local workshop = require "spec.support.workshop"
 

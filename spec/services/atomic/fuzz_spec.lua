@@ -3,12 +3,12 @@
 -- Fuzzes the lexer, the parser and the rewriter, with Lua's compiler as judge.
 
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local parser = require "raft.machine.syntax.parser"
 local programs = require "spec.services.atomic.programs"
 local rewrite = require "raft.machine.atomic.rewrite"
 local semantics = require "raft.machine.semantics"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local tokens = require "raft.machine.tokens"
 
 local compile = programs.compile

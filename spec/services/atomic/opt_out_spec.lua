@@ -4,9 +4,9 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local sim_command = require "spec.support.sim_command"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local OPT_OUT = workshop.NO_ROLLBACK

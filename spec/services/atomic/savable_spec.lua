@@ -5,7 +5,7 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local semantics = require "raft.machine.semantics"
 local workshop = require "spec.support.workshop"
 

@@ -9,7 +9,7 @@ local core = require "raft.core"
 local helper = require "spec.support.helper"
 local plain = require "spec.services.atomic.twin.plain"
 local program = require "spec.services.atomic.twin.program"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local PROGRAMS, EVENTS = 10, 80

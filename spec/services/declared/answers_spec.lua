@@ -5,7 +5,7 @@
 
 local Rig = require "spec.services.rig"
 local command_line = require "spec.support.command_line"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
@@ -123,7 +123,8 @@ describe("declared answers", function()
       assert.matches("breaks its declaration", out .. err)
       assert.equal(1, code)
     end
-    local _, searched = require("raft.fuzz.search").run { machine = path,
+    local _, searched =
+      require("raft.internal.fuzz.search").run { machine = path,
       sandbox = true, seed = 1, search_steps = 50 }
     assert.equal("answer", searched.runner.failure.kind)
   end)

@@ -2,7 +2,7 @@
 --
 -- The calls that lint and the simulator make from declared arguments.
 
-local Commands = require "raft.fuzz.generate.commands"
+local Commands = require "raft.internal.fuzz.generate.commands"
 local Rig = require "spec.services.rig"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"

@@ -4,8 +4,8 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local json = require "raft.support.json"
-local version = require "raft.upgrade.version"
+local json = require "raft.internal.support.json"
+local version = require "raft.internal.member.upgrade.version"
 
 local ARGS = 'local args = require "raft.arguments"\n'
 

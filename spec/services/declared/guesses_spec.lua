@@ -3,15 +3,15 @@
 -- Arguments without a declaration: a guess that is always refused changes its
 -- type, and any other guess stays.
 
-local Commands = require "raft.fuzz.generate.commands"
-local Guided = require "raft.fuzz.search.guided"
-local Runner = require "raft.fuzz.run.runner"
+local Commands = require "raft.internal.fuzz.generate.commands"
+local Guided = require "raft.internal.fuzz.search.guided"
+local Runner = require "raft.internal.fuzz.run.runner"
 local drive = require "raft.drive"
 local files = require "spec.lua.unit.files"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local lint = require "raft.lint"
 local ordered = require "raft.ordered"
-local sim_search = require "raft.cli.test.sim.search"
+local sim_search = require "raft.internal.cli.test.sim.search"
 
 -- Returns the types of the calls of a handler, such as "number string".
 local function types_of(text, name)

@@ -8,7 +8,7 @@ local Rig = require "spec.services.rig"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 local steps = require "spec.services.links.steps"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local CHANGE = "a restore would change the state: "

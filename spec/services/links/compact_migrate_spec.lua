@@ -3,7 +3,7 @@
 -- compact_migrate_spec.lua - compact maps that stay compact in an upgrade.
 
 local Rig = require "spec.services.rig"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local ASK = 'require "raft.compact_migrate"\n'

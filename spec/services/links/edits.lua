@@ -6,7 +6,7 @@
 
 local Rig = require "spec.services.rig"
 local ordered = require "raft.ordered"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 local edits = {}
 

@@ -12,7 +12,8 @@ local function name_of(top, kept, files)
   files.main = Rig.file_of(("%s function S:init(options) self.kept = %s end")
     :format(top, kept))
   local rig = steps.open_files(files, { options = { a = {} } })
-  local facts = require("raft.upgrade.version").decode(rig.machine:shape())
+  local facts =
+    require("raft.internal.member.upgrade.version").decode(rig.machine:shape())
   rig.machine:close()
   return facts[1] and facts[1].constant
 end

@@ -2,7 +2,7 @@
 --
 -- graphs.lua - machines around spec/fixture/links/whole.lua.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local steps = require "spec.services.links.steps"
 
 local graphs = {}

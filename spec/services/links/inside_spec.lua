@@ -6,8 +6,8 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
-local random = require "raft.support.random"
+local input = require "raft.internal.support.input"
+local random = require "raft.internal.support.random"
 local steps = require "spec.services.links.steps"
 
 local SEEDS = helper.full and 100 or 1

@@ -6,7 +6,7 @@
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
 local probe = require "raft.probe"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local MIB = 1024 * 1024

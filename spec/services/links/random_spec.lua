@@ -6,10 +6,10 @@
 
 local core = require "raft.core"
 local helper = require "spec.support.helper"
-local input = require "raft.support.input"
-local random = require "raft.support.random"
+local input = require "raft.internal.support.input"
+local random = require "raft.internal.support.random"
 local steps = require "spec.services.links.steps"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 local SEEDS = tonumber(os.getenv "LINKS_SEEDS") or helper.full and 30 or 2
 local STEPS = 150

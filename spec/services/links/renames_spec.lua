@@ -7,7 +7,7 @@ local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local ordered = require "raft.ordered"
 local steps = require "spec.services.links.steps"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 -- Returns a service that stores 'kept', and compares that with 'wanted'.

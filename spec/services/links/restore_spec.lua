@@ -5,7 +5,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local steps = require "spec.services.links.steps"
 local stored = require "spec.fixture.links.stored"
 

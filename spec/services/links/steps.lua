@@ -5,7 +5,7 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local sim_command = require "spec.support.sim_command"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local steps = {}

@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local MEMORY = 4 * 1024 * 1024

@@ -7,7 +7,7 @@ local Rig = require "spec.services.rig"
 local old_version = require "spec.support.old_version"
 local raft = require "raft"
 local steps = require "spec.services.links.steps"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local SHOP = [[

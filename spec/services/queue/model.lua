@@ -5,7 +5,7 @@
 -- first answer that differs. Timers fire only when it gives a job back.
 
 local null = require("raft").null
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local Model = {}
 Model.__index = Model

@@ -8,7 +8,7 @@ local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local mistakes = require "spec.services.mistakes"
 local raft = require "raft"
-local refusal = require "raft.support.refusal"
+local refusal = require "raft.internal.support.refusal"
 
 local MS, S = 1000, 1000 * 1000
 local RATE = 'S = service.new((require "raft.services.rate"))'

@@ -6,7 +6,7 @@
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
 local listed = require "spec.services.records.listed"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local shop = require "spec.services.records.shop"
 
 local VALUES = 5

@@ -7,9 +7,9 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local first_library = require "spec.services.first_library"
-local player = require "raft.upgrade.player"
-local random = require "raft.support.random"
-local version = require "raft.upgrade.version"
+local log_replay = require "raft.internal.member.log_replay"
+local random = require "raft.internal.support.random"
+local version = require "raft.internal.member.upgrade.version"
 
 local conversions = {}
 
@@ -64,7 +64,8 @@ function conversions.tell(seed)
   local rig = Rig.of(machine)
   local function note(step)
     lines[#lines + 1] = ("%s: %s %s %s"):format(step, machine:digest(),
-      core.machine_hash(table.concat(player.save(machine))), (rig:ask "types"))
+      core.machine_hash(table.concat(log_replay.save(machine))),
+      (rig:ask "types"))
   end
   local function run(...)
     local _, failure = rig:run(...)
@@ -92,7 +93,7 @@ function conversions.tell(seed)
     run("fill", source:number(500), 5)
     note "written"
     if source:number(3) == 1 then
-      local pieces, code = player.save(machine), machine:code()
+      local pieces, code = log_replay.save(machine), machine:code()
       machine:close()
       machine = open(code)
       rig.machine = machine

@@ -19,7 +19,7 @@ describe("the test of a service with a mirror #once #slow", function()
     local path = workshop.write(MARKET:format(more))
     local report = assert(lint.run { machine = path, commands = 30 })
     os.remove(path)
-    return require("raft.support.json").encode(report)
+    return require("raft.internal.support.json").encode(report)
   end
 
   it("does not take the mirror's epoch for the user's state", function()

@@ -5,7 +5,7 @@
 
 local helper = require "spec.support.helper"
 local null = require("raft").null
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local shop = require "spec.services.records.shop"
 
 local FIELDS = { "a", "b", "c", "id" }

@@ -4,9 +4,9 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local raft = require "raft"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local workshop = require "spec.support.workshop"
 
 local SOURCE = [[require "raft.atomic"

@@ -8,9 +8,9 @@ local first_library = require "spec.services.first_library"
 local helper = require "spec.support.helper"
 local listed = require "spec.services.records.listed"
 local raft = require "raft"
-local random = require "raft.support.random"
-local shell = require "raft.support.shell"
-local version = require "raft.upgrade.version"
+local random = require "raft.internal.support.random"
+local shell = require "raft.internal.support.shell"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local COUNT = 12

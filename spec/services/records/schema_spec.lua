@@ -5,10 +5,10 @@
 local Rig = require "spec.services.rig"
 local lint = require "spec.support.brief_lint"
 local raft = require "raft"
-local replay = require "raft.state.replay"
+local replay = require "raft.internal.member.state.replay"
 local shop = require "spec.services.records.shop"
 local sim_command = require "spec.support.sim_command"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 local null = raft.null
 local HEAD = [[local args = require "raft.arguments"

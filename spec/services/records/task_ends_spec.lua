@@ -6,7 +6,7 @@ local Rig = require "spec.services.rig"
 local drive = require "raft.drive"
 local lint = require "raft.lint"
 local listed = require "spec.services.records.listed"
-local warnings = require "raft.watcher.warnings"
+local warnings = require "raft.internal.member.watcher.warnings"
 local workshop = require "spec.support.workshop"
 
 local INDEXES = 'indexes = { n = { "n" }, x = { records.from "n" } }'

@@ -2,7 +2,7 @@
 --
 -- The examples of docs/tasks.md and of a monthly timer, and tasks in the tools.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 

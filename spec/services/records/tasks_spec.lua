@@ -4,10 +4,10 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
-local path = require "raft.state.path"
-local random = require "raft.support.random"
-local replay = require "raft.state.replay"
-local version = require "raft.upgrade.version"
+local path = require "raft.internal.member.state.path"
+local random = require "raft.internal.support.random"
+local replay = require "raft.internal.member.state.replay"
+local version = require "raft.internal.member.upgrade.version"
 
 local ATOMIC = 'require "raft.atomic" '
 local ITEMS = [[

@@ -2,17 +2,17 @@
 --
 -- Collections in the manual, in unit tests and in 'luaraft state'.
 
-local input = require "raft.support.input"
-local json = require "raft.support.json"
+local input = require "raft.internal.support.input"
+local json = require "raft.internal.support.json"
 local line = require "raft.machine.line"
 local lint = require "spec.support.brief_lint"
 local listed = require "spec.services.records.listed"
-local path = require "raft.state.path"
+local path = require "raft.internal.member.state.path"
 local raft = require "raft"
-local replay = require "raft.state.replay"
+local replay = require "raft.internal.member.state.replay"
 local shop = require "spec.services.records.shop"
 local sim_command = require "spec.support.sim_command"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 
 describe("the market of docs/records.md", function()
   local page_text, blocks = assert(input.read "docs/records.md"), {}

@@ -6,7 +6,7 @@ local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local first_library = require "spec.services.first_library"
 local listed = require "spec.services.records.listed"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local TEXT = "أحمد Ɑ և եվ カ\227\130\153 a\205\180b\206\133c"

@@ -5,9 +5,9 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local null = require("raft").null
-local objections = require "raft.upgrade.objections"
+local blockers = require "raft.internal.member.upgrade.blockers"
 local ordered = require "raft.ordered"
-local version = require "raft.upgrade.version"
+local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local SOURCE = [[
@@ -43,7 +43,7 @@ describe("the empty prefix", function()
       (rig.machine:look(version.encode { malformed = true }))).malformed)
     local sent = {}
     for _, prefix in ipairs { "", "a", "b" } do
-      objections.note_command(sent, { time = core.wall(),
+      blockers.note_command(sent, { time = core.wall(),
         payload = version.encode { "delete_prefix", prefix } })
     end
     assert.equal(2, #ordered.keys(sent))

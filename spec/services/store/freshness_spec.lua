@@ -3,8 +3,8 @@
 -- How a program learns that its mirror is old: age, sync and the warning.
 
 local Rig = require "spec.services.rig"
-local freshness = require "raft.client.freshness"
-local mirrors = require "raft.client.mirror"
+local freshness = require "raft.internal.client.common.freshness"
+local mirrors = require "raft.internal.client.common.mirror"
 local raft = require "raft"
 
 describe("a mirror in a scenario #slow", function()

@@ -4,7 +4,7 @@
 
 local play = require "spec.sim.automation.play"
 local stories = require "spec.sim.automation.stories"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local property = {}
 

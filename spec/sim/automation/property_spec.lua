@@ -7,7 +7,7 @@
 local helper = require "spec.support.helper"
 local property = require "spec.sim.automation.property"
 local stories = require "spec.sim.automation.stories"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 -- Between them, these stories have witnesses, spares, leases, priorities,
 -- costly queries, a task and both requests of the operator.

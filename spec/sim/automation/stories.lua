@@ -3,7 +3,7 @@
 -- stories.lua - generates the stories of property_spec.lua, and describes them.
 
 local helper = require "spec.support.helper"
-local tables = require "raft.support.tables"
+local tables = require "raft.internal.support.tables"
 
 local stories = {}
 

@@ -2,7 +2,7 @@
 --
 -- Every test has the same rules, and the option accept is their only switch.
 
-local doubts = require "raft.check.doubts"
+local doubts = require "raft.internal.checker.doubts"
 local drive = require "raft.drive"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"

@@ -3,7 +3,7 @@
 -- Slips with which a test would drop a failure, and correct tests that resemble
 -- them.
 
-local doubts = require "raft.check.doubts"
+local doubts = require "raft.internal.checker.doubts"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 
@@ -143,6 +143,6 @@ describe("the test of a service", function()
         effects = function(client) return client:query { "all" }, 0 end,
       } }:run { story = true }.story
     assert.matches("^charge 1003.*\n%(other rows: %d+%)\noperation 1003",
-      require("raft.report.story").text(story, ""))
+      require("raft.internal.harness.report.story").text(story, ""))
   end)
 end)

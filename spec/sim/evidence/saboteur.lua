@@ -6,7 +6,7 @@
 -- the program is correct without any protocol, unless it has a flaw.
 
 local bare = require "raft.machine.bare"
-local restore = require "raft.fuzz.compare.restore"
+local restore = require "raft.internal.fuzz.compare.restore"
 
 local saboteur = {}
 

@@ -138,7 +138,8 @@ describe("the table of saboteurs #once", function()
       assert(BUILT_IN[name] or name == "parts" or name == "maelstrom",
         name .. " has no row")
     end
-    assert.same(ordered.keys((require "raft.workload.maelstrom.kinds")),
+    assert.same(
+      ordered.keys((require "raft.internal.harness.workload.maelstrom.kinds")),
       ordered.keys(MAELSTROM))
     assert.same(ordered.keys(printed), ordered.keys(PRINTED))
   end)

@@ -15,7 +15,7 @@ if build then -- the search starts a bare interpreter
   package.cpath = ("%s/lua-%s/?.so;%s"):format(build, version, package.cpath)
 end
 
-local exit_code = require "raft.support.exit_code"
+local exit_code = require "raft.internal.support.exit_code"
 local play = require "spec.sim.lasting.play"
 
 local TRACES = 2000000

@@ -6,7 +6,7 @@
 
 local cluster = require "spec.sim.lasting.cluster"
 local ids = require "spec.sim.lasting.ids"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local sim = require "raft.sim"
 
 local unpack = table.unpack or unpack -- luacheck: ignore 113 143

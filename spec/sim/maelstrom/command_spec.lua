@@ -170,7 +170,8 @@ describe("a page", function()
       calls[i] = { from = 5, to = 9 }
       operations[i] = { process = i, call_time = 5, end_time = 9 }
     end
-    require("raft.scenario.result.picture").mark({ operations = calls },
+    require("raft.internal.harness.scenario.result.picture")
+      .mark({ operations = calls },
       { operations = { operations[2] } }, { operations = operations })
     assert.same({ [2] = true },
       { calls[1].marked, calls[2].marked, calls[3].marked })

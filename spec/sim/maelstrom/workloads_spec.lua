@@ -2,10 +2,10 @@
 --
 -- Runs Maelstrom's workloads on correct programs and on their broken twins.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local ordered = require "raft.ordered"
 local raft = require "raft"
-local topology = require "raft.workload.maelstrom.topology"
+local topology = require "raft.internal.harness.workload.maelstrom.topology"
 
 local PROGRAMS = { echo = "echo", ["unique-ids"] = "ids",
   broadcast = "broadcast", ["g-set"] = "broadcast", ["g-counter"] = "counter",

@@ -5,7 +5,7 @@
 
 local core = require "raft.core"
 local helper = require "spec.support.helper"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local naive_edn = require "spec.support.naive_edn"
 
 local SPACE = {

@@ -2,7 +2,7 @@
 --
 -- Tests what a leader reports about a voter that has never answered it.
 
-local cli_status = require "raft.cli.inspect.status.report"
+local cli_status = require "raft.internal.cli.inspect.status.report"
 local harness = require "spec.support.harness"
 
 describe("replica: a voter that was gone before the election", function ()

@@ -4,7 +4,7 @@
 
 local Forwarding = require "spec.support.forwarding"
 local harness = require "spec.support.harness"
-local metrics = require "raft.node.metrics"
+local metrics = require "raft.internal.member.node.metrics"
 
 local SECOND = 1e6
 

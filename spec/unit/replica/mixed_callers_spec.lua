@@ -6,7 +6,7 @@
 local Callers = require "spec.support.callers"
 local harness = require "spec.support.harness"
 local helper = require "spec.support.helper"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 -- Adds a device that sends its readings 1, 2, 3, ..., one after the other.
 local function add_device(callers, kind, device)

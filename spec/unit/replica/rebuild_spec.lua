@@ -6,7 +6,7 @@
 local core = require "raft.core"
 local harness = require "spec.support.harness"
 local probe = require "raft.probe"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 local MS, SECOND = 1e3, 1e6
 

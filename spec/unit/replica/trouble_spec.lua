@@ -4,7 +4,7 @@
 -- cannot do a part of its job, and goes when it can again.
 
 local harness = require "spec.support.harness"
-local metrics = require "raft.node.metrics"
+local metrics = require "raft.internal.member.node.metrics"
 local probe = require "raft.probe"
 
 local SECOND = 1e6

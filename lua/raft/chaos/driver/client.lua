@@ -13,9 +13,9 @@
 
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
-local json = require "raft.support.json"
-local shorten = require "raft.support.shorten"
-local tables = require "raft.support.tables"
+local json = require "raft.internal.support.json"
+local shorten = require "raft.internal.support.shorten"
+local tables = require "raft.internal.support.tables"
 
 local client = {}
 

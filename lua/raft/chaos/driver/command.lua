@@ -21,9 +21,9 @@
 -- driver's functions of these names, and exit with 0 for yes.
 
 local core = require "raft.core"
-local input = require "raft.support.input"
-local options = require "raft.support.options"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local options = require "raft.internal.support.options"
+local shell = require "raft.internal.support.shell"
 local values = require "raft.chaos.driver.values"
 
 ---@class CommandDriverOptions

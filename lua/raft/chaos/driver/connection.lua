@@ -10,8 +10,8 @@
 -- Drivers call the methods. The cluster calls the functions of the module.
 
 local core = require "raft.core"
-local messages = require "raft.support.messages"
-local wire = require "raft.chaos.service.wire"
+local messages = require "raft.internal.support.messages"
+local wire = require "raft.internal.chaos.external.wire"
 
 ---@class DriverConnection
 ---@field place DriverPlace

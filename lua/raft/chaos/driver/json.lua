@@ -2,7 +2,7 @@
 --
 -- json.lua - JSON for drivers.
 
-local own = require "raft.support.json"
+local own = require "raft.internal.support.json"
 
 local json = {}
 

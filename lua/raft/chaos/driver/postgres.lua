@@ -6,7 +6,7 @@
 
 local ordered = require "raft.ordered"
 local pgwire = require "raft.chaos.driver.pgwire"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local values = require "raft.chaos.driver.values"
 
 local postgres = { name = "postgres", user = "nobody", cuts = true,

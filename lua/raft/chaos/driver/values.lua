@@ -14,9 +14,9 @@
 -- That applies if it looks like a JSON number or boolean, is empty, or has
 -- quotes or white space at its ends. Nothing inside the quotes is escaped.
 
-local json = require "raft.support.json"
-local messages = require "raft.support.messages"
-local number = require "raft.support.number"
+local json = require "raft.internal.support.json"
+local messages = require "raft.internal.support.messages"
+local number = require "raft.internal.support.number"
 
 local values = {}
 

@@ -5,7 +5,7 @@
 -- Before stage 7 no two commands are equal, so a command identifies its
 -- request. From then on, the client and the sequence number do.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local on = {}
 

@@ -4,7 +4,7 @@
 -- If that table is a copy which nobody stores, such a write is surely a
 -- mistake. After any other write, the copy may be scratch space.
 
-local set_of = require("raft.support.list").set_of
+local set_of = require("raft.internal.support.list").set_of
 
 local stores = {}
 

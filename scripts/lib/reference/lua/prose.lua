@@ -7,7 +7,7 @@
 -- of a function that has a heading. A link without words shows the heading to
 -- which it leads. An indented paragraph is an example.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 
 local prose = {}

@@ -3,8 +3,8 @@
 -- test.lua - the pages of the Lua functions for tests and for learning.
 -- outline.lua describes the form.
 
-local input = require "raft.support.input"
-local shell = require "raft.support.shell"
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
 
 local COMMON = { id = "the member", cluster = "the cluster of the run",
   from = "the senders", to = "the receivers", who = "the members",
@@ -29,8 +29,8 @@ local function methods(class, heading, text, implied)
 end
 
 local function of_cluster(file, only, without)
-  return { "scenario/" .. file, "Cluster:", as = "cluster:", only = only,
-    without = without }
+  return { "internal/harness/scenario/" .. file, "Cluster:", as = "cluster:",
+    only = only, without = without }
 end
 
 local unit = {
@@ -121,14 +121,14 @@ the reason.]]),
 A *process* is a concurrent coroutine. A scenario ends when all its processes
 have ended.]], "Process"),
   of_cluster("cluster", "spawn"),
-  { "scenario/processes", "Process:", as = "process:" },
+  { "internal/harness/scenario/processes", "Process:", as = "process:" },
   methods("Client", "Methods of a client", [[
 [A client](docs/scenarios.md#clients) is named cluster_client here. **Unlike
 raft.client and raft.unit, it returns the answer alone, and raises an error if
 the call fails.** 'value' is the command or the query. 'verb' is "propose" or
 "query".]], "Client ProposeOptions QueryOptions"),
   of_cluster("cluster", "client"),
-  { "scenario/client", "Client:", as = "cluster_client:",
+  { "internal/harness/scenario/client", "Client:", as = "cluster_client:",
     only = "propose query try start" },
   { heading = "Options of cluster_client:propose", class = "ProposeOptions",
     only = "", level = 3, text = [[
@@ -143,11 +143,11 @@ These need luaraft's own members. They run
 [in the background](docs/reference/scenarios.md#calls-in-the-background) until
 you end them, or stop the process that has made them. 'fn' may stand in place of
 the options.]]),
-  { "scenario/client", "Client:", as = "cluster_client:",
+  { "internal/harness/scenario/client", "Client:", as = "cluster_client:",
     only = "lock lease take watch mirror" },
   methods("Call", "Methods of a started call",
     "cluster_client:start returns a call, which is named cluster_call here."),
-  { "scenario/client/calls", "Call:", as = "cluster_call:" },
+  { "internal/harness/scenario/client/calls", "Call:", as = "cluster_call:" },
   object("ScenarioMirror", "A mirror in a scenario",
     "This call also has mirror:age and mirror:sync."),
   rows "HTTP",
@@ -218,19 +218,22 @@ nemesis for many runs. For an introduction, see docs/reference/nemeses.md.]],
 Each function returns a nemesis that injects one kind of fault. It takes the
 options above, and those below its row.]],
     "FaultOptions Nemesis NetworkKind"),
-  { "nemesis/faults", "nemesis.", as = "raft.nemesis.", without = "strikes" },
+  { "internal/harness/nemesis/faults", "nemesis.", as = "raft.nemesis.",
+    without = "strikes" },
   rows("Combine nemeses", [[
 Each function returns a nemesis, and takes only the options below its row. 'one'
 is a nemesis.]], "Nemesis"),
   { "nemesis", "nemesis.", as = "raft.nemesis.", without = "bands counts" },
   rows("The faults of a run", nil, "Cluster"),
   { "nemesis", "nemesis.", as = "raft.nemesis.", only = "bands counts" },
-  { "nemesis/faults", "nemesis.strikes", as = "raft.nemesis.strikes" },
+  { "internal/harness/nemesis/faults", "nemesis.strikes",
+    as = "raft.nemesis.strikes" },
   { heading = "Your own nemesis", class = "ScenarioNemesis" },
 }
 
 local function of_simulation(only)
-  return { "sim/simulation", "Simulation:", as = "simulation:", only = only }
+  return { "internal/harness/sim/simulation", "Simulation:", as = "simulation:",
+    only = only }
 end
 
 local sim = {
@@ -255,7 +258,7 @@ As the end of a link, 0 stands for all clients.]]),
   rows "Network",
   of_simulation "partition join cut mend slow_link reset heal",
   rows "Disks, clocks and memory",
-  { "sim/devices", "Simulation:", as = "simulation:" },
+  { "internal/harness/sim/devices", "Simulation:", as = "simulation:" },
   rows "Administration",
   of_simulation "set_members transfer snapshot upgrade",
   rows "Inspect",
@@ -264,7 +267,7 @@ As the end of a link, 0 stands for all clients.]]),
   methods("SimClient", "The client of a simulation",
     "simulation:client returns a client, which is named sim_client here."
     .. " 'value' is the command or the query."),
-  { "sim/client", "Client:", as = "sim_client:" },
+  { "internal/harness/sim/client", "Client:", as = "sim_client:" },
 }
 
 local schedule = {

@@ -9,7 +9,7 @@
 -- "## NAME" and one block of Lua for each function.
 -- spec/real/manual/usage_spec.lua runs them.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 
 local usage = {}
 

@@ -5,7 +5,7 @@
 -- scripts/mutants verifies that each check in a line "Caught:" really fails.
 
 local impossible = require "spec.bugs.impossible"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local ordered = require "raft.ordered"
 local patches = require "scripts.lib.patches.patches"

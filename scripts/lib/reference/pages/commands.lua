@@ -5,9 +5,9 @@
 -- The declarations supply flags and exit codes. What --help has no room for is
 -- Markdown in ../commands/: about.txt has a section for each command.
 
-local commands = require "raft.cli.commands"
-local flags = require "raft.cli.flags"
-local input = require "raft.support.input"
+local commands = require "raft.internal.cli.commands"
+local flags = require "raft.internal.cli.flags"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local ordered = require "raft.ordered"
 

@@ -3,10 +3,10 @@
 -- errors.lua - generates the page of error codes: texts/errors.md, with the
 -- facts of raft.errors, of the HTTP server and of the service library.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local raft = require "raft"
 local sections = require "scripts.lib.reference.sections"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 
 local errors = {}
 

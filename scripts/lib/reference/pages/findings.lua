@@ -3,8 +3,8 @@
 -- findings.lua - generates docs/reference/findings.md from what the trial of an
 -- upgrade can find.
 
-local findings = require "raft.upgrade.findings"
-local input = require "raft.support.input"
+local findings = require "raft.internal.member.upgrade.findings"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 
 local page = {}

@@ -3,11 +3,11 @@
 -- limits.lua - generates the page of a member's limits: texts/limits.md, with
 -- the defaults of core/base/limit.h and the ranges that raft.node accepts.
 
-local bounds = require "raft.node.limits"
+local bounds = require "raft.internal.member.node.limits"
 local core = require "raft.core"
-local input = require "raft.support.input"
-local number = require "raft.support.number"
-local quantity = require "raft.support.quantity"
+local input = require "raft.internal.support.input"
+local number = require "raft.internal.support.number"
+local quantity = require "raft.internal.support.quantity"
 local sections = require "scripts.lib.reference.sections"
 
 local limits = {}

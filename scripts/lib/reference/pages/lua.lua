@@ -3,10 +3,10 @@
 -- lua.lua - the pages of Lua functions, from the annotations in lua/raft.
 
 local annotations = require "scripts.lib.reference.lua.annotations"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local render = require "scripts.lib.reference.lua.render"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local usage = require "scripts.lib.reference.lua.usage"
 
 local lua = {}

@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
 -- metrics.lua - generates the page of metrics. Names, types, labels and help
--- texts are those that raft.node.metrics prints for a status with every key.
+-- texts are those that raft.internal.member.node.metrics prints for a status
+-- with every key.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
-local metrics = require "raft.node.metrics"
-local names = require "raft.node.metric_names"
+local metrics = require "raft.internal.member.node.metrics"
+local names = require "raft.internal.member.node.metric_names"
 local ordered = require "raft.ordered"
 
 local page = {}

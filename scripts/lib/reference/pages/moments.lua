@@ -2,9 +2,9 @@
 --
 -- moments.lua - generates docs/reference/moments.md.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
-local moments = require "raft.scenario.moments"
+local moments = require "raft.internal.harness.scenario.moments"
 
 local page = {}
 

@@ -3,15 +3,15 @@
 -- simulator.lua - generates docs/reference/simulator-options.md. It fills in
 -- each $name of simulator.md.in, from the declarations of the simulator.
 
-local declared = require("raft.sim.options").DECLARED
+local declared = require("raft.internal.harness.sim.options").DECLARED
 local core = require "raft.core"
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local ordered = require "raft.ordered"
-local profile_names = require "raft.sim.profile_names"
+local profile_names = require "raft.internal.harness.sim.profile_names"
 local schedule = require "raft.schedule"
 local sentences = require "scripts.lib.reference.sentences"
-local shell = require "raft.support.shell"
+local shell = require "raft.internal.support.shell"
 local sim = require "raft.sim"
 
 local simulator = {}
@@ -170,9 +170,9 @@ function parts.heals(read)
 end
 
 function parts.profiles(read)
-  local comments = comments_of(read "lua/raft/sim/profiles.lua"
-    .. read "lua/raft/sim/drawn_profiles.lua"
-    .. read "lua/raft/sim/lasting.lua")
+  local comments = comments_of(read "lua/raft/internal/harness/sim/profiles.lua"
+    .. read "lua/raft/internal/harness/sim/drawn_profiles.lua"
+    .. read "lua/raft/internal/harness/sim/lasting.lua")
   local rows = {}
   for i, name in ipairs(profile_names) do
     local text = meaning(name, comments[name]):gsub('"([%l_]+)"', code)

@@ -3,9 +3,9 @@
 -- verdicts.lua - generates docs/reference/verdicts.md from the stages that
 -- decide a verdict.
 
-local input = require "raft.support.input"
+local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
-local stages = require "raft.scenario.verdict.stages"
+local stages = require "raft.internal.harness.scenario.verdict.stages"
 
 local page = {}
 

@@ -3,7 +3,7 @@
 -- luaraft check --promises.
 
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local toy = require "spec.lua.check.promises.toy"
 
 local ALL = "no-lost-writes,monotonic-reads,read-your-writes,replicas-agree"

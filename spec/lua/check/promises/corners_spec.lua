@@ -3,7 +3,7 @@
 -- Corners of the checks of promises, which the toy service does not reach.
 
 local history = require "raft.history"
-local promises = require "raft.check.promises"
+local promises = require "raft.internal.checker.promises"
 
 -- Checks rows { process, f, input, output, outcome }.
 local function check(model, names, rows)

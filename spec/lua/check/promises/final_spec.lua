@@ -3,14 +3,14 @@
 -- The final reads of a workload: who makes them, when they end, and that a run
 -- without them does not pass.
 
-local facts = require "raft.chaos.evidence.facts"
-local final = require "raft.workload.final"
+local facts = require "raft.internal.chaos.evidence.facts"
+local final = require "raft.internal.harness.workload.final"
 local history = require "raft.history"
-local limits = require "raft.support.user_code.limits"
-local members = require "raft.chaos.service.members"
+local limits = require "raft.internal.support.user_code.limits"
+local members = require "raft.internal.chaos.external.members"
 local raft = require "raft"
-local shrink = require "raft.scenario.result.shrink"
-local user_line = require "raft.support.user_code.user_line"
+local shrink = require "raft.internal.harness.scenario.result.shrink"
+local user_line = require "raft.internal.support.user_code.user_line"
 
 local workload = raft.workload
 

@@ -3,9 +3,9 @@
 -- The reports of a run that has lost writes say how many, and when.
 
 local history = require "raft.history"
-local picture = require "raft.scenario.result.picture"
+local picture = require "raft.internal.harness.scenario.result.picture"
 local report = require "raft.report"
-local summary = require "raft.chaos.directory.summary"
+local summary = require "raft.internal.chaos.directory.summary"
 local workload = require "raft.workload"
 
 local SECOND = 1000000

@@ -6,7 +6,7 @@
 local helper = require "spec.support.helper"
 local history = require "raft.history"
 local naive = require "spec.lua.check.promises.naive"
-local promises = require "raft.check.promises"
+local promises = require "raft.internal.checker.promises"
 local toy = require "spec.lua.check.promises.toy"
 
 local SEEDS = helper.full and 1000 or 40

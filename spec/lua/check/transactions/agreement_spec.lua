@@ -5,7 +5,7 @@
 
 local check = require "raft.check"
 local helper = require "spec.support.helper"
-local levels = require "raft.check.transactions.levels"
+local levels = require "raft.internal.checker.transactions.levels"
 local serial_search = require "spec.lua.check.transactions.serial_search"
 local toy_database = require "spec.lua.check.transactions.toy_database"
 

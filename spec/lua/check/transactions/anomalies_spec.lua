@@ -3,11 +3,11 @@
 -- Tests the checker of transactions on histories that are written by hand.
 
 local check = require "raft.check"
-local collect = require "raft.check.transactions.collect"
-local dependencies = require "raft.check.transactions.dependencies"
-local levels = require "raft.check.transactions.levels"
+local collect = require "raft.internal.checker.transactions.collect"
+local dependencies = require "raft.internal.checker.transactions.dependencies"
+local levels = require "raft.internal.checker.transactions.levels"
 local raft = require "raft"
-local reads = require "raft.check.transactions.reads"
+local reads = require "raft.internal.checker.transactions.reads"
 
 local function A(key, element)
   return { "append", key, element }

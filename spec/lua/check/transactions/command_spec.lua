@@ -3,7 +3,7 @@
 -- Tests luaraft check on histories of transactions.
 
 local command_line = require "spec.support.command_line"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local toy_database = require "spec.lua.check.transactions.toy_database"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")

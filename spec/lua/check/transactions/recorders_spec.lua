@@ -4,7 +4,7 @@
 
 local check = require "raft.check"
 local history = require "raft.history"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local whole_file = require "spec.support.whole_file"
 
 describe("steps that only a completion lists", function ()

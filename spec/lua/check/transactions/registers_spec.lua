@@ -6,7 +6,7 @@ local check = require "raft.check"
 local command_line = require "spec.support.command_line"
 local history = require "raft.history"
 local raft = require "raft"
-local report_anomalies = require "raft.report.anomalies"
+local report_anomalies = require "raft.internal.harness.report.anomalies"
 local toy_registers = require "spec.lua.check.transactions.toy_registers"
 
 local FIXTURES = "spec/fixture/registers/"

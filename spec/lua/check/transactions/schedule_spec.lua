@@ -5,7 +5,7 @@
 local check = require "raft.check"
 local helper = require "spec.support.helper"
 local ideal_registers = require "spec.lua.check.transactions.ideal_registers"
-local levels = require "raft.check.transactions.levels"
+local levels = require "raft.internal.checker.transactions.levels"
 local ordered = require "raft.ordered"
 local toy_registers = require "spec.lua.check.transactions.toy_registers"
 

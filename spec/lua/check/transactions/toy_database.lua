@@ -9,7 +9,7 @@
 
 local history = require "raft.history"
 local ordered = require "raft.ordered"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 
 local Toy = {}
 Toy.__index = Toy

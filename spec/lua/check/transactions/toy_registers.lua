@@ -3,7 +3,7 @@
 -- toy_registers.lua - makes histories of transactions on registers.
 
 local history = require "raft.history"
-local random = require "raft.support.random"
+local random = require "raft.internal.support.random"
 local toy_database = require "spec.lua.check.transactions.toy_database"
 
 local toy_registers = {}

@@ -2,7 +2,7 @@
 --
 -- Tests the workload rw_register, and custom workloads of transactions.
 
-local limits = require "raft.support.user_code.limits"
+local limits = require "raft.internal.support.user_code.limits"
 local raft = require "raft"
 
 local workload = raft.workload

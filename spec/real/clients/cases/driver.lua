@@ -2,7 +2,7 @@
 --
 -- driver.lua MODULE - runs the orders of drivers.lua with a client for Lua.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local client
 

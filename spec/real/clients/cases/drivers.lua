@@ -14,7 +14,7 @@
 -- nil becomes "nothing".
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local rig = require "spec.real.clients.rig"
 
 local Drivers = {}

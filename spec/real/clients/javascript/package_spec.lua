@@ -4,7 +4,7 @@
 -- runs the worker of that page.
 
 local Cluster = require "spec.real.cluster"
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 local needs = require "spec.support.needs"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"

@@ -3,7 +3,7 @@
 -- plain.lua ADDRESS: runs the calls of hiccup.py with raft.plain, one after the
 -- other. Each ends by its timeout, so the orders to cancel are ignored.
 
-local json = require "raft.support.json"
+local json = require "raft.internal.support.json"
 
 local client = assert(require "raft.plain" { arg[1],
   tls = os.getenv "LUARAFT_TLS" })

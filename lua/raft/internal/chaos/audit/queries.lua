@@ -1,0 +1,117 @@
+-- SPDX-License-Identifier: MIT
+--
+-- queries.lua - repeats the clients' questions, which no log holds, on the
+-- watched machine. They reach the replaying process through a file.
+--
+-- Only its time places a question among the entries, so it may meet another
+-- state than on the member. Then the member's answer decides about Lua errors.
+
+local log_replay = require "raft.internal.member.log_replay"
+local version = require "raft.internal.member.upgrade.version"
+local warnings = require "raft.internal.member.watcher.warnings"
+
+---@class AuditQuery
+---@field value any
+---@field client string?
+---@field time integer the wall clock when its answer came
+---@field failure string? the error with which the member answered
+
+---@class AuditQueries
+---@field file file*
+---@field ahead file* the same file, read without regard to time
+---@field samples table see Queries:sample; a list, and a set of keys
+---@field corrections table[] notes, whose counts may be negative
+---@field has_succeeded table<string, true> handlers that failed only here
+local Queries = {}
+Queries.__index = Queries
+
+local SAMPLES_MAX = 32
+
+---@param file file* unbuffered
+---@param question AuditQuery
+function Queries.write(file, question)
+  local bytes = version.encode(question)
+  assert(file:write(#bytes .. "\n" .. bytes))
+end
+
+---@param path string
+---@return AuditQueries
+function Queries.open(path)
+  return setmetatable({ file = assert(io.open(path, "rb")), corrections = {},
+    ahead = assert(io.open(path, "rb")), samples = {}, has_succeeded = {} },
+    Queries)
+end
+
+-- A question that is later, or only partly written, stays in the file.
+local function take_before(file, time)
+  local start = file:seek()
+  local question = version.decode(file:read(tonumber(file:read() or "") or 0))
+  if question.time and question.time <= time then
+    return question
+  end
+  file:seek("set", start)
+end
+
+-- A Lua error begins with its position. The key is that of Watcher:warn.
+local function correct(self, failure, count)
+  local file, line, text = tostring(failure):match "^([^\n:]+%.lua):(%d+): (.*)"
+  if file then
+    warnings.merge(self.corrections, { { kind = "error", count = count,
+      key = ("error %s:%s "):format(file, line), file = file,
+      line = tonumber(line), text = "Lua error in a query: " .. text } })
+  end
+end
+
+--- Asks the questions that were answered up to a time.
+---@param playing raft.upgrade.LogReplay
+---@param time number
+function Queries:ask(playing, time)
+  for question in function() return take_before(self.file, time) end do
+    local status, answer = playing.machine:query(question.value,
+      { index = playing.index, time = question.time, client = question.client })
+    local failure = log_replay.need(status, answer) ~= "ok" and answer or nil
+    if failure ~= question.failure then
+      correct(self, question.failure, 1)
+      correct(self, failure, -1)
+      if not question.failure and type(question.value) == "table" then
+        self.has_succeeded[tostring(question.value[1])] = true
+      end
+    end
+  end
+end
+
+--- Returns the first distinct questions that members have answered so far, even
+--- if the replay has not reached their time.
+---@return AuditQuery[]
+function Queries:sample()
+  local samples = self.samples
+  while #samples < SAMPLES_MAX do
+    local question = take_before(self.ahead, math.huge)
+    if not question then
+      break
+    end
+    local key = version.encode { value = question.value, by = question.client }
+    if not (question.failure or samples[key]) then
+      samples[#samples + 1], samples[key] = question, true
+    end
+  end
+  return samples
+end
+
+--- Returns the notes with the outcomes that the members' answers had.
+---@param notes table[] are changed
+---@return table[]
+function Queries:corrected(notes)
+  local list = {}
+  for _, note in ipairs(warnings.merge(notes, self.corrections)) do
+    if note.noun == "query" and self.has_succeeded[note.name] then
+      note.outcome = "ok"
+    end
+    if note.kind ~= "error" or note.count > 0 then
+      list[#list + 1] = note
+    end
+  end
+  return list
+end
+
+return Queries

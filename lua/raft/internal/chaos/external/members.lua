@@ -1,0 +1,262 @@
+-- SPDX-License-Identifier: MIT
+--
+-- members.lua - creates the parts of a cluster of an external service, and
+-- takes the steps that involve several: starting and stopping a member.
+--
+-- Each part owns its state, also what it knows about each member. Others may
+-- read it, but change it only through the part's functions. A part uses only
+-- those that stand before it in ServiceParts.
+
+local actions = require "raft.internal.chaos.external.actions"
+local calls = require "raft.internal.chaos.external.calls"
+local devices = require "raft.internal.chaos.external.devices"
+local elected = require "raft.internal.chaos.external.elected"
+local fault_log = require "raft.internal.chaos.external.fault_log"
+local links = require "raft.internal.chaos.external.links"
+local membership = require "raft.internal.chaos.external.membership"
+local operators = require "raft.internal.chaos.external.operators"
+local output = require "raft.internal.chaos.external.output"
+local places = require "raft.internal.chaos.external.places"
+local processes = require "raft.internal.chaos.external.processes"
+local programs = require "raft.internal.chaos.external.programs"
+
+---@class ServiceParts
+---@field needs ServiceNeeds what is missing for a supervisor or namespaces
+---@field ledger ServiceFaultLog the faults and leaders so far
+---@field links ServiceLinks the namespaces or the proxy, and the cuts
+---@field programs ClientPrograms the processes of the driver's client program
+---@field places ServicePlaces what the driver is told, such as the primary
+---@field devices ServiceDevices the supervisors, and the faults of disks
+---@field processes ServiceProcesses which members are up or paused
+---@field operator ServiceOperator which members have heard of the primary
+---@field roles ServiceRoles which members say that they lead
+---@field membership ServiceMembership the changes that are under way
+---@field actions ServiceActions those of the driver that are under way
+---@field output ServiceOutput what the members have printed
+---@field calls ServiceCalls the clients
+
+local members = {}
+
+--- Returns whether clients may connect to a member.
+---@param parts ServiceParts
+---@param id integer
+---@return boolean
+function members.serves(parts, id)
+  local driver = parts.places.driver
+  if not parts.places.is_in[id] then
+    return false
+  elseif driver.serves_clients then
+    local serves = driver.serves_clients(parts.places:of(id))
+    if driver.serves_clients then -- see put_on_trial in driver/fields.lua
+      return not not serves
+    end
+  end
+  return not driver.has_leader or id == parts.places.primary
+end
+
+local function new_calls(given, parts)
+  return calls.new { driver = given.driver, member_count = given.member_count,
+    now = function()
+      return parts.ledger:now()
+    end,
+    connection_to = function(id)
+      return parts.places:connection_to(id)
+    end,
+    target = function(id)
+      if members.serves(parts, id) then
+        return id
+      end
+      return given.driver.has_leader and parts.places.primary or nil
+    end,
+    is_cut = function(id)
+      return parts.links:is_cut_off(id)
+    end }
+end
+
+--- Creates the parts, and the directories of all members.
+---@param given ServiceOptions
+---@param needs ServiceNeeds
+---@return ServiceParts
+function members.new_parts(given, needs)
+  local parts, logs = { needs = needs }, {}
+  parts.ledger = fault_log.new(given.keep_traces,
+    given.driver.has_leader and 1 or nil)
+  parts.links = links.new(given, parts)
+  parts.programs = programs.new(given)
+  parts.places = places.new(given, parts.links, parts.programs)
+  parts.devices = devices.new(given, parts)
+  parts.processes = processes.new(given, parts)
+  parts.operator = operators.new(given, parts)
+  parts.roles = elected.new(given, parts)
+  parts.membership = membership.new(given, parts)
+  parts.actions = actions.new(parts)
+  for id = 1, given.last_id or given.member_count do
+    logs[id] = { id = id, log = parts.places:log_of(id) }
+  end
+  parts.output = output.new(given.dir, logs, parts.ledger.records)
+  parts.calls = new_calls(given, parts)
+  return parts
+end
+
+--- Gives the spares, which do not run yet, devices that faults can hit.
+---@param parts ServiceParts
+function members.equip_spares(parts)
+  for id = 1, parts.places.given.member_count do
+    if not parts.places.is_in[id] then
+      parts.devices:command(id, {})
+    end
+  end
+end
+
+--- Starts a member that is not up.
+---@param parts ServiceParts
+---@param id integer
+---@param is_delayed boolean? see Processes:start
+function members.start(parts, id, is_delayed)
+  parts.processes:start(id, is_delayed)
+  parts.operator:on_start(id)
+end
+
+local function clean_up(parts, id, state)
+  parts.operator:disconnect(id)
+  parts.roles:forget(id)
+  parts.processes:kill(id, state)
+end
+
+--- Kills the processes of a member, and returns whether it was up.
+---@param parts ServiceParts
+---@param id integer
+---@param method string names the fault in messages
+---@return boolean
+function members.stop(parts, id, method)
+  if not parts.processes:is_up(id) then
+    return false
+  end
+  parts.processes:suspend(id, method)
+  clean_up(parts, id, "down")
+  return true
+end
+
+--- Takes the next step in making the members follow the appointed leader.
+---@param parts ServiceParts
+function members.announce(parts)
+  for id = 1, parts.places.given.member_count do
+    if parts.operator:must_restart(id) then
+      members.stop(parts, id, "transfer")
+      parts.ledger:note("sim.kill", id)
+      members.start(parts, id)
+    end
+  end
+  parts.operator:run_once()
+end
+
+local function dismiss(parts, id)
+  if members.stop(parts, id, "set_members") then
+    parts.ledger:note("sim.kill", id)
+  end
+  parts.places:remove(id)
+end
+
+--- Takes the next step in changing the membership. Starts a member that the
+--- service has added, and kills one that it has removed.
+---@param parts ServiceParts
+function members.change(parts)
+  local done = parts.membership:run_once()
+  if not done then
+    return
+  end
+  local step, id = done.step, done.id
+  if step == "add_member" then
+    if parts.places.starts[id] then -- it has been a member before
+      parts.devices:wipe(id)
+    end
+    parts.places:add(id)
+    members.start(parts, id)
+    parts.ledger:count "added_members"
+  elseif step == "remove_member" then
+    dismiss(parts, id)
+    parts.ledger:count "removed_members"
+  end
+end
+
+--- Gives up the changes of the membership. A member that may have been removed
+--- counts as removed.
+---@param parts ServiceParts
+function members.end_changes(parts)
+  for id in pairs(parts.places.is_in) do
+    if parts.membership:is_leaving(id) then
+      dismiss(parts, id)
+    end
+  end
+  parts.membership:give_up()
+end
+
+-- Exit codes of a shell if a program does not exist or cannot be executed.
+local NO_PROGRAM = { [126] = true, [127] = true }
+
+local function may_exit(parts, id, status)
+  local rule = parts.places.driver.may_exit
+  if type(rule) == "function" then
+    return rule(parts.places:of(id), status)
+  end
+  return rule
+end
+
+--- Cleans up after a member if it has exited by itself, and starts it again if
+--- it has done so by design.
+---@param parts ServiceParts
+---@param id integer
+---@return table? violation see SimResult; nil: it has not exited, it may exit,
+--- or a fault of its disk explains the exit
+function members.check(parts, id)
+  local how, code = parts.processes:ended(id)
+  if not how then
+    return nil
+  end
+  local status = how == "exit" and code or 128 + code
+  clean_up(parts, id, "stopped")
+  parts.ledger:exited(id, status)
+  parts.ledger:note("sim.stop", id, {})
+  parts.devices:check_exit(id, parts.places:last_words(id))
+  if how == "exit" and NO_PROGRAM[code] then
+    error(("member %d cannot be started: %s"):format(id,
+      parts.places:last_words(id)), 0)
+  elseif parts.membership:is_leaving(id) then
+    return nil
+  elseif may_exit(parts, id, status) then
+    parts.ledger:count "exits"
+    members.start(parts, id, true)
+  elseif not parts.devices:excuses_exit(id) then
+    return { name = "member", time = parts.ledger:now(),
+      text = ("member %d has ended; its log ends with: %s"):format(id,
+        parts.places:last_words(id)) }
+  end
+end
+
+--- Ends all processes, and closes all files and connections.
+---@param parts ServiceParts
+function members.close(parts)
+  parts.actions:close()
+  parts.membership:give_up()
+  for id = 1, parts.places.given.member_count do
+    if parts.processes:is_up(id) then
+      clean_up(parts, id, "down")
+    end
+  end
+  parts.processes:close()
+  parts.output:close(parts.ledger:now())
+  parts.calls:close()
+  parts.programs:close()
+  parts.links:close()
+end
+
+--- Removes the directories and logs of the members, which must be down.
+---@param parts ServiceParts
+function members.remove_files(parts)
+  parts.devices:remove_files()
+  for id = 1, parts.places.given.member_count do
+    os.remove(parts.places:log_of(id))
+  end
+end
+
+return members

@@ -1,0 +1,263 @@
+-- SPDX-License-Identifier: MIT
+--
+-- members.lua - the subcommand luaraft members: its options and output, and its
+-- protections against a mistyped list. raft/admin.lua does the work.
+
+local address = require "raft.internal.support.address"
+local change = require "raft.internal.support.change"
+local core = require "raft.core"
+local flags = require "raft.internal.cli.flags"
+local list = require "raft.internal.support.list"
+local parsers = require "raft.internal.cli.parsers"
+local quantity = require "raft.internal.support.quantity"
+local request = require "raft.internal.member.admin.request"
+local target = require "raft.internal.cli.target"
+
+-- ---- arguments -------------------------------------------------------------
+
+-- Validates a lease duration, but returns the text, which admin:set expects.
+local function lease_time(text)
+  local us, message = change.lease(text)
+  return us and text, message
+end
+
+---@param text string
+---@return integer[]?
+---@return string? message
+local function ids(text)
+  return list.read(text, { noun = "member ids", example = "2,3" }, address.id)
+end
+
+---@class raft.cli.command.members: raft.cli.Command
+local command = {
+  name = "members", group = "change",
+  summary = "Show the members of the cluster, or change them.",
+  flags = {
+    flags.ADMIN, flags.CLUSTER,
+    { "--add MEMBERS", "Add these voters, or promote these learners:"
+      .. " `4=host:port`.", read = change.members },
+    { "--learner", "With --add: add the members without a vote." },
+    { "--remove IDS", "Remove these members for good: `2,3`.", read = ids },
+    { "--voters MEMBERS", "Change the voters to these: `1,2,4=host:port`. New"
+      .. " members need an address.", read = change.members },
+    { "--learners MEMBERS", "With --voters: all members without a vote, or"
+      .. " `none`. A member that is in neither list is removed.",
+      read = change.members, implied = "none" },
+    { "--remove-several", "Do not wait 5 s on a terminal before several members"
+      .. " are removed." },
+    { "--force", "Do not wait until a majority of the new voters answers."
+      .. " Without that majority, the cluster stops." },
+    { "--priorities PRIORITIES", "Prefer members with high numbers as leader:"
+      .. " `1=200,3=0`. A priority is from 0 to 1000.",
+      read = change.priorities, implied = "unchanged, at first 100" },
+    { "--expected INDEX", "Make the change only if the current configuration"
+      .. " has this index.", read = parsers.number() },
+    { "--lease TIME", "How long a leader may answer reads without asking the"
+      .. " others. `on` means 200ms, and `off` means never.", read = lease_time,
+      implied = "unchanged, at first off" },
+    { "--drift PPM", "The largest error of a clock's speed that leases allow"
+      .. " for, in parts per million.", read = parsers.number(),
+      implied = "unchanged, at first 50000" },
+    { "--timeout TIME", "How long to wait for the change.",
+      read = parsers.duration, implied = "10min" },
+    { "--json", "Print JSON." },
+  },
+  exit_codes = {
+    [1] = "Refused or failed. After `timeout` or `unknown` the change may still"
+      .. " take effect, and can safely be repeated.",
+  },
+}
+
+-- How long an operator at a terminal has to cancel the removal of several
+-- members.
+command.GRACE_US = 5 * 1000 * 1000
+local PAUSE_US = 50 * 1000
+
+---@param given table the parsed command line
+---@return any
+local function has_change(given)
+  return given.voters or given.add or given.remove or given.lease
+    or given.drift or given.priorities
+end
+
+---@param given table the parsed command line
+---@return string? mistake
+function command.check(given)
+  local mistake = target.check_admin(given)
+  local needy = given.expected and "--expected" or given.force and "--force"
+    or given.remove_several and "--remove-several"
+  if mistake then
+    return mistake
+  elseif (given.add or given.remove) and (given.voters or given.learners) then
+    return "expected --add and --remove, or --voters and --learners, got both"
+  elseif given.learner and not given.add then
+    return "--learner needs --add"
+  elseif given.learners and not given.voters then
+    return "--learners needs --voters, the list of all voters"
+  elseif needy and not has_change(given) then
+    return needy .. " needs a change such as --voters"
+  end
+end
+
+-- ---- showing ---------------------------------------------------------------
+
+---@param member table an element of raft.admin.Members.members
+---@param leader integer
+---@return string
+local function member_text(member, leader)
+  local words = { ("%-4d %-22s %-8s"):format(member.id, member.address,
+    member.learner and "learner" or member.voter and "voter" or "leaves") }
+  if member.witness then
+    words[#words + 1] = "witness"
+  end
+  if member.spare then
+    words[#words + 1] = "spare"
+  elseif member.joining then
+    words[#words + 1] = "joining"
+  elseif member.priority ~= 100 then
+    words[#words + 1] = ("priority %d"):format(member.priority)
+  end
+  if member.lag and member.id ~= leader then
+    words[#words + 1] = member.match == 0 and "lag unknown"
+      or ("lag %d"):format(member.lag)
+  end
+  if member.silent then
+    words[#words + 1] = ("SILENT for %.1f s"):format(member.heard_age_us / 1e6)
+  end
+  if member.unreachable then
+    words[#words + 1] = ("(%s)"):format(member.unreachable)
+  end
+  if member.id == leader then
+    words[#words + 1] = "leader"
+  end
+  return (table.concat(words, " "):gsub("%s+$", ""))
+end
+
+-- Prints the result of admin:members() as text.
+---@param console raft.cli.Console
+---@param now table
+local function show(console, now)
+  console.out(("configuration %s%s%s%s\n"):format(now.index,
+    now.joint and ", joint" or "",
+    now.committed and "" or ", not committed",
+    now.lease_us > 0 and (", leases of %.14g ms"):format(now.lease_us / 1000)
+      or ""))
+  for _, member in ipairs(now.members) do
+    console.out(member_text(member, now.leader) .. "\n")
+  end
+  for _, round in ipairs(now.catching_up) do
+    console.out(("member %d receives the log: round %d, %d of %d entries\n")
+      :format(round.id, round.round, round.match, round.target))
+  end
+end
+
+-- ---- changing --------------------------------------------------------------
+
+-- Applies --add and --remove to the current members. Both can be repeated: an
+-- id that was removed earlier is no mistake. A voter's id with another address
+-- is one: the leader would lose that voter, and perhaps its majority.
+---@param now raft.admin.Members
+---@param given table the parsed command line
+---@return { voters: table, learners: table }?
+---@return string? mistake
+local function edited(now, given)
+  local sets, named, addresses = { voters = {}, learners = {} }, {}, {}
+  for _, member in ipairs(given.add or {}) do
+    local pair = type(member) == "table" and member or { member }
+    named[pair[1]], addresses[pair[1]] = true, pair[2]
+    table.insert(given.learner and sets.learners or sets.voters, member)
+  end
+  for _, id in ipairs(given.remove or {}) do
+    if id > now.used or named[id] == true then
+      return nil, ("--remove: %.0f %s"):format(id,
+        named[id] and "is also in --add" or "was never a member")
+    end
+    named[id] = "removed"
+  end
+  for _, member in ipairs(now.members) do
+    local moved_to = member.voter and addresses[member.id]
+    if moved_to and moved_to ~= member.address then
+      return nil, ("--add: %.0f is the voter at %s: expected an id above %.0f"
+        .. " for a new member; --voters changes an address"):format(member.id,
+        member.address, now.used)
+    elseif not named[member.id] and (member.voter or member.learner) then
+      table.insert(member.learner and sets.learners or sets.voters, member.id)
+    end
+  end
+  return sets
+end
+
+-- Lists the members that a change removes, if there are several. On a terminal,
+-- leaves the operator time for Ctrl-C.
+---@param console raft.cli.Console
+---@param removed string[] ids
+local function announce(console, removed)
+  local waits = console.is_terminal and console.is_terminal()
+  console.err(("luaraft members: this removes members %s for good%s\n"):format(
+    table.concat(removed, ", "), waits and ("; press Ctrl-C within %.0f s to"
+      .. " keep them"):format(command.GRACE_US / 1e6) or ""))
+  local ends = core.now() + command.GRACE_US
+  while waits and core.now() < ends do
+    core.poll({}, {}, PAUSE_US)
+  end
+end
+
+---@param operator raft.Admin
+---@param console raft.cli.Console
+---@param given table the parsed command line
+---@return true?
+---@return any result on failure: the error message
+---@return string? code
+---@return table? detail
+local function set(operator, console, given)
+  local wanted = { voters = given.voters, learners = given.learners,
+    lease = given.lease, drift = given.drift, priorities = given.priorities,
+    expected = given.expected, timeout = given.timeout,
+    remove_several = given.remove_several or false,
+    await_majority = not given.force,
+    on_wait = function(text)
+      console.err(("luaraft members: %s; waiting for them\n"):format(text))
+    end }
+  if given.add or given.remove then
+    local ok, now, code = operator:members()
+    if not ok then
+      return nil, now, code
+    end
+    local sets, mistake = edited(now --[[@as raft.admin.Members]], given)
+    if not sets then
+      return nil, mistake, "invalid"
+    end
+    wanted.voters, wanted.learners = sets.voters, sets.learners
+    -- A change that is in progress may be this one, which is then continued.
+    wanted.expected = given.expected or not now.changing and now.index or nil
+  end
+  local ok, result, code, detail = operator:set(wanted)
+  if type(detail) == "table" and detail.removes then
+    announce(console, detail.removes)
+    wanted.remove_several = true
+    ok, result, code, detail = operator:set(wanted)
+  end
+  if type(detail) == "table" and detail.silent then
+    result = result .. "; --force makes the change all the same"
+  end
+  return ok, result, code, detail
+end
+
+---@type raft.cli.Run
+function command.run(console, given, context)
+  local timeout_us = given.timeout and quantity.duration(given.timeout)
+  local function open(where)
+    return request.with_timeout(context.raft.admin(where), timeout_us)
+  end
+  if has_change(given) then
+    return context:finish(set(open(target.leader(given)), console, given))
+  end
+  local ok, now, code = open(target.of(given)):members()
+  if not ok or given.json then
+    return context:finish(ok, now, code)
+  end
+  show(console, now)
+  return 0
+end
+
+return command

@@ -1,0 +1,27 @@
+-- SPDX-License-Identifier: MIT
+--
+-- snapshot.lua - the command luaraft snapshot.
+
+local address = require "raft.internal.support.address"
+local flags = require "raft.internal.cli.flags"
+local target = require "raft.internal.cli.target"
+
+---@class raft.cli.command.snapshot: raft.cli.Command
+local command = {
+  name = "snapshot", group = "change",
+  summary = "Make a running member take a snapshot now.",
+  flags = {
+    flags.BARE_DIR, flags.ADMIN,
+    { "--member N", "With --to: the member that takes the snapshot.",
+      read = address.id, implied = "the leader" },
+  },
+  check = target.check_member,
+}
+
+---@type raft.cli.Run
+function command.run(_, given, context)
+  local operator = context.raft.admin(target.of(given, given.member))
+  return context:finish(operator:snapshot())
+end
+
+return command

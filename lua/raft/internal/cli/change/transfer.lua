@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+--
+-- transfer.lua - the command luaraft transfer.
+
+local address = require "raft.internal.support.address"
+local flags = require "raft.internal.cli.flags"
+local target = require "raft.internal.cli.target"
+
+local function addresses(text)
+  if text:find "^%d+$" then
+    return nil, "expected addresses, got an id: write --member " .. text
+  end
+  return address.list(text)
+end
+
+---@class raft.cli.command.transfer: raft.cli.Command
+local command = {
+  name = "transfer", group = "change",
+  summary = "Transfer leadership to another member.",
+  flags = {
+    flags.DIR, flags.with(flags.ADMIN_TO, { read = addresses }), flags.TLS,
+    { "--member N", "Id of the new leader.", read = address.id,
+      implied = "the leader chooses" },
+  },
+  check = target.check_admin,
+}
+
+---@type raft.cli.Run
+function command.run(_, given, context)
+  local operator = context.raft.admin(target.leader(given))
+  return context:finish(operator:transfer(given.member))
+end
+
+return command

@@ -1,0 +1,347 @@
+-- SPDX-License-Identifier: MIT
+--
+-- report.lua - what luaraft upgrade and luaraft lint --replay have in common.
+-- raft/upgrade does the work.
+
+local core = require "raft.core"
+local declarations = require "raft.internal.member.upgrade.declarations"
+local findings = require "raft.internal.member.upgrade.findings"
+local full = require "raft.internal.member.upgrade.full"
+local json = require "raft.internal.support.json"
+local parsers = require "raft.internal.cli.parsers"
+local printable = require "raft.internal.support.printable"
+local private = require "raft.machine.private"
+local quantity = require "raft.internal.support.quantity"
+local replaying = require "raft.internal.cli.replaying"
+local shorten = require "raft.internal.support.shorten"
+local tables = require "raft.internal.support.tables"
+local tasks = require "raft.internal.cli.change.upgrade.tasks"
+
+local cli_upgrade = {}
+
+local QUIET_US = 3 * 1000 * 1000 -- a shorter dry run names no steps
+
+--- Returns the options for admin:upgrade.
+---@param given table the parsed arguments
+---@return raft.admin.Upgrade
+function cli_upgrade.options(given)
+  local made = { machine = given.machine, sandbox = given.sandbox,
+    limits = given.limits, replaces = given.replaces, timeout = given.timeout,
+    add_rollback = given.add_rollback, force = given.force,
+    rebuild_indexes = given.rebuild_indexes,
+    accept = parsers.accepted(given.accept),
+    renames = parsers.renames(given.rename),
+    variables = given.variables and given.variables.value,
+    close_first = given.close_first, dry_run = given.dry_run,
+    commands = given.commands, memory = given.memory,
+    set_options = given.set_options, limit_time = given.limit_time,
+    backup = not given.no_backup, backup_dir = given.backup_dir }
+  if given.no_sandbox then
+    made.sandbox = false
+  end
+  if given.machine_options then
+    local value = given.machine_options.value
+    made.machine_options = value == nil and core.null or value
+  end
+  return made
+end
+
+--- Makes a dry run show its progress on stderr. A step may take long without
+--- any news, so each gets a line.
+---@param wanted raft.admin.Upgrade
+---@param console raft.cli.Console
+---@param command string
+---@return fun() clear must be called before anything else is printed
+function cli_upgrade.show_progress(wanted, console, command)
+  local quiet_until = core.now() + QUIET_US
+  local clear
+  wanted.on_progress, clear = replaying.new(console, command)
+  function wanted.on_step(text)
+    if core.now() >= quiet_until then
+      clear()
+      console.err(("luaraft %s: %s\n"):format(command, text))
+    end
+  end
+  return clear
+end
+
+---@param call any
+---@return string
+local function command_text(call)
+  return shorten.keep_first(json.encode(private.command_of(call)), 200)
+end
+
+---@param call any
+---@param result { status: string, value: any }
+---@return string
+local function answer_text(call, result)
+  local value = result.value
+  if result.status ~= "ok" then
+    return "error " .. shorten.keep_first(json.encode(value), 200)
+  elseif private.command_of(call) ~= call and type(value) == "table" then
+    if value.ticket then
+      return "waits"
+    end
+    value = value.result
+  end
+  return shorten.keep_first(json.encode(value), 200)
+end
+
+---@param warning raft.upgrade.Warning
+---@return string
+local function warning_text(warning)
+  local text = "on the converted state: " .. warning.text
+  if warning.file then
+    text = ("%s:%d: %s"):format(warning.file, warning.line, text)
+  end
+  if warning.count > 1 then
+    text = ("%s (%d times)"):format(text, warning.count)
+  end
+  if warning.index then
+    text = ("%s\n  with the command of entry %.0f: %s"):format(text,
+      warning.index, command_text(warning.command))
+  end
+  if warning.traceback and warning.traceback:find ", from " then
+    text = text .. "\n  " .. warning.traceback
+  end
+  return text
+end
+
+--- Returns the warnings of a dry run.
+---@param report raft.upgrade.Report
+---@return string[]
+function cli_upgrade.warnings(report)
+  local texts, is_named = findings.notices(report), {}
+  texts[#texts + 1] = full.text(report)
+  for _, one in ipairs(report.objections or {}) do
+    is_named[one.name] = true
+  end
+  for _, warning in ipairs(report.warnings or {}) do
+    if not is_named[warning.name] then
+      texts[#texts + 1] = warning_text(warning)
+    end
+  end
+  tasks.add_warnings(texts, report)
+  return texts
+end
+
+---@param reruns raft.upgrade.Reruns
+---@return string
+local function reruns_text(reruns)
+  local text = ("remark: timers that had a Lua error run again after the"
+    .. " upgrade, %d in all; luaraft timers lists or drops them\n")
+    :format(reruns.count)
+  for _, timer in ipairs(reruns.timers) do
+    local key = timer.key and json.encode(timer.key) or ""
+    text = ("%s  %s(%s): %s\n"):format(text, printable.line(timer.kind),
+      shorten.keep_first(key, 200), printable.line(timer.error))
+  end
+  return text
+end
+
+---@param one raft.upgrade.Undone
+---@return string
+local function undone_text(one)
+  local entries = table.concat(one.indexes, ", ", 1, math.min(#one.indexes, 10))
+  if one.command ~= nil then
+    entries = entries .. "; the first: " .. command_text(one.command)
+  end
+  local place = one.file and ("%s:%d: "):format(one.file, one.line) or ""
+  return ("would be rolled back: %s%s (%s)\n  entries: %s\n"):format(place,
+    one.text, one.count == 1 and "once" or one.count .. " times", entries)
+end
+
+---@param report raft.upgrade.Report
+---@return string
+local function rollback_text(report)
+  local lines = {}
+  for i, one in ipairs(report.undone or {}) do
+    lines[i] = undone_text(one)
+  end
+  return table.concat(lines)
+end
+
+---@param untried raft.upgrade.Untried[]
+---@return string
+local function untried_text(untried)
+  local texts = {}
+  for i, one in ipairs(untried) do
+    texts[i] = one.text
+  end
+  return texts[1] and "not tried: " .. table.concat(texts, "; ") .. "\n" or ""
+end
+
+-- Sums up the comparison and the conversion.
+---@param report raft.upgrade.Report
+---@param warning_count integer
+---@return string
+local function summary_text(report, warning_count)
+  local answers = ("%d of %d answers differ from version %.0f"):format(
+    report.differing, report.commands, report.version)
+  if report.commands == 0 then
+    answers = report.skipped and "no answers compared"
+      or "no commands to compare"
+  end
+  return ("%s: %s; converting the state at entry %.0f pauses writes for about"
+    .. " %.0f ms and needs %.1f MiB%s\n"):format(report.machine, answers,
+    report.last, math.ceil(report.pause_us / 1000), report.bytes / 2 ^ 20,
+    warning_count > 0 and "; warnings: " .. warning_count or "")
+    .. require("raft.internal.member.upgrade.pause_causes")
+      .text(report.causes or {})
+end
+
+-- Says what the upgrade would accept, and why it would be refused.
+---@param report raft.upgrade.Report
+---@return string
+local function verdict_text(report)
+  local lines, refusal = {}, findings.refusal(report)
+  for _, one in ipairs(report.objections) do
+    if one.is_accepted then
+      lines[#lines + 1] = ("accepted: %s: %s\n"):format(one.name, one.text)
+    end
+  end
+  if refusal then
+    lines[#lines + 1] = ("%s: fails: the upgrade would be refused:\n%s\n")
+      :format(report.machine, refusal)
+  end
+  return table.concat(lines)
+end
+
+---@param report raft.upgrade.Report
+---@return string
+local function report_text(report)
+  if report.version == 0 then
+    return ("%s: the log has no version; the results of %d commands (entries"
+      .. " %.0f to %.0f) %s\n"):format(report.machine, report.commands,
+      report.first, report.last, report.matches and "are the stored ones"
+        or "differ from the stored ones: other code or options applied them")
+  end
+  local lines = {}
+  for i, one in ipairs(report.differences) do
+    lines[i] = ("entry %.0f: %s\n  version %.0f: %s\n  %s: %s\n"):format(
+      one.index, command_text(one.command),
+      report.version, answer_text(one.command, one.old), report.machine,
+      answer_text(one.command, one.new))
+  end
+  lines[#lines + 1] = rollback_text(report)
+  lines[#lines + 1] = declarations.text(report.incompatible)
+  local skipped = report.skipped
+  if skipped then
+    lines[#lines + 1] = ("remark: %s, because the past state at entry %.0f"
+      .. " cannot be converted (an upgrade converts only the present state):"
+      .. " %s\n"):format(report.first
+        and ("answers were compared only from entry %.0f"):format(report.first)
+        or "answers were not compared", skipped.index, skipped.message)
+  end
+  for _, text in ipairs(select(2, findings.notices(report))) do
+    lines[#lines + 1] = "remark: " .. text .. "\n"
+  end
+  if report.reruns then
+    lines[#lines + 1] = reruns_text(report.reruns)
+  end
+  local warnings = cli_upgrade.warnings(report)
+  for _, text in ipairs(warnings) do
+    lines[#lines + 1] = "warning: " .. text .. "\n"
+  end
+  for _, one in ipairs(report.costly_invariants or {}) do
+    lines[#lines + 1] = ('remark: the invariant "%s" takes %.0f ms, so it was'
+      .. " checked on the converted state, but not after each command\n")
+      :format(one.name, math.ceil(one.cpu_us / 1000))
+  end
+  if not report.takes_snapshots then
+    lines[#lines + 1] = ("remark: %s lacks 'snapshot' or 'restore', so the log"
+      .. " will never be compacted\n"):format(report.machine)
+  end
+  if report.counts then
+    lines[#lines + 1] =
+      require("raft.internal.member.upgrade.census").text(report.counts)
+  end
+  lines[#lines + 1] = tasks.text(report)
+  lines[#lines + 1] = summary_text(report, #warnings)
+  lines[#lines + 1] = untried_text(report.untried or {})
+  return table.concat(lines) .. verdict_text(report)
+end
+
+--- Prints the outcome of replaying logged commands with new machine code.
+--- Changed answers are not a failure, since an upgrade may be meant to change
+--- them. What refuses an upgrade is one, and with --strict a warning.
+---@param console raft.cli.Console
+---@param report raft.upgrade.Report
+---@param given table the parsed arguments
+---@return integer exit_code
+function cli_upgrade.show(console, report, given)
+  console.out(given.json and json.encode(report) .. "\n" or report_text(report))
+  local failure = given.compatible and declarations.failure(report.incompatible)
+  if failure then
+    console.err(("luaraft upgrade: %s\n"):format(failure))
+    return 1
+  elseif report.matches == false
+     or report.objections and findings.refusal(report) then
+    return 1
+  end
+  return given.strict and cli_upgrade.warnings(report)[1] and 1 or 0
+end
+
+--- Prints what the operator must know about a finished upgrade, if anything.
+---@param console raft.cli.Console
+---@param result table the result of admin:upgrade
+function cli_upgrade.warn(console, result)
+  local texts = findings.notices(result)
+  texts[#texts + 1] = full.text(result)
+  texts[#texts + 1] =
+    require("raft.internal.member.upgrade.backup").warning(result)
+  for _, text in ipairs(texts) do
+    console.err(("luaraft upgrade: warning: %s\n"):format(text))
+  end
+  for _, text in ipairs(result.trial_warnings or {}) do
+    if not tables.index(texts, text) then
+      console.err(("luaraft upgrade: remark: %s\n"):format(text))
+    end
+  end
+end
+
+--- Returns a given flag of luaraft lint that only --replay takes.
+---@param given table the parsed arguments
+---@return string?
+function cli_upgrade.needs_replay(given)
+  local options = cli_upgrade.options(given)
+  for _, name in ipairs { "memory", "accept", "add_rollback", "rebuild_indexes",
+    "variables" } do
+    if options[name] then
+      return "--" .. name:gsub("_", "-")
+    end
+  end
+  return options.renames and "--rename"
+end
+
+--- luaraft lint --replay
+---@param console raft.cli.Console
+---@param given table the parsed arguments
+---@param context raft.cli.Context
+---@return integer exit_code
+function cli_upgrade.replay(console, given, context)
+  local path, message = require("raft.machine").find(given.machine,
+    package.path)
+  if not path or not given.replay then
+    console.err(("luaraft lint: %s\n"):format(message
+      or cli_upgrade.needs_replay(given) .. " needs --replay"))
+    return 2
+  elseif given.lcov or given.min_coverage then
+    console.err("luaraft lint: --replay counts no lines; leave out --lcov and"
+      .. " --min-coverage\n")
+    return 2
+  end
+  local wanted = cli_upgrade.options(given) ---@type table
+  wanted.limit_time = quantity.duration(given.limit_time)
+  local clear = cli_upgrade.show_progress(wanted, console, "lint")
+  local ok, report, code =
+    require("raft.internal.member.upgrade.dry_run").run(given.replay,
+    wanted)
+  clear()
+  if not ok then
+    return context:fail(report, code)
+  end
+  return cli_upgrade.show(console, report --[[@as raft.upgrade.Report]], given)
+end
+
+return cli_upgrade

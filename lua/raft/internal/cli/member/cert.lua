@@ -1,0 +1,108 @@
+-- SPDX-License-Identifier: MIT
+--
+-- cert.lua - the subcommand luaraft cert: its options and output.
+-- raft/cert.lua does the work.
+
+local address = require "raft.internal.support.address"
+local flags = require "raft.internal.cli.flags"
+local json = require "raft.internal.support.json"
+local names = require "raft.internal.member.cert.names"
+local parsers = require "raft.internal.cli.parsers"
+
+--- Wraps a parser so that it validates a text but returns it unconverted.
+---@param parse fun(text: string): any, string?
+---@return fun(text: string): string?, string?
+local function checked(parse)
+  return function (text)
+    local value, message = parse(text)
+    return value and text, message
+  end
+end
+
+local FOLDER = { "--tls DIR", "Directory of the certificate authority (CA).",
+  read = parsers.directory, label = "directory", default = "tls" }
+local VALID = { "--valid TIME", "How long the certificate is valid.",
+  read = checked(names.validity), implied = "365d" }
+
+---@class raft.cli.command.cert: raft.cli.Command
+local command = {
+  name = "cert", group = "member",
+  summary = "Make or revoke certificates for TLS.",
+  removed = { ["--dir"] = "write --tls" },
+  verbs = {
+    { name = "authority",
+      summary = "Make the certificate authority (CA) of a cluster.",
+      flags = {
+        FOLDER, flags.with(VALID, { implied = "3650d" }),
+        { "--name NAME", "Name of the cluster, as for init.",
+          read = names.cluster, implied = "raft" },
+        { "--from DIR", "Copy the CA in this directory, to use it for the"
+          .. " cluster --name.", read = parsers.directory,
+          label = "directory" },
+      } },
+    { name = "member", summary = "Make a key and certificate for a member.",
+      flags = {
+        { "id", "Id of the member.", read = address.id },
+        FOLDER, VALID,
+        { "--host HOSTS", "Its names and IP addresses: `a.example,10.0.0.1`."
+          .. " The flag may be repeated.", count = "*",
+          read = checked(names.hosts),
+          implied = "loopback, or unchanged with --renew" },
+        { "--renew", "Replace the certificate, and keep the key." },
+        { "--any-id", "Make it count for every id, for serve --peers. Its key"
+          .. " can pose as any member." },
+      } },
+    { name = "client", summary = "Make a key and certificate for a client.",
+      flags = {
+        { "name", "The name that machines see as `entry.client`.",
+          read = names.client },
+        FOLDER, VALID,
+        { "--role ROLE", "`read`, `write`, `backup` or `admin`. Give either"
+          .. " --role or --renew.", read = parsers.one_of(names.ROLES) },
+        { "--renew", "Replace the certificate, and keep the key and the"
+          .. " role." },
+      } },
+    { name = "revoke",
+      summary = "Lock out all certificates of a client or member.",
+      flags = {
+        { "name", "Name of a client, or id of a member.",
+          read = checked(names.stem) },
+        FOLDER,
+      } },
+  },
+}
+
+---@type raft.cli.Run
+function command.run(console, given, context)
+  if given.action == "client" and (not given.role) == (not given.renew) then
+    console.err("luaraft: cert client: expected either --role (read, write,"
+      .. " backup or admin) or --renew, which keeps the role\n")
+    return 2
+  end
+  if given.from and (given.valid or not given.name) then
+    console.err "luaraft: cert authority: --from needs --name, and no --valid\n"
+    return 2
+  end
+  local hosts, message
+  if given.host and given.host[1] then
+    hosts, message = names.hosts(table.concat(given.host, ","))
+  end
+  if message then
+    console.err("luaraft: cert member: --host: " .. message .. "\n")
+    return 2
+  end
+  local ok, result, code = require("raft.cert")[given.action] { tls = given.tls,
+    name = given.name, id = given.id, hosts = hosts, role = given.role,
+    valid = given.valid, renew = given.renew, from = given.from,
+    any_id = given.any_id }
+  if not ok then
+    return context:fail(result, code)
+  end
+  if result.warning then
+    console.err("luaraft: cert: warning: " .. result.warning .. "\n")
+  end
+  console.out(json.encode(result) .. "\n")
+  return 0
+end
+
+return command

@@ -1,0 +1,36 @@
+-- SPDX-License-Identifier: MIT
+--
+-- init.lua - the command luaraft init.
+
+local flags = require "raft.internal.cli.flags"
+local json = require "raft.internal.support.json"
+local parsers = require "raft.internal.cli.parsers"
+
+---@class raft.cli.command.init: raft.cli.Command
+local command = {
+  name = "init", group = "member",
+  summary = "Make the directory of a new member, before its first start.",
+  flags = {
+    flags.ID,
+    { "--dir DIR", "A directory that is empty or does not exist.", count = 1,
+      read = parsers.directory },
+    flags.MEMBERS,
+    { "--name NAME", "Name of the cluster, the same for all members. It has at"
+      .. " most 63 bytes.", read = parsers.cluster_name, implied = "raft" },
+  },
+}
+
+---@type raft.cli.Run
+function command.run(console, given, context)
+  local ok, message, code = context.raft.init {
+    id = given.id, dir = given.dir, members = parsers.by_id(given.members),
+    name = given.name,
+  }
+  if not ok then
+    return context:fail(message, code)
+  end
+  console.out(json.encode { dir = given.dir, id = given.id } .. "\n")
+  return 0
+end
+
+return command

@@ -1,0 +1,27 @@
+-- SPDX-License-Identifier: MIT
+--
+-- move.lua - the command luaraft move.
+
+local address = require "raft.internal.support.address"
+local parsers = require "raft.internal.cli.parsers"
+
+---@class raft.cli.command.move: raft.cli.Command
+local command = {
+  name = "move", group = "recovery",
+  summary = "Tell a stopped member the new addresses of its cluster.",
+  flags = {
+    { "--dir DIR", "Directory of the member.", count = 1,
+      read = parsers.directory },
+    { "--addresses MEMBERS", "New addresses: `1=host:port,2=host:port`.",
+      count = 1, read = address.members },
+  },
+}
+
+---@type raft.cli.Run
+function command.run(_, given, context)
+  local ok, message, code = context.raft.move { dir = given.dir,
+    addresses = parsers.by_id(given.addresses) }
+  return ok and 0 or context:fail(message, code)
+end
+
+return command

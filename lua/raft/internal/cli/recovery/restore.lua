@@ -1,0 +1,39 @@
+-- SPDX-License-Identifier: MIT
+--
+-- restore.lua - the command luaraft restore.
+
+local backup = require "raft.internal.cli.recovery.backup"
+local flags = require "raft.internal.cli.flags"
+local parsers = require "raft.internal.cli.parsers"
+local progress = require "raft.internal.support.progress"
+
+---@class raft.cli.command.restore: raft.cli.Command
+local command = {
+  name = "restore", group = "recovery",
+  summary = "Make the directory of a member of a new cluster from a backup.",
+  flags = {
+    { "file", "The backup, the same for all members. `-` is stdin.",
+      read = parsers.directory },
+    flags.ID, flags.NEW_DIR, flags.MEMBERS,
+    { "--name NAME", "Name of the new cluster.", read = parsers.cluster_name,
+      implied = "the old name, followed by `-restored`" },
+  },
+}
+
+---@type raft.cli.Run
+function command.run(console, given, context)
+  local report, clear = progress.new(console, "restore")
+  local ok, info, code = context.raft.backup.restore { file = given.file,
+    dir = given.dir, id = given.id, members = parsers.by_id(given.members),
+    name = given.name, on_step = report,
+    on_write = progress.announcer(console, "restore", "writing") }
+  clear()
+  if not ok then
+    return context:fail(info, code)
+  end
+  console.err("luaraft restore: " .. backup.chown_advice(given.dir))
+  console.out(backup.describe(info))
+  return 0
+end
+
+return command

@@ -1,0 +1,63 @@
+-- SPDX-License-Identifier: MIT
+--
+-- certificate.lua - finds a client's files for the option tls, as
+-- core/uv/tls/files.c does.
+
+local input = require "raft.internal.support.input"
+local shell = require "raft.internal.support.shell"
+
+local certificate = {}
+
+---@class raft.plain.Files
+---@field certificate string
+---@field key string
+---@field authority string
+---@field revoked string need not exist
+
+---@param path string
+---@return string? text
+---@return string? message
+function certificate.read(path)
+  local text, message = input.read(path)
+  if not text then
+    return nil, "expected a readable file: " .. message
+  end
+  return text
+end
+
+-- Lua cannot list a directory by itself.
+local function choose(folder)
+  local pipe = shell.open("ls -- %s 2>&1", folder .. "/")
+  local names = "\n" .. pipe:read "*a"
+  pipe:close()
+  local _, count = names:gsub("\nclient%-[^\n]*%.crt%f[\n]", "")
+  local name = names:match "\n(client%-[^\n]*%.crt)\n"
+    or names:match "\n(tls%.crt)\n" or names:match "\n(member%-[^\n]*%.crt)\n"
+  if count > 1 then
+    return nil, ("%s: expected the certificate of one client, got %d: give the"
+      .. " path of one, such as %s in this directory"):format(folder, count,
+      name)
+  elseif not name then
+    return nil, folder .. ": expected a directory with client-*.crt or"
+      .. " tls.crt, or a .crt file: see luaraft cert --help"
+  end
+  return folder .. "/" .. name
+end
+
+---@param path string a folder of certificates, or one certificate in it
+---@return raft.plain.Files?
+---@return string? message
+function certificate.find(path)
+  local chosen, message = path:match "^.*%.crt$", nil
+  if not chosen then
+    chosen, message = choose(path)
+  end
+  if not chosen then
+    return nil, message
+  end
+  local folder = chosen:match "^.*/" or ""
+  return { certificate = chosen, key = chosen:sub(1, -4) .. "key",
+    authority = folder .. "ca.crt", revoked = folder .. "revoked.crl" }
+end
+
+return certificate

@@ -1,0 +1,202 @@
+-- SPDX-License-Identifier: MIT
+--
+-- search.lua - finds the leader, or a given member, for an admin request.
+--
+-- The search tries the given addresses, and the wanted member's own address.
+-- Behind a tunnel or a balancer, that address does not answer. A follower then
+-- serves as a relay, or the search connects again until the member answers.
+-- All its requests are read-only.
+
+local connection = require "raft.internal.member.admin.connection"
+local core = require "raft.core"
+
+local search = {}
+
+local PROBE_US = 2 * 1000 * 1000 -- for each answer
+
+--- What a follower must do in order to serve in the leader's place: pass on a
+--- request, or also have a current state. nil: no follower may.
+---@alias raft.admin.Need "relay"|"state"|nil
+
+--- The result of one search. The caller must close it.
+---@class raft.admin.Search
+---@field target raft.admin.Target
+---@field found raft.admin.Connection? to the wanted member
+---@field relay raft.admin.Connection? instead: to a follower that reaches the
+--- leader
+---@field other raft.admin.Connection? to the last other member that answered
+---@field guide raft.admin.Connection? to the last one that named the wanted one
+---@field now raft.admin.Members? the answer of 'guide'
+---@field opened raft.admin.Connection[]
+---@field problems string[]
+---@field is_denied boolean?
+---@field is_silent boolean? some address has neither answered nor refused
+local Search = {}
+Search.__index = Search
+
+---@param now raft.admin.Members
+---@param id integer
+---@return raft.admin.Member?
+local function member_of(now, id)
+  for _, member in ipairs(now.members) do
+    if member.id == id then
+      return member
+    end
+  end
+end
+
+---@param problem string
+function Search:note(problem)
+  if problem ~= self.problems[#self.problems] then
+    table.insert(self.problems, problem)
+  end
+end
+
+-- Seen from the operator's host, a member's own address may belong to another
+-- cluster.
+---@param one raft.admin.Connection
+---@param other raft.admin.Connection
+---@return boolean
+local function differ_in_cluster(one, other)
+  local ok, status = one:ask("status", {}, PROBE_US)
+  local is_known, known = other:ask("status", {}, PROBE_US)
+  return ok and is_known and status.cluster ~= known.cluster or false
+end
+
+--- Asks one address for the members.
+---@param at string
+---@param is_given boolean
+---@return string? address of the wanted member, if the answer has it
+function Search:probe(at, is_given)
+  local made = connection.new(at, self.target.tls)
+  local ends = core.now() + PROBE_US
+  table.insert(self.opened, made)
+  local ok, now, code = made:ask("members", {}, PROBE_US)
+  if not ok then
+    self.is_silent = self.is_silent or core.now() >= ends
+    self.is_denied = self.is_denied or code == "denied"
+    return self:note(code == "timeout" and at .. ": no response" or now)
+  elseif not is_given and differ_in_cluster(made, self.guide) then
+    return self:note(at .. " belongs to another cluster")
+  end
+  made.id = now.id
+  local wanted = self.target.member or now.leader
+  self[now.id == wanted and "found" or "other"] = made
+  local member = member_of(now, wanted)
+  if member then
+    self.guide, self.now = made, now
+    return member.address
+  end
+end
+
+--- Connects to a member through those given addresses that may be a balancer's.
+---@param target raft.admin.Target with 'to'
+---@param now raft.admin.Members
+---@param id integer
+---@return raft.admin.Connection?
+---@return string? message nil if there is no such address
+function search.behind(target, now, id)
+  local is_own, problem = {}, nil
+  for _, member in ipairs(now.members) do
+    is_own[member.address] = true
+  end
+  for _, at in ipairs(target.to) do
+    if not is_own[at] then
+      local made
+      made, problem = connection.seek(at, target.tls, id, PROBE_US)
+      if made then
+        return made
+      end
+    end
+  end
+  return nil, problem
+end
+
+--- Goes on after the wanted member has not answered at its own address.
+---@param need raft.admin.Need
+function Search:go_around(need)
+  local guide, wanted = self.guide, self.target.member or self.now.leader
+  ---@cast guide -nil
+  if not self.target.member then
+    -- A change that is passed to a dead leader would have an unknown outcome.
+    local ok, now = guide:ask("forward", { "members", {} }, PROBE_US)
+    if not ok or now.id ~= wanted then
+      return
+    end
+    local is_witness = (member_of(now, guide.id) or {}).witness
+    if need == "state" and not is_witness then
+      guide:ask("check_read", { false, "follower" }, PROBE_US) -- to catch up
+    end
+    if need == "relay" or need == "state" and not is_witness then
+      self.relay = guide
+      return
+    end
+    self:note(("member %.0f leads, and member %.0f cannot take its place for"
+      .. " this request"):format(wanted, guide.id))
+  end
+  local problem
+  self.found, problem = search.behind(self.target, self.now, wanted)
+  table.insert(self.opened, self.found)
+  if problem then
+    self:note(problem)
+  end
+end
+
+--- Looks once for the leader, or for target.member if that is set.
+---@param target raft.admin.Target
+---@param need raft.admin.Need
+---@return raft.admin.Search
+function search.run(target, need)
+  local self = setmetatable({ target = target, opened = {}, problems = {} },
+    Search)
+  local route, queue, seen, is_given = target.route or {}, {}, {}, {}
+  for i, at in ipairs(target.to) do
+    queue[i], is_given[at] = at, true
+  end
+  local skipped = need and route.silent
+  while queue[1] and not self.found do
+    local at = table.remove(queue, 1)
+    if not seen[at] and (is_given[at] or at ~= skipped) then
+      seen[at] = true
+      local own = self:probe(at, is_given[at])
+      if own then
+        table.insert(queue, 1, own)
+      end
+    end
+  end
+  if self.guide and not self.found then
+    self:go_around(need)
+  end
+  route.silent = self.relay and (self.is_silent or skipped)
+    and self.now.leader_address
+  return self
+end
+
+--- Closes all connections of the search, except for 'kept'.
+---@param kept raft.admin.Connection?
+function Search:close(kept)
+  for _, made in ipairs(self.opened) do
+    if made ~= kept then
+      made:close()
+    end
+  end
+end
+
+--- Says why the wanted member was not found.
+---@return nil
+---@return string message
+---@return string code
+function Search:failure()
+  local problems = table.concat(self.problems, "; ")
+  if not self.other then
+    return nil, problems, self.is_denied and "denied" or "unreachable"
+  end
+  problems = problems ~= "" and ": " .. problems or ""
+  if self.target.member then
+    return nil, ("no member %.0f answers%s"):format(self.target.member,
+      problems), "unreachable"
+  end
+  return nil, "no leader answers, nothing was changed" .. problems, "not_leader"
+end
+
+return search

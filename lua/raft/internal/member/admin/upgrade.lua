@@ -1,0 +1,85 @@
+-- SPDX-License-Identifier: MIT
+--
+-- upgrade.lua - upgrades the machine of a running cluster, after it has tried
+-- the new code on a copy of the state, and saved that state.
+
+local dry_run = require "raft.internal.member.admin.dry_run"
+local preflight = require "raft.internal.member.upgrade.preflight"
+local backup = require "raft.internal.member.upgrade.backup"
+local request = require "raft.internal.member.admin.request"
+local version = require "raft.internal.member.upgrade.version"
+
+local upgrade = {}
+
+local NOT_SAVED = "nothing was upgraded, because the state could not be saved"
+  .. " first: %s. Try again, give --backup-dir, or risk the state with"
+  .. " --no-backup"
+
+-- All requests of a backup go to one member, even if the leader changes.
+---@param member raft.Admin
+---@param copy raft.upgrade.Backup
+---@param is_lasting boolean
+---@return true?
+---@return string? message
+---@return string? error_code
+local function save(member, copy, is_lasting)
+  if member.dir then
+    return copy:save(function(...)
+      return request.at(member.dir, nil, ...)
+    end, is_lasting)
+  end
+  local made, message, why = request.find(member)
+  if not made then
+    return nil, message, why
+  end
+  local ok
+  ok, message, why = copy:save(function(...)
+    return made:ask(...)
+  end, is_lasting)
+  made:close()
+  return ok, message, why
+end
+
+---@param member raft.Admin
+---@param given table the validated options of admin:upgrade
+---@return true?
+---@return any result on failure: the error message
+---@return string? code
+---@return table? detail
+function upgrade.run(member, given)
+  local copy = backup.new { dir = member.given_dir, timeout = given.timeout,
+    backup_dir = given.backup_dir }
+  local function ask(method, params, timeout_us)
+    return request.send(member, method, params, timeout_us)
+  end
+  local function rehearse(brief)
+    return dry_run.run(member, brief)
+  end
+  local found
+  local function before(now, code)
+    local pass, message, why, detail =
+      preflight.pass(rehearse, given, now, code)
+    if not pass then
+      return nil, message, why, detail
+    end
+    found = pass.result
+    if given.backup == false then
+      return true
+    end
+    local ok
+    ok, message, why = save(member, copy, pass.keeps_backup)
+    if not ok then
+      return nil, NOT_SAVED:format(message), why
+    end
+    return true
+  end
+  given.forward = member.dir ~= nil
+  local ok, result, code, detail = version.upgrade(ask, given, before)
+  copy:finish(ok, result, code)
+  for key, value in pairs(ok and result.changed and found or {}) do
+    result[key] = value
+  end
+  return ok, result, code, detail
+end
+
+return upgrade

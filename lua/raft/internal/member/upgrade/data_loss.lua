@@ -1,0 +1,213 @@
+-- SPDX-License-Identifier: MIT
+--
+-- data_loss.lua - finds the data that a conversion loses or leaves behind. Code
+-- that was written for another state usually restores it without an error, and
+-- finds nothing in it.
+--
+-- A migrate may change and move values as it likes, so they are counted, and
+-- never matched. What one field loses, the others must gain.
+
+local census = require "raft.internal.member.upgrade.census"
+local core = require "raft.core"
+local encoded = require "raft.internal.member.upgrade.encoded"
+local findings = require "raft.internal.member.upgrade.findings"
+local json = require "raft.internal.support.json"
+local ordered = require "raft.ordered"
+local shorten = require "raft.internal.support.shorten"
+local version = require "raft.internal.member.upgrade.version"
+
+local data_loss = {}
+
+local EXAMPLE_BYTES = 200
+local NONE = {}
+local LOWER_LIMITS = ", because of the new limits. The option keep sets these,"
+  .. " and its defaults depend on the option bytes"
+
+--- The user's data before and after a conversion, and as the two inits make it.
+---@class raft.upgrade.Balance
+---@field old table<string, string> a result of census.data
+---@field new table<string, string>
+---@field first_old table<string, string>
+---@field first_new table<string, string>
+---@field blank table<string, string> what the conversion makes of 'first_old'
+---@field is_carried boolean the service library has restored every field
+---@field skips_restore boolean? a service's migrate has begun with a new state,
+--- so what that state has makes up for nothing
+---@field checked table<string, string> see service/running.lua
+
+-- Returns how many scalars a field has, and how many records. In a table of
+-- empty tables, the keys are all the data, so they count as records.
+---@param bytes string?
+---@return integer scalars
+---@return integer records
+local function count(bytes)
+  local collection = census.collection_of(bytes)
+  if collection then
+    return encoded.scalars(collection.rows), encoded.count(collection.rows)
+  end
+  local scalars = bytes and core.machine_scalars(bytes, 1) or 0
+  return scalars, scalars == 0 and encoded.count(encoded.read(bytes)) or 0
+end
+
+-- Returns how many scalars a field gains, which is negative for a loss. A value
+-- that init makes, or that migrate makes of no data, is nobody's data.
+---@param self raft.upgrade.Balance
+---@param name string
+---@return integer
+local function gain_of(self, name)
+  local old, new = self.old[name], self.new[name]
+  local was_first = old == self.first_old[name]
+  local is_first = new == self.first_new[name]
+  if old == new or was_first and not new then
+    return 0
+  end
+  local before, records_before = count(old)
+  local after, records_after = count(new)
+  if is_first and not was_first and not self.is_carried then
+    return -math.max(before, records_before)
+  elseif not new then -- some of its values may be those of init
+    return -math.max(before - count(self.first_old[name]), records_before,
+      math.min(before, 1))
+  elseif records_after < records_before and (before > 0 or after == 0) then
+    return math.min(after - before, records_after - records_before)
+  elseif after < before then
+    return after - before
+  elseif is_first or new == self.blank[name] or self.skips_restore
+     or self.checked[name] == "default" and records_after == records_before then
+    return 0
+  end
+  return math.max(after - before, records_after - records_before)
+end
+
+local function first_changed_record(old, new)
+  local next_new = encoded.sorted_pairs(new and new.rows or NONE)
+  for row, record in encoded.sorted_pairs(old.rows) do
+    local new_row, new_record = next_new()
+    if row ~= new_row or not encoded.is_same(record, new_record) then
+      return version.decode(encoded.bytes(record))
+    end
+  end
+end
+
+local function describe(self, name)
+  local old, new = self.old[name], self.new[name]
+  local before, records_before = count(old)
+  local after, records_after = count(new)
+  local collection = census.collection_of(old)
+  local text = ("the values in the field %s would go from %d to %d"):format(
+    name, before, after)
+  if records_after < records_before then
+    text = ("the %s of %s would go from %d to %d"):format(
+      collection and "records" or "keys", name, records_before, records_after)
+  elseif after >= before then
+    text = ("the field %s would get its first value back"):format(name)
+  end
+  if not collection then
+    return ("%s, and afterwards %s"):format(text,
+      encoded.difference(name, new, old))
+  end
+  return ("%s; the first that changes is %s"):format(text, shorten.keep_first(
+    json.encode(first_changed_record(collection, census.collection_of(new))),
+    EXAMPLE_BYTES))
+end
+
+local function has_data(self, name)
+  return self.new[name] ~= self.first_old[name]
+    and math.max(count(self.new[name])) > 0
+end
+
+-- Returns the fields with data that only the old init makes, and whether the
+-- conversion has left a field of only the new init as it was.
+local function find_unused(self)
+  local unused, has_unfilled = {}, false
+  for name in ordered.pairs(self.first_old) do
+    if not self.first_new[name] and has_data(self, name) then
+      unused[#unused + 1] = name
+    end
+  end
+  for name, bytes in pairs(self.first_new) do
+    if not self.first_old[name] and self.new[name] == (self.old[name] or bytes)
+    then
+      has_unfilled = true
+    end
+  end
+  return unused, has_unfilled
+end
+
+--- Returns the fields that lose data.
+---@param balance raft.upgrade.Balance
+---@return string[] names sorted
+---@return integer surplus what all fields gain together
+function data_loss.find(balance)
+  local losers, surplus = {}, 0
+  for name in ordered.pairs(balance.old) do
+    local gain = gain_of(balance, name)
+    if gain < 0 then
+      losers[#losers + 1] = name
+    end
+    surplus = surplus + gain
+  end
+  for name in pairs(balance.new) do
+    if not balance.old[name] then
+      surplus = surplus + gain_of(balance, name)
+    end
+  end
+  return losers, surplus
+end
+
+--- Objects to the fields that lose data, or whose data stays behind.
+---@param report raft.upgrade.Report
+---@param balance raft.upgrade.Balance
+function data_loss.object_to_fields(report, balance)
+  local losers, surplus = data_loss.find(balance)
+  report.emptied = {}
+  for _, name in ipairs(surplus < 0 and losers or NONE) do
+    findings.object(report, "loss", name, "%s", describe(balance, name))
+    if count(balance.new[name]) == 0
+       or balance.new[name] == balance.first_new[name] then
+      table.insert(report.emptied, name)
+    end
+  end
+  local unused, has_unfilled = find_unused(balance)
+  for _, name in ipairs(unused) do
+    surplus = surplus - math.max(count(balance.new[name]))
+  end
+  if unused[1] and (has_unfilled or surplus < 0) then -- or it was copied
+    report.left_fields = unused
+    for _, name in ipairs(unused) do
+      findings.object(report, "unused", name, "the field %s keeps its data,"
+        .. " which the new code would not find, since its init does not make"
+        .. " that field", name)
+    end
+  end
+end
+
+---@param total raft.upgrade.Count
+local function first_loser(total)
+  for _, part in ipairs(total.differences) do
+    if part.after < part.before then
+      return part
+    end
+  end
+end
+
+--- Objects if a service loses events, timers, waiters or counters of tokens.
+---@param report raft.upgrade.Report
+---@param fields raft.upgrade.Fields
+---@param is_recurring table<string, true> by the kinds of the old timers
+---@param skips_restore boolean? as in a raft.upgrade.Balance
+function data_loss.object_to_library(report, fields, is_recurring,
+  skips_restore)
+  for kind, total in ordered.pairs(census.holdings(fields, is_recurring)) do
+    local example = first_loser(total)
+    if example and (skips_restore or total.after < total.before) then
+      findings.object(report, "loss", kind, "the service's %s would go from %d"
+        .. " to %d, and those of %s from %d to %d%s", kind, total.before,
+        total.after, shorten.keep_first(example.name, EXAMPLE_BYTES),
+        example.before, example.after,
+        kind == "events" and report.dropped_events and LOWER_LIMITS or "")
+    end
+  end
+end
+
+return data_loss

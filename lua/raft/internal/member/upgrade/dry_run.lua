@@ -1,0 +1,559 @@
+-- SPDX-License-Identifier: MIT
+--
+-- dry_run.lua - tries an upgrade on a member's directory, in this process.
+--
+-- The log is replayed twice. The first replay uses the old code throughout, and
+-- then measures how long the new code takes to convert the final state. The
+-- second replay switches to the new code at an earlier entry, the fork. The
+-- answers of the two replays to the commands after the fork are compared.
+-- The new code need not be able to convert the state at the fork, which is old
+-- and may even be empty. If that conversion fails, the second replay is
+-- repeated with a later fork, which leaves half as many commands to compare.
+--
+--   log     snapshot ───────────── fork ───────────── last
+--   old     ●──────────────────────────────────────────● converted, timed
+--   new     ●──────────────────────● converted ────────●
+--                                   answers are compared
+--
+-- The converted final state then gets the same commands again
+-- (regressions.lua). That is the brief rehearsal, which precedes a real
+-- upgrade. A dry run makes all its checks too, and also runs timers and tasks
+-- (recent_calls.lua).
+--
+-- If the log has no VERSION entry (an entry with the machine's code), the old
+-- code is unknown. In that case the new code replays the entries between two
+-- snapshots, and must reproduce the hash of all command results that is stored
+-- in the second snapshot.
+
+local census = require "raft.internal.member.upgrade.census"
+local core = require "raft.core"
+local declarations = require "raft.internal.member.upgrade.declarations"
+local findings = require "raft.internal.member.upgrade.findings"
+local inspect = require "raft.inspect"
+local library = require "raft.internal.member.upgrade.library"
+local blockers = require "raft.internal.member.upgrade.blockers"
+local log_replay = require "raft.internal.member.log_replay"
+local convert = require "raft.internal.member.upgrade.convert"
+local questions = require "raft.internal.member.upgrade.questions"
+local regressions = require "raft.internal.member.upgrade.regressions"
+local refusal = require "raft.internal.support.refusal"
+local settings = require "raft.internal.member.upgrade.settings"
+local recent_calls = require "raft.internal.member.upgrade.recent_calls"
+local undone = require "raft.internal.member.upgrade.undone"
+local unshared = require "raft.internal.member.upgrade.unshared"
+local version = require "raft.internal.member.upgrade.version"
+
+local dry_run = {}
+
+local need, save = log_replay.need, log_replay.save
+
+dry_run.COMMANDS = 500 -- how many commands are compared by default
+local SHOWN = 10 -- maximum number of differences in a report
+-- Only a dry run checks the shared tables of a state that needs more memory.
+local SHARED_BYTES = 64 * 1024 * 1024
+
+---@class raft.upgrade.Report
+---@field machine string the new code's module or file
+---@field version integer the number of the active version, or 0 if the log has
+--- none
+---@field first integer? the first entry whose answers were compared
+---@field last integer the last entry
+---@field commands integer how many commands were compared
+---@field skipped raft.upgrade.Skipped? set if fewer commands were compared than
+--- requested, because the new code cannot convert the state before them
+---@field differing integer? how many of their answers differ
+---@field differences table[]? the first few commands whose answers differ, each
+--- with the log 'index', the 'command', and the answers of the 'old' and
+--- the 'new' code. An answer has a status ("ok" or "apply_failed") and a value.
+---@field failing integer? how many commands that succeeded raise a Lua error
+--- with the new code, or have no handler. The first of them is always among
+--- 'differences'.
+---@field objections raft.upgrade.Objection[]? the findings that refuse the
+--- upgrade, unless they are accepted
+---@field unmatched string[]? the accepted names that match none of them
+---@field broken_before string[]? the invariants that hold neither before nor
+--- after the conversion
+---@field unchecked_invariants string[]? those that exceed a limit right after
+--- the conversion, or need a closed index
+---@field incompatible raft.upgrade.Incompatible[]? changes of a service's
+--- handlers and indexes that may break clients
+---@field emptied string[]? the machine's fields that the conversion empties
+---@field warnings raft.upgrade.Warning[]? Lua errors on the converted state
+---@field losses { text: string, count: integer, kind: string }[]? shared
+--- tables that the conversion splits, and metatables, functions and constants
+--- that it drops
+---@field module_doubles string[]? describes each module from lua_modules that
+--- differs from a file of the project
+---@field dropped_options string[]? the options that the new version lacks
+---@field counts table? of a service, see
+--- docs/reference/upgrades.md#what-a-dry-run-counts
+---@field dropped_events table[]? the topics that lose events to a lower limit
+---@field dropped_timers string[]? the kinds of timers that only 'init' sets
+---@field kept_fields string[]? fields that 'init' takes from the options, and
+--- that keep their old values. See docs/reference/upgrades.md#options.
+---@field left_fields string[]? fields with data that the new 'init' does
+--- not make
+---@field lowered_version { from: number, to: number }? if 'version' goes down
+---@field repeated_migration number? the version whose data is converted again
+---@field reruns raft.upgrade.Reruns? failed timers that run again
+---@field adds_rollback true? the upgrade needs the option add_rollback
+---@field undone raft.upgrade.Undone[]? failed calls whose changes would be
+--- rolled back, see docs/reference/atomic.md#add-it-to-a-running-cluster
+---@field shared_differences string[]? values that 'migrate' may have converted
+--- twice, see docs/reference/upgrades.md#shared-tables
+---@field shared_unchecked string? why shared tables could not be checked
+---@field migrate_repeats boolean? not public: a second conversion changes the
+--- state, or fails
+---@field pause_us integer? how long the conversion of the final state took
+---@field causes raft.upgrade.Cause[]? what in that pause grows with the state
+---@field full raft.upgrade.Full? set if the upgrade fills the service
+---@field costly_invariants { name: string, cpu_us: integer }[]? the invariants
+--- that were not checked after each entry, with the time of one check
+---@field tasks raft.upgrade.Job[]? the tasks and index rebuilds that have run
+---@field task_bytes integer? how much the service has grown meanwhile
+---@field untried raft.upgrade.Untried[]? where a check has stopped early
+---@field bytes integer? memory of the converted state
+---@field takes_snapshots boolean? whether the new code can take snapshots
+---@field matches boolean? for a log that stores no machine code: whether the
+--- new code reproduces the stored results
+
+---@class raft.upgrade.Skipped
+---@field commands integer how many commands were not compared
+---@field index integer the latest entry whose state could not be converted
+---@field message string the error of that conversion
+
+---@class raft.upgrade.Run
+---@field directory raft.inspect.Directory
+---@field given table
+---@field starts integer[] ascending indexes of the snapshots from which a
+--- replay can begin; 0 stands for the empty state before entry 1
+---@field first raft.upgrade.Stored? the machine's first version, if the log
+--- contains its code
+---@field fork integer the entry before the first compared command
+---@field recent table[] the latest entries with commands, whatever ticks and
+--- upgrades have followed them
+---@field clients table<integer, string> their names, by session
+---@field sent table<string, raft.upgrade.Sent> the recent commands
+---@field players raft.upgrade.LogReplay[] all log replayers created so far, so
+--- that their machines can be closed at the end
+
+---@param run raft.upgrade.Run
+---@param after integer
+---@param last integer
+---@param fn fun(entry: table)
+local function each_entry(run, after, last, fn)
+  log_replay.each(run.directory, after, last, fn, run.given.on_progress)
+end
+
+-- Scans the log for the machine's first version and for the latest commands of
+-- the active version. Sets run.first, run.starts, run.fork and run.recent.
+---@param run raft.upgrade.Run
+local function survey(run)
+  local log, most = run.directory.log, run.given.commands or dry_run.COMMANDS
+  local latest, count, trusted, commands, all = {}, 0, 0, {}, 0
+  run.starts = log_replay.starts(run.directory)
+  each_entry(run, 0, log.last, function(entry)
+    if entry.kind == "command" then
+      all = all + 1
+      commands[all], commands[all - most] = entry, nil
+    end
+    if entry.kind == "command" or entry.kind == "tick" then
+      count = count + 1
+      latest[count], latest[count - most] = entry.index, nil
+    elseif log_replay.is_switch(entry) then
+      latest, count = {}, 0
+    elseif entry.kind == "version" and not run.first then
+      local stored = log_replay.stored(entry.index, entry.payload)
+      run.first = stored.number == 1 and stored or nil
+      trusted = run.first and count > 0 and entry.index or 0
+    end
+  end)
+  run.recent = {}
+  for at = math.max(all - most + 1, 1), all do
+    table.insert(run.recent, commands[at])
+  end
+  -- Prefers snapshots taken after the machine's code was first stored in the
+  -- log, because earlier commands may have been applied by different code.
+  while run.starts[2] and run.starts[1] < trusted do
+    table.remove(run.starts, 1)
+  end
+  run.fork = math.max(count > 0 and latest[math.max(count - most + 1, 1)] - 1
+    or log.last, need(run.starts[1], "no snapshot reaches the log", "corrupt"))
+end
+
+---@param run raft.upgrade.Run
+---@param index integer
+---@return raft.upgrade.LogReplay
+local function start(run, index)
+  local given = run.given
+  collectgarbage() -- here and below, the garbage is as large as a snapshot
+  local made = log_replay.new(run.directory, index, {
+    machine = given.machine, options = given.machine_options,
+    sandbox = given.sandbox ~= false and not given.may_leave_sandbox,
+    unversioned = true, memory = given.memory,
+  }, run.first)
+  run.players[#run.players + 1] = made
+  collectgarbage()
+  return made
+end
+
+---@param run raft.upgrade.Run
+---@return raft.upgrade.Report
+local function check_unversioned(run)
+  local from, to = run.starts[#run.starts - 1], run.starts[#run.starts]
+  need(from, "the log has no version, and no snapshot to compare results with:"
+    .. " run luaraft snapshot first", "not_found")
+  local old, count = start(run, from), 0
+  each_entry(run, from, to, function(entry)
+    count = count + (old:apply(entry) and 1 or 0)
+  end)
+  local stored = need(log_replay.snapshot(run.directory, to):hash(),
+    "the snapshot"
+    .. " has no hash of all results: try another member", "not_found")
+  return { machine = run.given.machine, version = 0, first = from + 1,
+    last = to, commands = count, matches = old.sessions:hash() == stored }
+end
+
+---@param report raft.upgrade.Report
+---@param entry table
+---@param old table
+---@param new table
+---@param fails boolean the command has succeeded, and now has a fault
+local function compare(report, entry, old, new, fails)
+  report.first, report.commands = report.first or entry.index,
+    report.commands + 1
+  -- Errors that differ only in their source location count as the same answer.
+  local function essence(result)
+    return result.status == "ok" and version.encode { result.value }
+      or (tostring(result.value):gsub("^[^:\n]*:%d+: ", ""))
+  end
+  if old.status ~= new.status or essence(old) ~= essence(new) then
+    report.differing = report.differing + 1
+    report.failing = report.failing + (fails and 1 or 0)
+    if report.differing <= SHOWN or fails and report.failing == 1 then
+      local _, command = core.decode(entry.payload)
+      report.differences[math.min(report.differing, SHOWN)] = {
+        index = entry.index, old = old, new = new,
+        command = entry.kind == "tick" and { tick = command } or command }
+    end
+  end
+end
+
+-- Starts a replay at the newest snapshot that is not after the entry 'index'.
+---@param run raft.upgrade.Run
+---@param index integer
+---@return raft.upgrade.LogReplay
+local function start_before(run, index)
+  local from = 0
+  for _, one in ipairs(run.starts) do
+    from = one <= index and one or from
+  end
+  return start(run, from)
+end
+
+---@param run raft.upgrade.Run
+---@param index integer
+---@return raft.upgrade.LogReplay replay that has applied the entry 'index'
+local function replay_to(run, index)
+  local one = start_before(run, index)
+  each_entry(run, one.index, index, function(entry)
+    one:apply(entry)
+  end)
+  return one
+end
+
+-- Replays the log up to the entry before 'first', and converts that state.
+---@param run raft.upgrade.Run
+---@param code string
+---@param first { index: integer, time: integer }
+---@return raft.upgrade.LogReplay? converted
+---@return raft.upgrade.Failure? failure of the conversion
+local function convert_past(run, code, first)
+  local entry = { index = first.index - 1, time = first.time }
+  local new = replay_to(run, entry.index)
+  local ok, failure = pcall(function()
+    new:convert(code, entry)
+  end)
+  if ok then
+    return new
+  elseif type(failure) ~= "table" then
+    error(failure, 0)
+  end
+  new.machine:close()
+  return nil, failure
+end
+
+-- Returns a replay that has switched to the new code at the fork. The fork is
+-- first placed before all of 'commands', then before the last half of them, and
+-- so on, until the state there can be converted. Returns nil if no conversion
+-- succeeds.
+---@param run raft.upgrade.Run
+---@param code string
+---@param commands { index: integer, time: integer }[]
+---@param report raft.upgrade.Report
+---@return raft.upgrade.LogReplay?
+local function find_fork(run, code, commands, report)
+  local count = #commands
+  while count > 0 do
+    local first = commands[#commands - count + 1]
+    local new, failure = convert_past(run, code, first)
+    if not failure then
+      return new
+    end
+    -- Only an error in the code is worth another attempt, not a timeout.
+    count = failure.code == "apply_failed" and math.floor(count / 2) or 0
+    report.skipped = { commands = #commands - count, index = first.index - 1,
+      message = failure.message }
+  end
+  return nil
+end
+
+-- Tries the commands on the converted state, and then closes its machine.
+---@param run raft.upgrade.Run
+---@param new raft.upgrade.LogReplay
+---@param commands raft.upgrade.Command[]
+---@param report raft.upgrade.Report
+local function try_present(run, new, commands, report)
+  collectgarbage()
+  local pieces = save(new.machine)
+  report.takes_snapshots = pieces ~= nil
+  recent_calls.run(new, pieces, commands, function()
+    local again = replay_to(run, run.directory.log.last)
+    return again, save(again.machine)
+  end, run.given, report)
+end
+
+local function is_indexing(result)
+  return result.status ~= "ok"
+    and select(2, refusal.of_service(result.value, result.status)) == "indexing"
+end
+
+-- Returns whether a timer has failed with the old code.
+local function has_failed(commands, answers)
+  for _, command in ipairs(commands) do
+    if not command.bytes and answers[command.index].status ~= "ok" then
+      return true
+    end
+  end
+  return false
+end
+
+-- Replays the commands after the fork with the new code.
+---@param run raft.upgrade.Run
+---@param codes { old: string, new: string }
+---@param commands raft.upgrade.Command[]
+---@param answers table<integer, table> of the old code, by index
+---@param report raft.upgrade.Report
+local function compare_answers(run, codes, commands, answers, report)
+  run.given.on_step "replaying the log with the new code"
+  local errors = {} -- by index
+  local new = find_fork(run, library.with_old_pace(codes), commands, report)
+  if new then
+    local note_undone = undone.follow(report, codes, new.machine)
+    local fault_of = regressions.faults_of(new.machine)
+    local has_met_index, has_refused = false, false
+    local has_failed_tick = has_failed(commands, answers)
+    each_entry(run, new.index, run.directory.log.last, function(entry)
+      local result, client
+      if not has_met_index then
+        result, client = new:apply(entry)
+      end
+      if result and is_indexing(result) then
+        -- Its client would have repeated it, so later answers differ too.
+        has_met_index = true
+        table.insert(report.untried, { kind = "commands", text = ("the answers"
+          .. " from entry %.0f on, whose command would wait for a closed index")
+          :format(entry.index) })
+      elseif result and answers[entry.index] then
+        local old = answers[entry.index]
+        local bytes = entry.kind == "command" and entry.payload or nil
+        local fault = fault_of(bytes, result)
+        if not bytes and has_failed_tick then
+          fault = nil -- a timer that fails anyway may do so at another tick
+        end
+        if not fault and old.status == "ok" and result.status ~= "ok" then
+          has_refused = true -- later commands may miss what this one has made
+        elseif has_refused then
+          fault = nil
+        end
+        local fails = fault ~= nil and old.status == "ok"
+        if fault and (fails or refusal.of_service(old.value, old.status)) then
+          regressions.object(report, fault,
+            { index = entry.index, bytes = bytes })
+        end
+        compare(report, entry, old, result, fails)
+        note_undone(entry, old, result)
+        if result.status ~= "ok" then
+          errors[entry.index] = tostring(result.value)
+        end
+        if bytes and old.status == "ok" and result.status ~= "ok" then
+          blockers.add_replayed_form(report, new.machine, run.sent,
+            { entry = entry, client = client, message = errors[entry.index] })
+        end
+      end
+    end)
+  end
+  if version.decode(codes.new).module == "raft.kv"
+     and version.decode(codes.old).module == "raft.kv" then
+    blockers.add_kv_forms(report, run.sent, errors)
+  end
+end
+
+-- Replays the log with the old code. Returns its player, the commands and ticks
+-- after the fork, and their answers by index.
+---@param run raft.upgrade.Run
+local function replay_old(run)
+  local last, answers, commands = run.directory.log.last, {}, {}
+  run.given.on_step "replaying the log with the old code"
+  local old = start_before(run, run.fork)
+  blockers.changed_variables(old.machine)
+  each_entry(run, old.index, last, function(entry)
+    local result, client = old:apply(entry)
+    if entry.kind == "version" or entry.kind == "switch" then
+      blockers.changed_variables(old.machine) -- it may be another one now
+    end
+    if client and entry.session > 0 then
+      run.clients[entry.session] = client
+    end
+    if result and result.status == "ok" and entry.kind == "command" then
+      blockers.note_command(run.sent, entry, client)
+    end
+    if result and entry.index > run.fork then
+      answers[entry.index] = result
+      commands[#commands + 1] = { index = entry.index, time = entry.time,
+        random = entry.random, client = client,
+        bytes = entry.kind == "command" and entry.payload or nil }
+    end
+  end)
+  return old, commands, answers
+end
+
+-- Only a replay names the client of a session's command. For one from before
+-- the replay, it may have seen the same session.
+---@param run raft.upgrade.Run
+---@return raft.upgrade.Command[]
+local function recent_commands(run, replayed)
+  local list, by_index = {}, {}
+  for _, command in ipairs(replayed) do
+    by_index[command.index] = command
+  end
+  for at, entry in ipairs(run.recent) do
+    list[at] = by_index[entry.index] or { index = entry.index,
+      time = entry.time, random = entry.random, bytes = entry.payload,
+      client = entry.client or run.clients[entry.session] }
+  end
+  return list
+end
+
+---@param run raft.upgrade.Run
+---@return raft.upgrade.Report
+local function compare_versions(run)
+  local last, old, commands, answers = run.directory.log.last, replay_old(run)
+  local stored = assert(old.stored)
+  local code = need(version.collect(run.given, stored))
+  local codes = { old = stored.code, new = code }
+  local report = { machine = run.given.machine, version = stored.number,
+    last = old.index, commands = 0, differing = 0, failing = 0,
+    differences = {}, untried = {}, objections = {} }
+  local attempt = { code = code, given = run.given,
+    commands = recent_commands(run, commands),
+    time = math.max(core.wall(), commands[1] and commands[#commands].time or 0),
+    open_old = function() return replay_to(run, last) end }
+  if not run.recent[1] and run.directory.log.base > 0 then
+    table.insert(report.untried, { kind = "commands",
+      text = "any command, since the log no longer has one" })
+  end
+  settings.compare_codes(report, run.given, codes)
+  blockers.add_rollback(report, codes)
+  convert.convert(report, attempt, old)
+  run.given.on_step "checking the invariants on the converted state"
+  blockers.add_invariants(report, old, attempt.open_old)
+  if version.decode(code).sources["raft.service"] then
+    attempt.sent = run.sent
+    blockers.add_forms(report, old, run.sent)
+  end
+  if run.given.is_brief then
+    convert.use_up(report, attempt, old)
+  else
+    try_present(run, old, commands, report)
+    convert.use_up(report, attempt, convert.convert_again(attempt))
+    report.incompatible = declarations.compare(codes)
+    declarations.add_indexes(report,
+      census.answering_indexes(attempt.fields.old))
+  end
+  if attempt.has_shared then
+    local is_small = not run.given.is_brief or report.bytes <= SHARED_BYTES
+    unshared.note(report, codes, is_small and attempt.fields or nil, function()
+      run.given.on_step "converting the state with copies of shared tables"
+      return replay_to(run, last)
+    end)
+  end
+  compare_answers(run, codes, commands, answers, report)
+  findings.judge(report, run.given,
+    not version.is_change(code, run.given.limits, stored))
+  return report
+end
+
+--- Tests new machine code against the state and the latest commands in a
+-- directory.
+---@param dir string directory of a member, which may be running
+---@param given table 'machine', 'machine_options' and 'sandbox' are as for
+--- admin:upgrade. 'commands' is how many of the latest commands to compare.
+--- 'may_leave_sandbox' allows the old code to run without the sandbox.
+--- 'first' is a version 1 that the leader has yet to write. 'limit_time',
+--- 'on_progress' and 'on_step' are as for admin:upgrade. 'is_brief' tries no
+--- timers or tasks on the converted state, and 'limit_conversion' is how many
+--- microseconds its conversion may take. 'earlier' lists the earlier versions.
+---@return true?
+---@return raft.upgrade.Report|string report on failure: the error message
+---@return string? code
+---@return { objections: raft.upgrade.Objection[] }? detail the open questions
+function dry_run.run(dir, given)
+  local ok, directory, code = inspect.open(dir)
+  if not ok then
+    return nil, tostring(directory), code
+  elseif directory.problems[1] then
+    return nil, directory.problems[1].message, directory.problems[1].code
+  end
+  return dry_run.run_on(directory --[[@as raft.inspect.Directory]], given)
+end
+
+--- Like rehearsal.run, for a directory that is open. Closes the directory.
+---@param directory raft.inspect.Directory
+---@param given table
+---@return true?
+---@return raft.upgrade.Report|string report on failure: the error message
+---@return string? code
+---@return { objections: raft.upgrade.Objection[] }? detail
+function dry_run.run_on(directory, given)
+  local run = { directory = directory, given = given, starts = {},
+    players = {}, fork = 0, sent = {}, recent = {}, clients = {} }
+  given.on_step = given.on_step or function(_) end
+  local is_done, result = pcall(function()
+    survey(run)
+    run.first = run.first or given.first
+    local has_version = run.first
+      or select(3, log_replay.snapshot(run.directory, run.starts[#run.starts]))
+    return (has_version and compare_versions or check_unversioned)(run)
+  end)
+  for _, one in ipairs(run.players) do
+    one.machine:close()
+  end
+  if log_replay.fall_back(directory, result) then
+    return dry_run.run_on(directory, given)
+  end
+  directory.survey:close()
+  if is_done then
+    return true, result
+  elseif type(result) ~= "table" then
+    error(result, 0)
+  elseif result.questions then
+    local report = questions.report(result.questions)
+    return nil, "the upgrade would be refused:\n" .. findings.refusal(report),
+      "machine", report
+  end
+  return nil, result.message,
+    result.code == "apply_failed" and "machine" or result.code
+end
+
+return dry_run

@@ -1,0 +1,116 @@
+-- SPDX-License-Identifier: MIT
+--
+-- preflight.lua - decides from a brief rehearsal whether a real upgrade goes
+-- on. Every path to such an upgrade passes here, except that of luaraft dev.
+
+local findings = require "raft.internal.member.upgrade.findings"
+local blockers = require "raft.internal.member.upgrade.blockers"
+local settings = require "raft.internal.member.upgrade.settings"
+local tables = require "raft.internal.support.tables"
+local version = require "raft.internal.member.upgrade.version"
+
+local preflight = {}
+
+-- A busy member may remove an entry while its log is read.
+local ATTEMPTS = 3
+local NOT_TRIED = "nothing changed, version %.0f stays: the trial on a copy of"
+  .. " the state has failed: %s\nIf only the copy fails, as after a repair,"
+  .. " luaraft upgrade --force skips all checks"
+
+--- What the result of an upgrade takes over from its trial.
+local KEYS = { "objections", "emptied", "losses", "module_doubles",
+  "dropped_options", "dropped_events", "dropped_timers", "kept_fields",
+  "left_fields", "lowered_version", "repeated_migration", "shared_differences",
+  "shared_unchecked" }
+
+---@class raft.upgrade.Pass
+---@field result table keys for the result of the upgrade
+---@field keeps_backup boolean
+
+local function try(rehearse, given)
+  local brief = tables.copy(given)
+  brief.is_brief = true
+  brief.limit_conversion = given.timeout or version.TIMEOUT_US
+  local ok, report, code, detail
+  for _ = 1, ATTEMPTS do
+    ok, report, code, detail = rehearse(brief)
+    if code ~= "busy" then
+      break
+    end
+  end
+  return ok, report, code, detail
+end
+
+-- Returns the report about the two texts alone.
+local function without_trial(given, codes, number)
+  local report = { version = number, objections = {}, untried = {} }
+  settings.compare_codes(report, given, codes)
+  blockers.add_rollback(report, codes)
+  findings.judge(report, given, true)
+  if not given.force then
+    report.untried[1] = { kind = "checks", text = "anything, since without the"
+      .. " sandbox a copy could change real files" }
+  end
+  return report
+end
+
+local function result_of(report)
+  local result = {}
+  for _, key in ipairs(KEYS) do
+    result[key] = report[key]
+  end
+  if not (result.losses or {})[1] then
+    result.losses = nil
+  end
+  local warnings, remarks = findings.notices(report)
+  for _, one in ipairs(report.untried) do
+    remarks[#remarks + 1] = "not tried on the copy: " .. one.text
+  end
+  tables.append(warnings, remarks)
+  result.trial_warnings = warnings[1] and warnings
+  return result
+end
+
+--- Tries the new code on a copy of the state.
+---@param rehearse fun(given: table): ... returns what rehearsal.run does
+---@param given table the options of admin:upgrade, or of raft.node
+---@param now raft.upgrade.InForce
+---@param code string
+---@return raft.upgrade.Pass? pass nil: the upgrade must stop
+---@return string? message
+---@return string? error_code
+---@return { objections: raft.upgrade.Objection[] }? detail
+function preflight.pass(rehearse, given, now, code)
+  local number = math.max(now.number, 1)
+  local report
+  if given.force
+     or not (version.decode(now.code).sandbox and version.decode(code).sandbox)
+  then
+    report = without_trial(given, { old = now.code, new = code }, number)
+  else
+    local ok, why, detail
+    ok, report, why, detail = try(rehearse, given)
+    if detail and detail.objections then
+      report = detail
+    elseif not ok then
+      return nil, NOT_TRIED:format(number, report),
+        why == "busy" and why or "machine"
+    end
+  end
+  local text = findings.refusal(report)
+  if not text then
+    return { result = result_of(report),
+      keeps_backup = given.force or findings.keeps_backup(report)
+        or version.decode(code).renames ~= nil }
+  end
+  local why = "machine"
+  for _, one in ipairs(report.objections) do
+    if one.kind == "rollback" and not one.is_accepted then
+      why = "invalid"
+    end
+  end
+  return nil, ("nothing changed, version %.0f stays, because of these findings:"
+    .. "\n%s"):format(number, text), why, { objections = report.objections }
+end
+
+return preflight

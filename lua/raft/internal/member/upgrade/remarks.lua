@@ -1,0 +1,39 @@
+-- SPDX-License-Identifier: MIT
+--
+-- remarks.lua - the findings of a trial, for the upgrades in a test. The
+-- operator may mean to accept them, so they fail no run.
+
+local findings = require "raft.internal.member.upgrade.findings"
+local version = require "raft.internal.member.upgrade.version"
+
+local remarks = {}
+
+--- Returns the findings of a report as the notes of a watcher.
+---@param report raft.upgrade.Report
+---@param code string the new code
+---@return table[] notes
+function remarks.of(report, code)
+  local notes, file = {}, version.decode(code).name
+  local function add(key, text)
+    notes[#notes + 1] = { kind = "migrate", key = ("%s: %s"):format(file, key),
+      place = file, text = text, count = 0, is_guess = true }
+  end
+  local is_named = {} -- the texts of a name differ between seeds
+  for _, one in ipairs(report.objections) do
+    if not is_named[one.name] then
+      is_named[one.name] = true
+      local flags = {}
+      for at, answer in ipairs(one.answers or {}) do
+        flags[at] = answer.flag
+      end
+      add(one.name, ("luaraft upgrade would refuse %s: %s%s"):format(one.name,
+        one.text, flags[1] and "; add " .. table.concat(flags, " or ") or ""))
+    end
+  end
+  for _, text in ipairs((findings.notices(report))) do
+    add(text, text)
+  end
+  return notes
+end
+
+return remarks

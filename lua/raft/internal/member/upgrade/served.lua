@@ -1,0 +1,39 @@
+-- SPDX-License-Identifier: MIT
+--
+-- served.lua - remembers which version a member's machine file has held.
+--
+-- A file with the code of an earlier version is either outdated, or an edit has
+-- been undone. Only in the second case did that file hold the version in force,
+-- and only then may the option 'upgrade' go back. If the note is lost, the
+-- member merely does not go back.
+
+local core = require "raft.core"
+local input = require "raft.internal.support.input"
+
+local served = {}
+
+local FILE = "/served"
+
+local function text_of(given, now)
+  return ("%.0f %s %s\n"):format(now.number, now.hash, given.machine)
+end
+
+--- Returns whether the file has held this version at an earlier start.
+---@param given table the options of raft.node
+---@param now { number: integer, hash: string? }
+---@return boolean
+function served.has_held(given, now)
+  return input.read(given.dir .. FILE) == text_of(given, now)
+end
+
+--- Notes that the file holds this version.
+---@param given table the options of raft.node
+---@param now { number: integer, hash: string? }
+function served.note(given, now)
+  if not served.has_held(given, now) then
+    os.remove(given.dir .. FILE)
+    core.file_store(given.dir .. FILE, text_of(given, now), false)
+  end
+end
+
+return served
