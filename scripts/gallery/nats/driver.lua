@@ -6,7 +6,7 @@
 
 local json = require "raft.chaos.driver.json"
 local ordered = require "raft.ordered"
-local shell = require "raft.internal.support.shell"
+local shell = require "raft.chaos.driver.shell"
 
 local nats = {
   name = "nats", binaries = { "nats-server" }, ports = { "route" },

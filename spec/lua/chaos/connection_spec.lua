@@ -8,6 +8,7 @@ local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 local http = require "raft.chaos.driver.http"
 local json = require "raft.chaos.driver.json"
+local shell = require "raft.chaos.driver.shell"
 local wire = require "raft.internal.chaos.external.wire"
 
 describe("the connection of a driver", function()
@@ -292,5 +293,12 @@ describe("the texts of drivers", function()
     local value, message = json.decode "<html>"
     assert.is_nil(value)
     assert.matches("invalid JSON", message)
+  end)
+end)
+
+describe("a shell command of a driver", function()
+  it("tells whether it succeeded, and quotes its words", function()
+    assert.is_true(shell.run("test %s = 'a b'", "a b"))
+    assert.is_false(shell.run("test %s = a", "a; true"))
   end)
 end)

@@ -8,6 +8,7 @@ local driver = require "raft.chaos.driver"
 local files = require "raft.internal.support.files"
 local input = require "raft.internal.support.input"
 local scenario_file = require "raft.internal.harness.scenario.file"
+local shell = require "raft.internal.support.shell"
 
 describe("the gallery", function()
   local gallery, names = assert(files.path "gallery"), {}
@@ -31,6 +32,11 @@ describe("the gallery", function()
     table.sort(names)
     assert.is_true(#found > 0)
     assert.same(names, found)
+  end)
+
+  it("requires no private module, since users copy it", function()
+    assert.equal("", select(2,
+      shell.finish("grep -rlF raft.internal. %s || [ $? = 1 ]", gallery)))
   end)
 
   local function load(name)

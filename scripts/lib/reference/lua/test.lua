@@ -356,7 +356,8 @@ A driver's functions receive
     prefix = "raft.chaos.driver.", text = [[
 Load these as in `local http = require "raft.chaos.driver.http"`.]] },
 }
-for _, name in ipairs { "http", "json", "base64", "binary", "values" } do
+for _, name in ipairs { "http", "json", "base64", "binary", "values",
+  "shell" } do
   table.insert(chaos, { "chaos/driver/" .. name, name .. ".",
     as = "raft.chaos.driver." .. name .. "." })
 end
