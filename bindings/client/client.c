@@ -169,7 +169,7 @@ static int client_handle_propose (lua_State *L) {
 static int client_handle_query (lua_State *L) {
   struct client_box *box = check_open (L);
   struct raft_detail detail;
-  struct wire_query query = { .question = { NULL, 0 } };
+  struct wire_query query = { .payload = { NULL, 0 } };
   raft_time deadline = check_time (L, 4);
   uint64_t number = 0;
   int status;
@@ -186,7 +186,7 @@ static int client_handle_query (lua_State *L) {
   }
   status = encode (L, box, 2, &detail);
   if (status == RAFT_OK) {
-    query.question = encoded (box);
+    query.payload = encoded (box);
     status = real_client_query (&box->caller, &query, deadline, &number);
   }
   return started (L, box,

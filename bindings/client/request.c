@@ -49,7 +49,7 @@ enum { ON_WAIT_SLOT = 6, CONNECTION_SLOT = 7, ON_WAIT_MS = 1000 };
 struct connection {
   bool is_used;
   int socket;
-  struct tls_folder *folder;
+  struct tls_directory *folder;
   struct tls_session *tls;
 };
 
@@ -62,7 +62,7 @@ struct exchange {
   raft_time patience;
   raft_time deadline;
   int socket;
-  struct tls_folder *folder;
+  struct tls_directory *folder;
   struct tls_session *tls; /* NULL: plain text */
   uint8_t chunk[16384];
   size_t size;             /* number of bytes in 'chunk' */
@@ -394,9 +394,9 @@ static int connect_remote (struct exchange *exchange, const char *name,
   struct real_address address;
   const char *host = real_address_server_name (name, &address);
   int status = tls == NULL ? RAFT_OK
-                           : tls_folder_open (&exchange->folder, tls, NULL,
-                                              RAFT_ID_NONE, false,
-                                              &exchange->why);
+                           : tls_directory_open (&exchange->folder, tls, NULL,
+                                                 RAFT_ID_NONE, false,
+                                                 &exchange->why);
   if (status == RAFT_OK) {
     status = connect_address (exchange, name);
   }
@@ -456,7 +456,7 @@ static int push_answer (lua_State *L, const struct raft_buffer *answer) {
 
 static void disconnect (struct connection *connection) {
   tls_session_free (connection->tls);
-  tls_folder_free (connection->folder);
+  tls_directory_free (connection->folder);
   if (connection->socket >= 0) {
     (void)close (connection->socket);
   }

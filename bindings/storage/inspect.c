@@ -35,7 +35,7 @@
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 #include "uv/disk/disk.h"
-#include "uv/past.h"
+#include "uv/results_file.h"
 #include "wal/recovery/survey.h"
 #include "wal/snapshot/format.h"
 #include "wal/walk.h"
@@ -49,7 +49,7 @@ struct inspection {
   struct fs_request *request; /* submitted, but not performed yet */
   struct wal_survey survey;
   /* Read before the log, which a running member may extend meanwhile. */
-  struct replica_past past;
+  struct replica_results results;
   struct raft_buffer bytes;   /* contents of the segment read last */
   struct wal_bytes view;
   uint64_t number;            /* number of the segment read last */
@@ -101,7 +101,7 @@ static int inspect_new (lua_State *L) {
   if (real_disk_init (&box->disk, path) != RAFT_OK) {
     return binding_push_failure (L, RAFT_ENOMEM, NULL);
   }
-  real_past_read (path, &box->past);
+  real_results_file_read (path, &box->results);
   box->port.submit = submit;
   box->disk.is_read_only = true;
   raft_buffer_init (&box->bytes, &raft_memory_plain);
@@ -287,7 +287,7 @@ static int inspect_reread (lua_State *L) {
 
 static int inspect_finish (lua_State *L) {
   struct inspection *box = check (L);
-  struct wal_applied applied = replica_past_applied (&box->past);
+  struct wal_applied applied = replica_results_applied (&box->results);
   int status = wal_survey_end (&box->survey);
   if (status == RAFT_OK && lua_toboolean (L, 2)) {
     status = wal_applied_check_replay (&applied, &box->survey.replay);

@@ -16,7 +16,7 @@
 #include "bindings/value/value.h"
 #include "uv/disk/directory.h"
 #include "uv/disk/disk.h"
-#include "uv/past.h"
+#include "uv/results_file.h"
 #include "wal/snapshot/format.h"
 
 static void set_hex (lua_State *L, const char *name, uint64_t value) {
@@ -51,17 +51,17 @@ void binding_survivor_push (lua_State *L,
 }
 
 /* Adds what the file "results" says against the member of 'dir'. */
-static void set_past (lua_State *L, const char *dir,
-                      const struct replica_survivor *survivor) {
-  struct replica_past past = { { 0 } };
+static void set_results (lua_State *L, const char *dir,
+                         const struct replica_survivor *survivor) {
+  struct replica_results results = { { 0 } };
   struct wal_applied applied;
-  real_past_read (dir, &past);
-  applied = replica_past_applied (&past);
+  real_results_file_read (dir, &results);
+  applied = replica_results_applied (&results);
   if (wal_applied_check (&applied, &survivor->identity, survivor->last_index,
                          survivor->last_term, NULL) != RAFT_OK) {
     field_set_number (L, "lost_up_to", applied.index);
   }
-  if (replica_past_differs_from (&past, &survivor->identity) != 0) {
+  if (replica_results_differs_from (&results, &survivor->identity) != 0) {
     field_set_string (L, "wrong_state", "replay_differs");
   }
 }
@@ -82,7 +82,7 @@ static int directory_look (lua_State *L) {
     return binding_push_failure (L, status, &detail);
   }
   binding_survivor_push (L, &survivor);
-  set_past (L, dir, &survivor);
+  set_results (L, dir, &survivor);
   return 1;
 }
 

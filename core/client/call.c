@@ -9,7 +9,7 @@
 
 #include "base/checksum.h"
 #include "client/client.h"
-#include "client/inside.h"
+#include "client/internal.h"
 #include "wire/retry.h"
 #include "wire/value.h"
 
@@ -17,7 +17,7 @@
 
 /* Encodes a client's requests.
 **
-** The body of a request (its command, question or params) is copied once, into
+** The body of a request (its command, query or params) is copied once, into
 ** the middle of a memory block. Each attempt writes the rest of the message
 ** around the body, and the network sends a slice of that block:
 **

@@ -11,7 +11,7 @@
 ** exception is a call to one particular endpoint (CLIENT_INVOKE), which fails
 ** as soon as the check fails there. */
 
-#include "client/inside.h"
+#include "client/internal.h"
 
 /* Returns whether most endpoints refuse us, and no other can be reached. */
 static bool is_hopeless (const struct client *client) {

@@ -8,7 +8,7 @@
 
 #include "base/checksum.h"
 #include "client/client.h"
-#include "client/inside.h"
+#include "client/internal.h"
 #include "wire/retry.h"
 #include "wire/value.h"
 

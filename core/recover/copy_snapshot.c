@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "recover/inside.h"
+#include "recover/internal.h"
 
 static void next_block (struct recover_job *job);
 
@@ -18,7 +18,7 @@ static void next_block (struct recover_job *job);
 
 static void end (struct recover_job *job) {
   wal_snapshot_reader_free (&job->reader);
-  replica_meta_reader_free (&job->decoding);
+  session_meta_reader_free (&job->decoding);
   raft_buffer_free (&job->image);
   job->snapshot_done (job);
 }
@@ -64,10 +64,10 @@ static void damaged (struct recover_job *job, int status) {
 /* ---- metadata ---------------------------------------------------------- */
 
 static int add_image (struct recover_job *job,
-                      struct replica_meta_writer *writer) {
+                      struct session_meta_writer *writer) {
   struct wire_view data;
   int status = RAFT_OK;
-  while (status == RAFT_OK && replica_meta_take (writer, &data)) {
+  while (status == RAFT_OK && session_meta_take (writer, &data)) {
     status = raft_buffer_append (&job->image, data.data, data.size);
   }
   return status;
@@ -77,29 +77,29 @@ static int add_image (struct recover_job *job,
 ** copy of log entry 1, which determines the cluster id, so that copy is
 ** replaced. */
 static int encode_meta (struct recover_job *job) {
-  struct replica_meta_writer writer;
+  struct session_meta_writer writer;
   bool is_whole = false;
   int status;
-  replica_meta_writer_init (&writer, job->options.memory);
+  session_meta_writer_init (&writer, job->options.memory);
   raft_slice_release (&job->meta.first);
   job->meta.first = raft_slice_retain (job->first);
   if (job->options.backup != NULL) {
     recover_backup_meta (job);
   }
-  status = replica_meta_encode (&writer, &job->meta,
+  status = session_meta_encode (&writer, &job->meta,
                                 &job->meta.sessions);
   while (status == RAFT_OK && !is_whole) {
-    status = replica_meta_encode_more (&writer, &is_whole);
+    status = session_meta_encode_more (&writer, &is_whole);
   }
   if (status == RAFT_OK) {
     status = add_image (job, &writer);
   }
-  replica_meta_writer_free (&writer);
+  session_meta_writer_free (&writer);
   return status;
 }
 
 static int take_meta (struct recover_job *job, struct wire_view *data) {
-  int status = replica_meta_read (&job->decoding, data,
+  int status = session_meta_read (&job->decoding, data,
                                   job->head.identity.cluster,
                                   &job->like, &job->meta);
   job->has_meta = status == RAFT_OK && job->decoding.is_whole;

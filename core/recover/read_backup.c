@@ -15,7 +15,7 @@
 ** Rule: the new directory does not refer to the old members, because they may
 **       still be running. */
 
-#include "recover/inside.h"
+#include "recover/internal.h"
 #include "wire/machine_version.h"
 
 static void describe_machine (struct recover_job *job) {
@@ -48,7 +48,7 @@ static void on_read (struct recover_job *job) {
     survivor->checksum = job->checksum;
     describe_machine (job);
   }
-  replica_meta_free (&job->meta);
+  session_meta_free (&job->meta);
   recover_looked (job);
 }
 
@@ -57,7 +57,7 @@ void recover_look_at_backup (struct recover_job *job) {
   ** wrote the backup are unknown. */
   struct session_bounds any
     = { UINT32_MAX, RAFT_INDEX_MAX, UINT32_MAX, RAFT_TIME_MAX, false };
-  replica_session_table_init (&job->like, job->options.memory, &any);
+  session_table_init (&job->like, job->options.memory, &any);
   recover_read_snapshot (job, 0, on_read);
 }
 
@@ -71,11 +71,11 @@ void recover_backup_configuration (struct recover_job *job) {
 ** and closes all sessions. The idempotency keys are kept, because the restored
 ** state includes the effects of the commands that used those keys. */
 void recover_backup_meta (struct recover_job *job) {
-  struct replica_meta *meta = &job->meta;
+  struct session_meta *meta = &job->meta;
   meta->configuration = job->value;
   meta->configuration_index = 1;
   while (meta->sessions.least_recent != NULL) {
-    (void)replica_session_close (&meta->sessions,
-                                 meta->sessions.least_recent->id);
+    (void)session_close (&meta->sessions,
+                         meta->sessions.least_recent->id);
   }
 }

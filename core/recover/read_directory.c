@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "recover/inside.h"
+#include "recover/internal.h"
 #include "wire/entry.h"
 
 typedef void (*step_function) (struct fs_request *request);
@@ -209,7 +209,7 @@ static bool is_of_this_directory (const struct recover_job *job) {
 }
 
 static void on_regular (struct recover_job *job) {
-  replica_meta_free (&job->meta);
+  session_meta_free (&job->meta);
   if (job->snapshot_status == RAFT_ENOMEM) {
     recover_fail (job, RAFT_ENOMEM, &job->detail);
   } else if (job->snapshot_status != RAFT_OK || !is_of_this_directory (job)) {
@@ -247,7 +247,7 @@ static void on_snapshot (struct recover_job *job) {
   } else {
     job->head.index = 0;
   }
-  replica_meta_free (&job->meta);
+  session_meta_free (&job->meta);
   if (job->snapshot_status == RAFT_ENOMEM) {
     recover_fail (job, RAFT_ENOMEM, &job->detail);
     recover_looked (job);

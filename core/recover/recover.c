@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "recover/inside.h"
+#include "recover/internal.h"
 #include "session/limits.h"
 
 void recover_fail (struct recover_job *job, int status,
@@ -38,12 +38,12 @@ void replica_recover_free (struct recover_job *job) {
   }
   raft_buffer_free (&job->names);
   raft_buffer_free (&job->bytes);
-  replica_meta_reader_free (&job->decoding);
+  session_meta_reader_free (&job->decoding);
   raft_buffer_free (&job->image);
   wal_snapshot_reader_free (&job->reader);
   wal_snapshot_writer_free (&job->writer);
-  replica_meta_free (&job->meta);
-  replica_session_table_free (&job->like);
+  session_meta_free (&job->meta);
+  session_table_free (&job->like);
   raft_slice_release (&job->first);
   wal_survey_free (&job->survey);
   wal_free (job->wal);
@@ -167,7 +167,7 @@ void recover_looked (struct recover_job *job) {
 
 int replica_recover (struct recover_job **made,
                      const struct replica_recover_options *options) {
-  struct session_bounds bounds = replica_session_bounds (&options->limits);
+  struct session_bounds bounds = session_bounds_of (&options->limits);
   struct recover_job *job
     = raft_allocate_zeroed (options->memory, sizeof *job);
   if (job == NULL) {
@@ -176,13 +176,13 @@ int replica_recover (struct recover_job **made,
   job->options = *options;
   raft_buffer_init (&job->names, &raft_memory_plain);
   raft_buffer_init (&job->bytes, &raft_memory_plain);
-  replica_meta_reader_init (&job->decoding, options->memory);
+  session_meta_reader_init (&job->decoding, options->memory);
   raft_buffer_init (&job->image, options->memory);
   raft_buffer_init (&job->reader.bytes, &raft_memory_plain);
   raft_buffer_init (&job->writer.buffer, &raft_memory_plain);
   wal_survey_init (&job->survey, options->memory);
-  replica_session_table_init (&job->like, options->memory, &bounds);
-  replica_meta_init (&job->meta);
+  session_table_init (&job->like, options->memory, &bounds);
+  session_meta_init (&job->meta);
   *made = job;
   if (options->backup != NULL) {
     recover_look_at_backup (job);

@@ -12,7 +12,7 @@
 
 #include "base/checksum.h"
 #include "base/panic.h"
-#include "recover/inside.h"
+#include "recover/internal.h"
 #include "wal/walk.h"
 #include "wire/entry.h"
 
@@ -346,7 +346,7 @@ static void on_interim (struct recover_job *job) {
   if (job->snapshot_status != RAFT_OK) {
     recover_fail (job, job->snapshot_status, &job->detail);
   }
-  replica_meta_free (&job->meta);
+  session_meta_free (&job->meta);
   job->head.index = job->interim.regular;
   copy_regular (job);
 }

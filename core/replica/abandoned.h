@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** abandoned.h - what a leader does with a waiting command whose caller has
-** closed its connection without cancelling it (requests/lanes.c). Both rules
-** keep the order. One pays with commands, the other with throughput. */
+** closed its connection without cancelling it (requests/fair_queue.c). Both
+** rules keep the order. One pays with commands, the other with throughput. */
 
 #ifndef RAFT_REPLICA_ABANDONED_H
 #define RAFT_REPLICA_ABANDONED_H

@@ -22,14 +22,14 @@ struct replica_probes {
   ** clock was far from the clocks of the majority, or the log's timestamps were
   ** far ahead of those clocks. */
   unsigned wrong_clocks;
-  enum wire_standing_kind announced;
+  enum wire_integrity_kind announced;
   bool has_to_wake;      /* see replica_wake_soon */
 };
 
 /* Tells the engine how slow this member's disk and machine are, and sends the
 ** probes that are due. */
 void replica_probes_on_time (struct replica *replica);
-/* Sends probes at once if this member's standing has changed. */
+/* Sends probes at once if this member's integrity has changed. */
 void replica_probes_announce (struct replica *replica);
 /* Makes sure that the receiver of a snapshot knows if its state is wrong. */
 void replica_probes_warn (struct replica *replica, raft_id receiver);

@@ -11,7 +11,7 @@
 #include "replica/members/members.h"
 #include "replica/privacy.h"
 #include "replica/replies/replies.h"
-#include "replica/requests/lanes.h"
+#include "replica/requests/fair_queue.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
@@ -77,7 +77,7 @@ static void map_queues (const struct replica *replica,
                         struct status_map *map) {
   const struct raft_limits *limits = &replica->options.limits;
   MAP_NUMBER (map, unapplied_bytes,
-              raft->unapplied_bytes + replica_lanes_bytes (replica));
+              raft->unapplied_bytes + replica_fair_queue_bytes (replica));
   MAP_NUMBER (map, unapplied_bytes_limit, limits->unapplied_bytes);
   MAP_NUMBER (map, pending_reads_limit, limits->reads);
   MAP_NUMBER (map, waiting_reads_limit, limits->waits);

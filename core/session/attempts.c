@@ -12,7 +12,7 @@
 
 static const uint8_t lua_mark[] = { '\0', 't', 'r', 'y' };
 
-bool replica_attempt_read (const struct wire_entry *entry,
+bool session_attempt_read (const struct wire_entry *entry,
                            struct session_attempt *attempt) {
   struct wire_cursor cursor = { entry->payload, entry->payload_size, 0 };
   struct wire_view name, command, ticket;
@@ -28,7 +28,7 @@ bool replica_attempt_read (const struct wire_entry *entry,
   return true;
 }
 
-size_t replica_attempt_stem_size (struct wire_view key) {
+size_t session_attempt_stem_size (struct wire_view key) {
   size_t size = key.size;
   while (size > 0 && key.data[size - 1] >= '0' && key.data[size - 1] <= '9') {
     size--;
@@ -44,7 +44,7 @@ size_t replica_attempt_stem_size (struct wire_view key) {
   return 0;
 }
 
-struct wire_view replica_attempt_stem (struct wire_view first,
+struct wire_view session_attempt_stem (struct wire_view first,
                                        enum attempt_form form,
                                        uint8_t buffer[ATTEMPT_STEM_MAX]) {
   if (form == ATTEMPT_HTTP) {

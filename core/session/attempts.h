@@ -22,14 +22,14 @@ struct session_attempt {
 };
 
 /* Returns whether the entry's payload is an attempt, and then sets *attempt. */
-bool replica_attempt_read (const struct wire_entry *entry,
+bool session_attempt_read (const struct wire_entry *entry,
                            struct session_attempt *attempt);
 /* Returns the size of the stem, or 0 unless 'key' ends like the key of a later
 ** attempt. */
-size_t replica_attempt_stem_size (struct wire_view key);
+size_t session_attempt_stem_size (struct wire_view key);
 /* Returns the stem of the attempts that follow the key 'first'. The result
 ** points into 'buffer'. */
-struct wire_view replica_attempt_stem (struct wire_view first,
+struct wire_view session_attempt_stem (struct wire_view first,
                                        enum attempt_form form,
                                        uint8_t buffer[ATTEMPT_STEM_MAX]);
 

@@ -23,7 +23,7 @@ static int put_numbers (struct raft_buffer *out, const uint64_t *numbers,
   return status;
 }
 
-static int put_result (struct replica_meta_writer *writer,
+static int put_result (struct session_meta_writer *writer,
                        const struct session_record *record) {
   int status;
   if (!record->has_result) {
@@ -31,15 +31,15 @@ static int put_result (struct replica_meta_writer *writer,
   }
   if (record->large == NULL || record->size < SNAPSHOT_SHARED) {
     return wire_value_binary (&writer->bytes,
-                              replica_session_result (record), record->size);
+                              session_result (record), record->size);
   }
   status = wire_value_binary_head (&writer->bytes, (uint32_t)record->size);
   return status != RAFT_OK ? status
-                           : replica_meta_share (
-                               writer, replica_session_large (record));
+                           : session_meta_share (
+                               writer, session_large (record));
 }
 
-static int put_record (struct replica_meta_writer *writer,
+static int put_record (struct session_meta_writer *writer,
                        const struct session_record *record) {
   const uint64_t numbers[] = { record->sequence,
                                (uint64_t)-(int64_t)record->status,
@@ -66,8 +66,8 @@ static int put_session (struct raft_buffer *out,
                            : wire_value_array (out, session->record_count);
 }
 
-int replica_session_encode (const struct session_table *table,
-                            struct replica_meta_writer *writer) {
+int session_encode (const struct session_table *table,
+                    struct session_meta_writer *writer) {
   writer->sessions.session = table->least_recent;
   writer->sessions.record = NULL;
   writer->sessions.table = table;
@@ -78,7 +78,7 @@ int replica_session_encode (const struct session_table *table,
 
 /* Encodes the next item: either a session's own fields or one of its stored
 ** results. */
-static int put_next (struct replica_meta_writer *writer) {
+static int put_next (struct session_meta_writer *writer) {
   struct session_writer *at = &writer->sessions;
   int status;
   if (!at->is_open) {
@@ -96,10 +96,10 @@ static int put_next (struct replica_meta_writer *writer) {
   return status;
 }
 
-static int put_key (struct replica_meta_writer *writer,
+static int put_key (struct session_meta_writer *writer,
                     const struct session_key *key) {
   const uint64_t numbers[] = {
-    key->checksum, replica_keys_expiry (&writer->sessions.table->keys, key) };
+    key->checksum, session_keys_expiry (&writer->sessions.table->keys, key) };
   struct raft_buffer *out = &writer->bytes;
   if (wire_value_array (out, 5) != RAFT_OK
       || wire_value_binary (out, key->text, key->client_size) != RAFT_OK
@@ -111,7 +111,7 @@ static int put_key (struct replica_meta_writer *writer,
   return put_record (writer, &key->record);
 }
 
-static int put_clock (struct replica_meta_writer *writer) {
+static int put_clock (struct session_meta_writer *writer) {
   const struct session_table *table = writer->sessions.table;
   const struct session_key clock = { .record.sequence = table->time,
                                      .checksum = table->keys.shortest_us,
@@ -121,7 +121,7 @@ static int put_clock (struct replica_meta_writer *writer) {
 
 /* Encodes the next idempotency key. The first call encodes the number of keys
 ** and their clock instead. */
-static int put_next_key (struct replica_meta_writer *writer) {
+static int put_next_key (struct session_meta_writer *writer) {
   struct session_writer *at = &writer->sessions;
   int status;
   if (at->lacks_key_count) {
@@ -139,16 +139,16 @@ static int put_next_key (struct replica_meta_writer *writer) {
   return status;
 }
 
-bool replica_session_is_encoded (const struct replica_meta_writer *writer) {
+bool session_is_encoded (const struct session_meta_writer *writer) {
   const struct session_writer *at = &writer->sessions;
   return at->session == NULL && !at->lacks_key_count && at->key == NULL;
 }
 
-int replica_session_encode_more (struct replica_meta_writer *writer) {
+int session_encode_more (struct session_meta_writer *writer) {
   size_t end = writer->bytes.size + SNAPSHOT_PART;
   int status = RAFT_OK;
   for (uint32_t i = 0; i < SNAPSHOT_PART_ITEMS && status == RAFT_OK
-         && !replica_session_is_encoded (writer) && writer->bytes.size < end;
+         && !session_is_encoded (writer) && writer->bytes.size < end;
        i++) {
     status = writer->sessions.session != NULL ? put_next (writer)
                                               : put_next_key (writer);
@@ -163,7 +163,7 @@ int replica_session_encode_more (struct replica_meta_writer *writer) {
 ** its bytes have arrived. No item holds more than one result. */
 #define IMAGE_MAX (2 * MACHINE_RESULT_MAX)
 
-bool replica_session_may_grow (size_t size, bool more) {
+bool session_may_grow (size_t size, bool more) {
   return more && size < IMAGE_MAX;
 }
 
@@ -199,20 +199,20 @@ static int add_record (struct session_table *table, uint64_t id,
                        const struct record_image *image) {
   int status = -(int)image->status;
   struct session_record *record = NULL;
-  if (replica_session_table_reserve (table, 0, 1) != RAFT_OK) {
+  if (session_table_reserve (table, 0, 1) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  if (replica_session_command (table, id, image->sequence, 0, &record)
+  if (session_command (table, id, image->sequence, 0, &record)
       != SESSION_FRESH) {
     return RAFT_EMALFORMED; /* a sequence number occurs twice */
   }
   if (image->has_result) {
-    replica_session_keep (table, record, status, image->result.data,
-                          image->result.size);
+    session_keep (table, record, status, image->result.data,
+                  image->result.size);
     return record->has_result ? RAFT_OK : RAFT_ENOMEM;
   }
   if (status != RAFT_ERESULT_LOST) {
-    replica_session_keep_lost (table, record, status, (size_t)image->size);
+    session_keep_lost (table, record, status, (size_t)image->size);
   }
   return RAFT_OK;
 }
@@ -237,14 +237,14 @@ static int get_session (struct session_table *table,
            != RAFT_OK
       || (reader->is_format_2 && !get_text (cursor, &owner))
       || wire_cursor_array (cursor, &reader->records) != RAFT_OK
-      || reader->id == 0 || replica_session_has (table, reader->id)) {
+      || reader->id == 0 || session_has (table, reader->id)) {
     return RAFT_EMALFORMED;
   }
-  if (replica_session_table_reserve (table, 1, 0) != RAFT_OK) {
+  if (session_table_reserve (table, 1, 0) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  (void)replica_session_open (table, reader->id);
-  replica_session_set_owner (table, owner);
+  (void)session_open (table, reader->id);
+  session_set_owner (table, owner);
   reader->sessions--;
   reader->is_open = true;
   return RAFT_OK;
@@ -284,13 +284,13 @@ static int get_key (struct session_table *table, struct session_reader *reader,
     reader->keys--;
     return RAFT_OK;
   }
-  if (replica_keys_reserve (table, &entry) != RAFT_OK) {
+  if (session_keys_reserve (table, &entry) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
   reader->keys--;
-  record = replica_keys_add (table, image.sequence != 0);
+  record = session_keys_add (table, image.sequence != 0);
   if (image.has_result) {
-    replica_keys_keep (table, record, -(int)image.status, image.result);
+    session_keys_keep (table, record, -(int)image.status, image.result);
   }
   return record->has_result == image.has_result ? RAFT_OK : RAFT_ENOMEM;
 }
@@ -350,17 +350,17 @@ static bool is_decoded (const struct session_reader *reader) {
          && reader->has_key_count == reader->is_format_2 && reader->keys == 0;
 }
 
-int replica_session_decode (struct session_table *table,
-                            struct session_reader *reader,
-                            struct wire_cursor *cursor, bool more,
-                            bool *is_whole) {
+int session_decode (struct session_table *table,
+                    struct session_reader *reader,
+                    struct wire_cursor *cursor, bool more,
+                    bool *is_whole) {
   int status = RAFT_OK;
   while (status == RAFT_OK && !is_decoded (reader)) {
     size_t before = cursor->at;
     status = reader->is_begun ? get_next (table, reader, cursor)
                               : get_count (reader, cursor);
     if (status == RAFT_EMALFORMED
-        && replica_session_may_grow (cursor->size - before, more)) {
+        && session_may_grow (cursor->size - before, more)) {
       cursor->at = before;
       *is_whole = false;
       return RAFT_OK;
@@ -368,7 +368,7 @@ int replica_session_decode (struct session_table *table,
   }
   *is_whole = status == RAFT_OK;
   if (*is_whole) {
-    replica_session_batch_end (table);
+    session_batch_end (table);
     table->time = reader->time; /* earlier, it would have freed some keys */
   }
   return status;

@@ -27,7 +27,7 @@ struct session_link {
   uint64_t hash;
 };
 
-struct session_slots {
+struct session_hash_table {
   struct raft_memory *memory;
   struct session_link ***parts; /* arrays of SLOTS_PART slots each */
   size_t part_count;
@@ -37,21 +37,21 @@ struct session_slots {
   size_t count;  /* number of stored objects */
 };
 
-void replica_slots_init (struct session_slots *slots,
-                         struct raft_memory *memory);
+void session_hash_table_init (struct session_hash_table *table,
+                              struct raft_memory *memory);
 /* Frees the memory of the table. The table can be used again afterwards. */
-void replica_slots_free (struct session_slots *slots);
+void session_hash_table_free (struct session_hash_table *table);
 /* Reserves memory for 'more' additional objects. Errors: RAFT_ENOMEM. */
-int replica_slots_reserve (struct session_slots *slots, size_t more);
+int session_hash_table_reserve (struct session_hash_table *table, size_t more);
 /* Adds the object that embeds 'link'. The caller must have set link->hash and
-** called replica_slots_reserve. */
-void replica_slots_add (struct session_slots *slots,
-                        struct session_link *link);
-void replica_slots_remove (struct session_slots *slots,
-                           const struct session_link *link);
+** called session_hash_table_reserve. */
+void session_hash_table_add (struct session_hash_table *table,
+                             struct session_link *link);
+void session_hash_table_remove (struct session_hash_table *table,
+                                const struct session_link *link);
 /* Returns the chain of the slot for this hash, or NULL if the slot is empty.
 ** The chain may also contain links with other hashes. */
-struct session_link *replica_slots_chain (const struct session_slots *slots,
-                                          uint64_t hash);
+struct session_link *session_hash_table_chain (
+  const struct session_hash_table *table, uint64_t hash);
 
 #endif

@@ -28,11 +28,11 @@
 #include "session/session.h"
 
 /* Extracts the limits of the session table from a member's limits. */
-struct session_bounds replica_session_bounds (
+struct session_bounds session_bounds_of (
   const struct raft_limits *limits);
 
 /* Returns the limits that are in force. */
-static inline struct wire_session_limits replica_session_limits (
+static inline struct wire_session_limits session_limits (
   const struct session_table *table) {
   const struct session_bounds *given = &table->bounds;
   if (!given->is_of_version && table->logged.sessions != 0) {
@@ -43,19 +43,19 @@ static inline struct wire_session_limits replica_session_limits (
 }
 
 /* Takes the limits from a SESSION_OPEN entry, before its session is opened. */
-void replica_session_take_limits (struct session_table *table,
-                                  const struct wire_entry *entry);
+void session_take_limits (struct session_table *table,
+                          const struct wire_entry *entry);
 
 /* If the table has more sessions than its limit allows, expires the least
 ** recently used session and returns its id. Otherwise returns 0. After a new
 ** machine version has lowered the limit, call this function until it returns
 ** 0. */
-uint64_t replica_session_expire_excess (struct session_table *table);
+uint64_t session_expire_excess (struct session_table *table);
 
 /* Brings the table within session_bytes, after a batch that has ended at a
 ** multiple of SESSION_TRIM_ENTRIES. 'agreed' holds the features in use there.
 ** Returns the id of a session that has expired, or 0 when it is done. Call this
 ** function repeatedly until it returns 0. */
-uint64_t replica_session_trim (struct session_table *table, uint64_t agreed);
+uint64_t session_trim (struct session_table *table, uint64_t agreed);
 
 #endif

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "uv/inside.h"
+#include "uv/internal.h"
 
 #define STANDARD_INPUT 0
 

@@ -8,10 +8,11 @@
 ** connects again, and knows whether it may still retry. */
 
 #include "replica/host.h"
-#include "uv/inside.h"
+#include "uv/internal.h"
 
-/* An idle loop wakes only for each sweep, which must not look like a pause. */
-#define PAUSE_LEAST_US (3 * REAL_SWEEP_MS * RAFT_MILLISECOND)
+/* An idle loop wakes only for each periodic check, which must not look like a
+** pause. */
+#define PAUSE_LEAST_US (3 * REAL_CHECKS_MS * RAFT_MILLISECOND)
 /* The time to accept the connections that the kernel has queued meanwhile. */
 #define DRAIN_US RAFT_SECOND
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "replica/slow.h"
-#include "uv/inside.h"
+#include "uv/internal.h"
 
 /* A report near the memory limit collects garbage. The next one waits this many
 ** times as long as that took, so reports take 5% of the machine's time. */
@@ -122,7 +122,7 @@ static bool has_caught_up (struct real_server *server) {
   return report->present != 0 && status.applied >= report->present;
 }
 
-static void call_sweep (struct real_server *server, void *argument) {
+static void call_check (struct real_server *server, void *argument) {
   struct real_report *report = &server->report;
   (void)argument;
   report->is_pending = true;
@@ -153,15 +153,15 @@ void real_report_complete (struct real_server *server,
   }
   report->held = request;
   if (!report->is_pending) { /* a pending one follows the switch */
-    call_sweep (server, NULL);
+    call_check (server, NULL);
   }
 }
 
-void real_report_sweep (struct real_server *server) {
+void real_report_check (struct real_server *server) {
   const struct real_report *report = &server->report;
   if (server->state == REAL_STATE_SERVING && !report->is_fresh
       && !report->is_pending && server->apply.machine->report != NULL
       && real_server_now (server) >= report->rests_until) {
-    real_server_enter (server, call_sweep, NULL);
+    real_server_enter (server, call_check, NULL);
   }
 }

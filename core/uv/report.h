@@ -26,7 +26,7 @@ struct real_report {
 };
 
 /* Begins a report, if one is due. */
-void real_report_sweep (struct real_server *server);
+void real_report_check (struct real_server *server);
 /* Completes a request that the machine has performed. The switch to another
 ** version first waits for a report, so that the status of a member never pairs
 ** a version with the usage and the limits of the one before. */

@@ -8,7 +8,7 @@
 
 #include "base/checksum.h"
 #include "replica/common/status_map.h"
-#include "uv/inside.h"
+#include "uv/internal.h"
 
 bool real_security_start (struct real_server *server) {
   struct replica_status member;
@@ -18,14 +18,14 @@ bool real_security_start (struct real_server *server) {
     return true;
   }
   replica_get_status (server->replica, &member);
-  status = tls_folder_open (&server->security.folder, server->options.tls,
-                            member.name, member.identity.member,
-                            server->options.accepts_any_id, &why);
+  status = tls_directory_open (&server->security.dir, server->options.tls,
+                               member.name, member.identity.member,
+                               server->options.accepts_any_id, &why);
   if (status != RAFT_OK) {
     real_server_fail (server, status, &why);
   } else {
-    tls_folder_limit (server->security.folder,
-                      server->options.limits.greeting_bytes);
+    tls_directory_limit (server->security.dir,
+                         server->options.limits.greeting_bytes);
     if (!server->options.member.has_peers
         && !server->options.member.is_waiting) {
       server->security.unused.member = member.identity.member;
@@ -36,7 +36,7 @@ bool real_security_start (struct real_server *server) {
 }
 
 bool real_security_is_ready (const struct real_server *server) {
-  return server->options.tls == NULL || server->security.folder != NULL;
+  return server->options.tls == NULL || server->security.dir != NULL;
 }
 
 static void call_problem (struct real_server *server, void *argument) {
@@ -58,7 +58,7 @@ static void look_for_unused (struct real_server *server) {
       host = own.host;
     }
   }
-  if (tls_unused_refresh (unused, server->security.folder, host)
+  if (tls_unused_refresh (unused, server->security.dir, host)
       && unused->finding.text[0] != '\0') {
     real_server_enter (server, call_problem, unused->finding.text);
   }
@@ -67,11 +67,11 @@ static void look_for_unused (struct real_server *server) {
 void real_security_refresh (struct real_server *server) {
   struct real_security *security = &server->security;
   const char *problem;
-  if (security->folder == NULL) {
+  if (security->dir == NULL) {
     return;
   }
-  problem = tls_folder_refresh (security->folder);
-  security->facts = *tls_folder_facts (security->folder);
+  problem = tls_directory_refresh (security->dir);
+  security->facts = *tls_directory_facts (security->dir);
   if (problem == NULL) {
     security->problem.text[0] = '\0';
   } else if (strcmp (problem, security->problem.text) != 0) {

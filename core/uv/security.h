@@ -15,7 +15,7 @@ struct status_map;
 struct real_security {
   /* NULL without TLS. Also NULL until the member's id has been read from the
   ** log. */
-  struct tls_folder *folder;
+  struct tls_directory *dir;
   struct tls_facts facts;     /* expiry times that the status shows */
   struct raft_detail problem; /* the problem logged last; empty: none */
   struct tls_unused unused;

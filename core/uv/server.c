@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "uv/inside.h"
+#include "uv/internal.h"
 #include "uv/net/stream.h"
 #include "wire/rpc.h"
 
@@ -59,7 +59,7 @@ static int make (struct real_server *server) {
 static void unmake (struct real_server *server) {
   real_disk_free (&server->disk);
   real_connections_free (server);
-  tls_folder_free (server->security.folder);
+  tls_directory_free (server->security.dir);
   free (server->chunk);
   free_strings (server);
   free (server);

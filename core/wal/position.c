@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "wal/inside.h"
+#include "wal/internal.h"
 
 struct wal_position wal_position (const struct wal *wal) {
   struct wal_position position = { wal->options.start, wal->newest_batch };

@@ -18,7 +18,7 @@
 #include "base/list.h"
 #include "base/panic.h"
 #include "raft/message.h"
-#include "wal/inside.h"
+#include "wal/internal.h"
 #include "wal/walk.h"
 #include "wire/entry.h"
 

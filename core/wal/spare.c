@@ -14,9 +14,9 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "wal/inside.h"
+#include "wal/internal.h"
 
-static void on_made (struct wal_maker *maker, int status);
+static void on_made (struct wal_segment_create *create, int status);
 
 static void on_closed (struct fs_request *request) {
   struct wal *wal = request->owner;
@@ -62,7 +62,7 @@ void wal_spare_continue (struct wal *wal, uint64_t size) {
   ** mark). */
   uint64_t needed = size + 2 * WAL_SECTOR;
   uint64_t wanted = wal_sectors (wal->options.limits.segment_bytes);
-  struct wal_maker *maker = &wal->maker;
+  struct wal_segment_create *create = &wal->create;
   wal->spare_lacks_memory = false;
   if (wal->is_making || wal->is_closing_file
       || wal->current.offset == WAL_SECTOR
@@ -75,17 +75,17 @@ void wal_spare_continue (struct wal *wal, uint64_t size) {
     wal->retry_at = wal_now (wal) + WAL_RETRY_US;
     return;
   }
-  maker->head.identity = wal->identity;
-  maker->head.number = wal->current.number + 1;
-  maker->head.size = wanted > needed + WAL_SECTOR ? wanted
+  create->head.identity = wal->identity;
+  create->head.number = wal->current.number + 1;
+  create->head.size = wanted > needed + WAL_SECTOR ? wanted
                                                   : needed + WAL_SECTOR;
-  maker->head.salt = wal->options.clock->random (wal->options.clock);
-  maker->slices = NULL;
-  maker->slice_count = 0;
-  maker->done = on_made;
-  maker->owner = wal;
+  create->head.salt = wal->options.clock->random (wal->options.clock);
+  create->slices = NULL;
+  create->slice_count = 0;
+  create->done = on_made;
+  create->owner = wal;
   wal->is_making = true;
-  wal_maker_start (maker);
+  wal_segment_create_start (create);
 }
 
 raft_time wal_spare_deadline (const struct wal *wal) {
@@ -114,14 +114,14 @@ void wal_spare_set_full (struct wal *wal, bool yes) {
 }
 
 static void use_created (struct wal *wal) {
-  const struct wal_segment_head *head = &wal->maker.head;
+  const struct wal_segment_head *head = &wal->create.head;
   if (wal->spare.number != 0) { /* the old spare segment was too small */
     wal->status.bytes -= wal->spare.size;
     wal->status.segments--;
     wal_close_segment (wal, &wal->spare);
   }
   wal->spare.number = head->number;
-  wal->spare.file = wal->maker.file;
+  wal->spare.file = wal->create.file;
   wal->spare.size = head->size;
   wal->spare.salt = head->salt;
   wal->spare.offset = WAL_SECTOR;
@@ -130,8 +130,8 @@ static void use_created (struct wal *wal) {
   wal->status.segments++;
 }
 
-static void on_made (struct wal_maker *maker, int status) {
-  struct wal *wal = maker->owner;
+static void on_made (struct wal_segment_create *create, int status) {
+  struct wal *wal = create->owner;
   wal->is_making = false;
   wal->lacks_descriptor = status == RAFT_EOVERLOADED;
   if (status == RAFT_OK) {
@@ -146,7 +146,8 @@ static void on_made (struct wal_maker *maker, int status) {
     }
     wal_spare_set_full (wal, true);
   } else {
-    wal_fail (wal, status, wal_maker_step_name (maker), maker->name, 0);
+    wal_fail (wal, status, wal_segment_create_step_name (create), create->name,
+              0);
     return;
   }
   wal_writer_continue (wal);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "wal/inside.h"
+#include "wal/internal.h"
 
 raft_time wal_now (const struct wal *wal) {
   return wal->options.clock->now (wal->options.clock);
@@ -80,7 +80,7 @@ int wal_open (struct wal **result, const struct wal_options *options) {
   wal->fs = options->fs;
   wal->state = WAL_OPENING;
   wal_contents_init (&wal->contents, options->memory);
-  wal_maker_init (&wal->maker, options->fs);
+  wal_segment_create_init (&wal->create, options->fs);
   wal_reader_init (wal);
   wal->mark = wal_batch_new (options->memory);
   if (wal->mark == NULL

@@ -5,17 +5,17 @@
 #include "wire/message.h"
 #include "wire/value.h"
 
-static bool read_standing (struct wire_cursor *cursor,
-                           struct wire_standing *to) {
+static bool read_integrity (struct wire_cursor *cursor,
+                            struct wire_integrity *to) {
   uint64_t *const fields[] = { &to->kind, &to->first,   &to->last,
                                &to->hash, &to->stopped, &to->stopped_kind };
-  for (size_t i = 0; i < WIRE_STANDING_FIELDS; i++) {
+  for (size_t i = 0; i < WIRE_INTEGRITY_FIELDS; i++) {
     uint64_t most = fields[i] == &to->hash ? UINT64_MAX : RAFT_INDEX_MAX;
     if (wire_cursor_unsigned (cursor, most, fields[i]) != RAFT_OK) {
       return false;
     }
   }
-  return wire_standing_is_sent (to);
+  return wire_integrity_is_sent (to);
 }
 
 int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
@@ -32,8 +32,9 @@ int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
     return raft_fail (detail, RAFT_EMALFORMED, "message: a probe must have a "
                       "boolean and five times below 2^53");
   }
-  probe->standing = (struct wire_standing){ 0 };
-  if (cursor->at < cursor->size && !read_standing (cursor, &probe->standing)) {
+  probe->integrity = (struct wire_integrity){ 0 };
+  if (cursor->at < cursor->size && !read_integrity (cursor,
+                                                    &probe->integrity)) {
     return raft_fail (detail, RAFT_EMALFORMED, "message: expected 8 fields in "
                       "a probe, or also the six numbers of a standing");
   }

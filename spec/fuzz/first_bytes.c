@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
 static char dir[] = "/tmp/luaraft-fuzz.XXXXXX";
 static struct real_server *member;
 static struct sockaddr_in member_address;
-static struct tls_folder *folder;
+static struct tls_directory *folder;
 static uv_loop_t loop;
 static uint8_t chunk[REAL_CHUNK_BYTES];
 
@@ -71,7 +71,7 @@ static void make_folder (void) {
     raft_assert (file != NULL && fputs ((char *)made[i].data, file) >= 0);
     (void)fclose (file);
   }
-  raft_assert (tls_folder_open (&folder, dir, "fuzz", 1, false, &why)
+  raft_assert (tls_directory_open (&folder, dir, "fuzz", 1, false, &why)
                == RAFT_OK);
 }
 

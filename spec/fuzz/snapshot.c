@@ -23,32 +23,32 @@ static bool decode (struct session_table *table, struct wire_view bytes,
   while (status == RAFT_OK && !is_whole && cursor.size < bytes.size) {
     cursor.size += 1u + choice / 2u;
     cursor.size = cursor.size < bytes.size ? cursor.size : bytes.size;
-    status = replica_session_decode (table, &reader, &cursor,
-                                     cursor.size < bytes.size, &is_whole);
+    status = session_decode (table, &reader, &cursor,
+                             cursor.size < bytes.size, &is_whole);
   }
   return is_whole;
 }
 
 static void copy_and_compare (const struct session_table *table,
                               uint8_t choice) {
-  struct replica_meta_writer writer;
+  struct session_meta_writer writer;
   struct session_table copy;
   struct wire_view bytes;
-  replica_meta_writer_init (&writer, table->memory);
+  session_meta_writer_init (&writer, table->memory);
   writer.sessions.is_format_2 = (choice & 1) != 0;
   writer.sessions.has_clock = (choice & 2) != 0;
-  raft_assert (replica_session_encode (table, &writer) == RAFT_OK);
-  while (!replica_session_is_encoded (&writer)) {
-    raft_assert (replica_session_encode_more (&writer) == RAFT_OK);
+  raft_assert (session_encode (table, &writer) == RAFT_OK);
+  while (!session_is_encoded (&writer)) {
+    raft_assert (session_encode_more (&writer) == RAFT_OK);
   }
   bytes = (struct wire_view){ writer.bytes.data, writer.bytes.size };
-  replica_session_table_init (&copy, table->memory, &table->bounds);
+  session_table_init (&copy, table->memory, &table->bounds);
   raft_assert (decode (&copy, bytes, choice));
-  raft_assert (replica_admit_hash (&copy, 0) == replica_admit_hash (table, 0)
+  raft_assert (session_admit_hash (&copy, 0) == session_admit_hash (table, 0)
                && copy.bytes == table->bytes);
   raft_assert (copy.keys.bytes == table->keys.bytes);
-  replica_session_table_free (&copy);
-  replica_meta_writer_free (&writer);
+  session_table_free (&copy);
+  session_meta_writer_free (&writer);
 }
 
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
@@ -63,11 +63,11 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
     return 0;
   }
   raft_arena_init (&arena);
-  replica_session_table_init (&table, &arena.memory, &bounds);
+  session_table_init (&table, &arena.memory, &bounds);
   if (decode (&table, (struct wire_view){ data + 1, size - 1 }, data[0])) {
     copy_and_compare (&table, data[0]);
   }
-  replica_session_table_free (&table);
+  session_table_free (&table);
   raft_assert (arena.bytes == 0);
   return 0;
 }

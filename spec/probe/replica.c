@@ -123,7 +123,7 @@ static int cluster_l_wipe (lua_State *L) {
   cluster_kill (member->cluster, member->id);
   sim_disk_free (member->disk);
   member->disk = sim_disk_new ();
-  member->past = (struct replica_past){ 0 };
+  member->results = (struct replica_results){ 0 };
   return 0;
 }
 

@@ -16,7 +16,7 @@
 ** duplicate, it also returns the size of the stored result, if any. For a fresh
 ** command, the next batch_end () stores a result of 'size' bytes.
 **
-** probe.meta_sheds (count, size) gives a snapshot writer (replica_meta_writer)
+** probe.meta_sheds (count, size) gives a snapshot writer (session_meta_writer)
 ** the only references to 'count' command results of 'size' bytes each. It then
 ** frees the writer in steps. It returns a list of how many results remain after
 ** each step, and the number of bytes still allocated at the end. */
@@ -64,8 +64,8 @@ static int table_make (lua_State *L) {
   bounds.expire_us
     = field_number (&options, "expire", RAFT_TIME_MAX, RAFT_TIME_MAX);
   raft_arena_init (&handle->arena);
-  replica_session_table_init (&handle->table, &handle->arena.memory,
-                              &bounds);
+  session_table_init (&handle->table, &handle->arena.memory,
+                      &bounds);
   handle->is_open = true;
   luaL_getmetatable (L, TABLE_NAME);
   lua_setmetatable (L, -2);
@@ -76,7 +76,7 @@ static int table_collect (lua_State *L) {
   struct table_handle *handle = table_at (L);
   if (handle->is_open) {
     handle->is_open = false;
-    replica_session_table_free (&handle->table);
+    session_table_free (&handle->table);
     raft_arena_clear (&handle->arena);
   }
   return 0;
@@ -87,7 +87,7 @@ static uint64_t number_at (lua_State *L, int index) {
 }
 
 static void reserve (lua_State *L, struct table_handle *handle) {
-  if (replica_session_table_reserve (&handle->table, 1, 1) != RAFT_OK) {
+  if (session_table_reserve (&handle->table, 1, 1) != RAFT_OK) {
     luaL_error (L, "no memory");
   }
 }
@@ -95,14 +95,14 @@ static void reserve (lua_State *L, struct table_handle *handle) {
 static int table_open (lua_State *L) {
   struct table_handle *handle = table_at (L);
   reserve (L, handle);
-  lua_pushnumber (L, (lua_Number)replica_session_open (&handle->table,
-                                                       number_at (L, 2)));
+  lua_pushnumber (L, (lua_Number)session_open (&handle->table,
+                                               number_at (L, 2)));
   return 1;
 }
 
 static int table_close (lua_State *L) {
   struct table_handle *handle = table_at (L);
-  lua_pushboolean (L, replica_session_close (&handle->table, number_at (L, 2)));
+  lua_pushboolean (L, session_close (&handle->table, number_at (L, 2)));
   return 1;
 }
 
@@ -115,9 +115,9 @@ static int table_command (lua_State *L) {
   size_t size = (size_t)luaL_optnumber (L, 5, 0);
   luaL_argcheck (L, handle->count < TABLE_BATCH_MAX, 1, "batch too long");
   reserve (L, handle);
-  verdict = replica_session_command (&handle->table, number_at (L, 2),
-                                     number_at (L, 3), number_at (L, 4),
-                                     &record);
+  verdict = session_command (&handle->table, number_at (L, 2),
+                             number_at (L, 3), number_at (L, 4),
+                             &record);
   if (verdict == SESSION_FRESH) {
     handle->fresh[handle->count] = record;
     handle->sizes[handle->count++] = size;
@@ -135,12 +135,12 @@ static int table_batch_end (lua_State *L) {
   size_t i;
   for (i = 0; i < handle->count; i++) {
     uint8_t *filler = calloc (1, handle->sizes[i] + 1);
-    replica_session_keep (&handle->table, handle->fresh[i], RAFT_OK, filler,
-                          handle->sizes[i]);
+    session_keep (&handle->table, handle->fresh[i], RAFT_OK, filler,
+                  handle->sizes[i]);
     free (filler);
   }
   handle->count = 0;
-  replica_session_batch_end (&handle->table);
+  session_batch_end (&handle->table);
   return 0;
 }
 
@@ -151,7 +151,7 @@ static int table_trim (lua_State *L) {
   uint64_t expired;
   int count = 0;
   lua_newtable (L);
-  while ((expired = replica_session_trim (&handle->table, agreed)) != 0) {
+  while ((expired = session_trim (&handle->table, agreed)) != 0) {
     lua_pushnumber (L, (lua_Number)expired);
     lua_rawseti (L, -2, ++count);
   }
@@ -163,7 +163,7 @@ static int table_time (lua_State *L) {
   uint64_t expired;
   int count = 0;
   lua_newtable (L);
-  while ((expired = replica_session_time (&handle->table, number_at (L, 2)))
+  while ((expired = session_time (&handle->table, number_at (L, 2)))
          != 0) {
     lua_pushnumber (L, (lua_Number)expired);
     lua_rawseti (L, -2, ++count);
@@ -172,12 +172,12 @@ static int table_time (lua_State *L) {
 }
 
 static int table_is_swept (lua_State *L) {
-  lua_pushboolean (L, replica_session_is_swept (&table_at (L)->table));
+  lua_pushboolean (L, session_is_swept (&table_at (L)->table));
   return 1;
 }
 
 static int table_shed (lua_State *L) {
-  lua_pushboolean (L, replica_session_table_free_some (&table_at (L)->table));
+  lua_pushboolean (L, session_table_free_some (&table_at (L)->table));
   return 1;
 }
 
@@ -186,7 +186,7 @@ static int table_shed (lua_State *L) {
 ** and the allocated bytes. */
 static int table_look (lua_State *L) {
   struct table_handle *handle = table_at (L);
-  field_push_hex (L, replica_admit_hash (&handle->table, 0));
+  field_push_hex (L, session_admit_hash (&handle->table, 0));
   lua_pushnumber (L, (lua_Number)handle->table.bytes);
   lua_pushnumber (L, (lua_Number)handle->table.session_count);
   lua_pushnumber (L, (lua_Number)handle->table.record_count);
@@ -254,23 +254,23 @@ static int digest_poll_run (lua_State *L) {
   return 1;
 }
 
-static size_t results_left (const struct replica_meta_writer *writer) {
+static size_t results_left (const struct session_meta_writer *writer) {
   return writer->count - writer->next;
 }
 
 static int meta_sheds (lua_State *L) {
   size_t count = (size_t)luaL_checknumber (L, 1);
   size_t size = (size_t)luaL_checknumber (L, 2);
-  struct replica_meta_writer writer;
+  struct session_meta_writer writer;
   struct raft_arena arena;
   int turn = 0;
   bool is_empty;
   raft_arena_init (&arena);
-  replica_meta_writer_init (&writer, &arena.memory);
+  session_meta_writer_init (&writer, &arena.memory);
   for (size_t i = 0; i < count; i++) {
     struct raft_block *result = raft_block_new (&arena.memory, size);
     if (result == NULL
-        || replica_meta_share (&writer, raft_slice_of (result, 0, size))
+        || session_meta_share (&writer, raft_slice_of (result, 0, size))
              != RAFT_OK) {
       return luaL_error (L, "no memory");
     }
@@ -278,7 +278,7 @@ static int meta_sheds (lua_State *L) {
   }
   lua_newtable (L);
   do {
-    is_empty = replica_meta_writer_free_some (&writer);
+    is_empty = session_meta_writer_free_some (&writer);
     lua_pushnumber (L, (lua_Number)results_left (&writer));
     lua_rawseti (L, -2, ++turn);
   } while (!is_empty);

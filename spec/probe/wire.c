@@ -296,7 +296,7 @@ static const char *const read_names[]
 static int probe_query_encode (lua_State *L) {
   struct wire_query query = { .wait_us = 0 };
   struct raft_buffer *out;
-  query.question = view_at (L, 1);
+  query.payload = view_at (L, 1);
   query.read = (enum wire_read)luaL_checkoption (L, 2, "linear", read_names);
   query.max_age_us = (raft_time)luaL_optnumber (L, 3, 0);
   query.index = (raft_index)luaL_optnumber (L, 4, 0);
@@ -313,7 +313,7 @@ static int probe_query_decode (lua_State *L) {
     return binding_push_failure (L, status, &detail);
   }
   lua_newtable (L);
-  set_view (L, "question", query.question);
+  set_view (L, "question", query.payload);
   field_set_string (L, "read", read_names[query.read]);
   field_set_number (L, "max_age_us", query.max_age_us);
   field_set_number (L, "index", query.index);

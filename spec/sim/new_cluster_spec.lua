@@ -5,7 +5,7 @@
 local sim = require "raft.sim"
 
 local SECOND = 1000 * 1000
--- The editions of core/sim/member/editions.h that version 1 can have.
+-- The editions of core/sim/member/machine_versions.h that version 1 can have.
 local AS_IN_FILE, NEWER = 0, 2
 
 describe("sim: a new cluster", function ()

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests upgrades of the register machine (core/sim/member/editions.h), one
--- failure at a time. The invariants are checked after each event.
+-- Tests upgrades of the register machine (core/sim/member/machine_versions.h),
+-- one failure at a time. The invariants are checked after each event.
 
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"

@@ -21,7 +21,7 @@ describe("scripts/tidy #once", function ()
       git init -q
       mkdir -p core/base spec/bugs
       ln -s "$root/scripts" "$root/lua" "$root/docs" .
-      echo '#include "replica/inside.h"' > core/base/a.c
+      echo '#include "replica/internal.h"' > core/base/a.c
       echo 'void f (void) { if (a) g (); }' > core/base/b.c
       echo text > notes.md]]):format(dir)) })
   end)
@@ -31,7 +31,7 @@ describe("scripts/tidy #once", function ()
   it("reports the include of another directory's private header", function ()
     local code, out = run "scripts/tidy --text"
     assert.equal(1, code, out)
-    assert.matches("a.c:1: replica/inside.h is private", out, 1, true)
+    assert.matches("a.c:1: replica/internal.h is private", out, 1, true)
     assert.matches("a.c:1: core/base must not include", out, 1, true)
     assert.matches("found none [uses]", out, 1, true)
   end)

@@ -6,12 +6,12 @@ local owner = require "scripts.lib.rules.owner"
 describe("tidy: owners of state", function ()
   local HEADER = "\nstruct thing {\n  int count;\n  struct part *part;\n};\n"
 
-  -- Returns the complaints about a file, given that core/a/inside.h defines
+  -- Returns the complaints about a file, given that core/a/internal.h defines
   -- struct thing.
   local function check(path, content)
     local lines = {}
     for i, one in ipairs(owner.check {
-      { path = "core/a/inside.h", text = HEADER },
+      { path = "core/a/internal.h", text = HEADER },
       { path = path, text = content },
     }) do
       lines[i] = ("%d: %s"):format(one.line, one.text)
@@ -23,13 +23,13 @@ describe("tidy: owners of state", function ()
     return "void f (struct thing *it, int x) {\n  " .. statement .. "\n}\n"
   end
 
-  it("refuses inside.h of another directory", function ()
-    local line = '#include "a/inside.h"\n'
+  it("refuses internal.h of another directory", function ()
+    local line = '#include "a/internal.h"\n'
     assert.equal("", check("core/a/a.c", line))
     assert.equal("", check("core/a/b/b.c", line))
-    assert.equal("1: a/inside.h is private to its directory",
+    assert.equal("1: a/internal.h is private to its directory",
       check("core/b/b.c", line))
-    assert.equal("1: a/inside.h is private to its directory",
+    assert.equal("1: a/internal.h is private to its directory",
       check("spec/probe/b.c", line))
   end)
 

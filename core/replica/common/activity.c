@@ -9,7 +9,7 @@
 
 #include "replica/common/activity.h"
 
-#include "replica/inside.h"
+#include "replica/internal.h"
 
 #define A(name) ((uint32_t)1 << ACTIVITY_##name)
 

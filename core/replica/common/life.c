@@ -3,7 +3,7 @@
 ** life.c - begins and ends each call from the runtime, and stops the member. */
 
 #include "replica/batch.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 
 void replica_enter (struct replica *replica) {
   if (replica->depth == 0) {

@@ -3,7 +3,7 @@
 ** message.c - encodes messages in one shared buffer, sends them, and finds
 ** the address of a member. */
 
-#include "replica/inside.h"
+#include "replica/internal.h"
 
 int replica_copy (struct replica *replica, const void *data, size_t size,
                   struct raft_slice *copy) {

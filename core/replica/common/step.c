@@ -6,7 +6,7 @@
 
 #include "base/checksum.h"
 #include "replica/common/activity.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 
 int replica_step (struct replica *replica, struct raft_event *event) {
   return replica->on_engine_event (replica, event);

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "replica/inside.h"
+#include "replica/internal.h"
 
 /* Returns whether the status shows a trace record of this kind as the member's
 ** last error. Log truncation is excluded because it is routine on followers.

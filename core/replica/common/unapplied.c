@@ -8,7 +8,7 @@
 ** share a record, so that the ring can span the whole age limit,
 ** apply_stall_us. */
 
-#include "replica/inside.h"
+#include "replica/internal.h"
 
 static struct replica_mark *stall_mark (struct replica_stall *stall,
                                         uint32_t position) {

@@ -6,7 +6,7 @@
 **   client ── request ──► follower ── name, request ──► leader
 **          ◄─ response ──          ◄─── response ──────
 **
-** The leader has an ordinary connection for each such client, so limits, lanes
+** The leader has an ordinary connection for each such client, so limits, flows
 ** and the overload rule need no special case. Reads are never forwarded: the
 ** follower serves them as follower reads.
 **

@@ -4,8 +4,8 @@
 
 #include "replica/log/descriptors.h"
 
-#include "replica/inside.h"
-#include "replica/log/inside.h"
+#include "replica/internal.h"
+#include "replica/log/internal.h"
 
 #define RETRY_US (100 * RAFT_MILLISECOND)
 #define QUIET_US (60 * RAFT_SECOND)

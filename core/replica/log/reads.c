@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "replica/common/activity.h"
-#include "replica/inside.h"
-#include "replica/log/inside.h"
+#include "replica/internal.h"
+#include "replica/log/internal.h"
 
 static void on_load_done (struct wal_load *wal) {
   struct replica_load *load = wal->owner;

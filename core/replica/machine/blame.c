@@ -2,8 +2,8 @@
 **
 ** blame.c - names the call in which the machine has halted or stalls. */
 
-#include "replica/inside.h"
-#include "replica/machine/inside.h"
+#include "replica/internal.h"
+#include "replica/machine/internal.h"
 #include "replica/slow.h"
 #include "wire/value.h"
 

@@ -12,9 +12,9 @@
 #include <string.h>
 
 #include "replica/common/activity.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 #include "replica/log/log.h"
-#include "replica/machine/inside.h"
+#include "replica/machine/internal.h"
 
 void replica_apply (struct replica *replica, raft_index first, uint32_t count,
                     uint64_t ticket) {

@@ -7,8 +7,8 @@
 
 #include "replica/machine/output.h"
 
-#include "replica/inside.h"
-#include "replica/machine/inside.h"
+#include "replica/internal.h"
+#include "replica/machine/internal.h"
 
 /* The rate limit: a burst of lines at once, and then one in each interval. */
 #define BURST_LINES 1000

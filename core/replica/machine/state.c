@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "replica/common/activity.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 #include "replica/log/log.h"
-#include "replica/machine/inside.h"
+#include "replica/machine/internal.h"
 #include "replica/members/members.h"
 #include "replica/replies/hint.h"
 #include "replica/replies/work.h"
@@ -271,10 +271,10 @@ void replica_machine_continue (struct replica *replica, raft_index index,
 }
 
 void replica_machine_adopt (struct replica *replica,
-                            const struct replica_meta *meta,
+                            const struct session_meta *meta,
                             struct session_table *old) {
   struct replica_machine *machine = replica->machine;
-  if (replica_meta_is_blank (meta)) {
+  if (session_meta_is_blank (meta)) {
     machine->last_command = 0;
   }
   *old = machine->sessions;
@@ -298,7 +298,7 @@ void replica_machine_hash_from (struct replica *replica, raft_index index) {
 }
 
 void replica_machine_describe (const struct replica *replica,
-                               struct replica_meta *meta) {
+                               struct session_meta *meta) {
   meta->machine = replica_versions_stored (replica);
   meta->hash = replica->machine->digest.hash;
   meta->is_hash_partial = replica->machine->digest.is_partial;

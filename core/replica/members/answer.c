@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "replica/inside.h"
-#include "replica/members/inside.h"
+#include "replica/internal.h"
+#include "replica/members/internal.h"
 #include "replica/replies/replies.h"
 #include "wire/upgrade.h"
 

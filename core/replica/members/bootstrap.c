@@ -10,8 +10,8 @@
 **       from the log. */
 
 #include "replica/directory.h"
-#include "replica/inside.h"
-#include "replica/members/inside.h"
+#include "replica/internal.h"
+#include "replica/members/internal.h"
 #include "replica/replies/replies.h"
 
 /* Returns a random number that is not 0, and below 2^53 so that every Lua can

@@ -24,8 +24,8 @@
 #include <string.h>
 
 #include "replica/common/status_map.h"
-#include "replica/inside.h"
-#include "replica/members/inside.h"
+#include "replica/internal.h"
+#include "replica/members/internal.h"
 #include "replica/replies/replies.h"
 
 void replica_admin_show (struct replica *replica,

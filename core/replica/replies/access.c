@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "replica/inside.h"
-#include "replica/replies/inside.h"
+#include "replica/internal.h"
+#include "replica/replies/internal.h"
 
 #define DENIAL_PERIOD_US (10 * RAFT_SECOND)
 #define DENIAL_TRACES 100 /* most denials traced per period */

@@ -30,7 +30,7 @@ struct replica_command {
   uint64_t sequence;
   raft_index index; /* the first entry with this command */
   struct replica_retry *retries; /* NULL: none */
-  /* For requests/lanes.c: "cancel_keys" came after this arrival. */
+  /* For requests/fair_queue.c: "cancel_keys" came after this arrival. */
   uint64_t cancelled_up_to;
 };
 

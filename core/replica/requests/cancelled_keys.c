@@ -6,9 +6,9 @@
 
 #include "base/checksum.h"
 #include "base/list.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 #include "replica/machine/machine.h"
-#include "replica/requests/inside.h"
+#include "replica/requests/internal.h"
 #include "session/keys.h"
 
 #define KEYS_MAX 65536 /* about 6 MiB */
@@ -174,7 +174,7 @@ int replica_cancelled_keys_add (struct replica *replica,
       key->number = mark.number;
     }
     key->has_refused = false;
-    replica_lanes_cancel_key (replica, name);
+    replica_fair_queue_cancel_key (replica, name);
   }
   return RAFT_OK;
 }
@@ -203,5 +203,5 @@ bool replica_cancelled_keys_refuse (struct replica *replica,
     }
   }
   return is_late
-         && replica_keys_find (replica_sessions (replica), entry) == NULL;
+         && session_keys_find (replica_sessions (replica), entry) == NULL;
 }

@@ -10,11 +10,11 @@
 **       truncated. */
 
 #include "replica/common/activity.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/replies/replies.h"
-#include "replica/requests/inside.h"
+#include "replica/requests/internal.h"
 
 /* The limits of one answer to read_log. Its entries are read from disk, and a
 ** log write may have to wait for that read. Small limits keep the wait

@@ -17,11 +17,11 @@
 
 #include "base/checksum.h"
 #include "replica/common/activity.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 #include "replica/machine/machine.h"
-#include "replica/machine/replay.h"
-#include "replica/requests/inside.h"
-#include "replica/requests/lanes.h"
+#include "replica/machine/rebuild.h"
+#include "replica/requests/internal.h"
+#include "replica/requests/fair_queue.h"
 
 #define LOST_MAX_US (10 * RAFT_SECOND) /* or the grace; more is not counted */
 #define REMEMBERED_TIMES 10
@@ -50,7 +50,7 @@ static uint64_t hash_of (const struct replica *replica,
                          const struct replica_read *read) {
   uint64_t hash = raft_checksum (read->client.data, read->client.size,
                                  replica_machine_hash (replica));
-  return raft_checksum (read->question.data, read->question.size, hash) | 1;
+  return raft_checksum (read->payload.data, read->payload.size, hash) | 1;
 }
 
 static void fail (struct replica *replica, uint32_t slot, int status,

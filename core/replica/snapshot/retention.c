@@ -7,11 +7,11 @@
 
 #include "replica/common/activity.h"
 #include "replica/host.h"
-#include "replica/inside.h"
+#include "replica/internal.h"
 #include "replica/log/log.h"
-#include "replica/machine/standing.h"
+#include "replica/machine/integrity.h"
 #include "replica/machine/versions.h"
-#include "replica/snapshot/inside.h"
+#include "replica/snapshot/internal.h"
 
 /* ---- the newest snapshots, and their interval -------------------------- */
 
@@ -242,13 +242,13 @@ static bool has_room (const struct replica *replica) {
 static bool awaits_repair (const struct replica *replica) {
   return has_room (replica)
          && replica_log_cut_at (replica, 0).base
-              < replica_standing_differs_from (replica);
+              < replica_integrity_differs_from (replica);
 }
 
 /* Returns whether to keep this snapshot, because a repair can start there. */
 static bool history_is_good (const struct replica *replica, raft_index index) {
   return awaits_repair (replica)
-         && index < replica_standing_differs_from (replica);
+         && index < replica_integrity_differs_from (replica);
 }
 
 static bool is_useful (const struct replica *replica, raft_index index) {

@@ -66,7 +66,7 @@ struct replica_take {
   /* Sessions are encoded or freed one portion per iteration of the event loop.
   ** True if the current iteration has not handled its portion yet. */
   bool may_continue;
-  struct replica_meta_writer meta;
+  struct session_meta_writer meta;
   struct fs_request cleanup;
   struct raft_buffer names; /* directory listing; uses raft_memory_plain */
   size_t name_at;

@@ -25,7 +25,7 @@
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/snapshot/snapshot.h"
-#include "replica/upgrade/inside.h"
+#include "replica/upgrade/internal.h"
 
 static raft_index proposed_index (const struct replica *replica) {
   return replica_versions (replica)->value.proposed_index;

@@ -5,7 +5,7 @@
 #include "replica/common/activity.h"
 #include "replica/machine/machine.h"
 #include "replica/snapshot/snapshot.h"
-#include "replica/upgrade/inside.h"
+#include "replica/upgrade/internal.h"
 
 static void on_reloaded (struct replica *replica) {
   replica_release (replica, ACTIVITY_RELOAD);

@@ -21,7 +21,7 @@
 #include "replica/common/status_map.h"
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
-#include "replica/upgrade/inside.h"
+#include "replica/upgrade/internal.h"
 
 uint64_t replica_upgrade_semantics (const struct replica *replica) {
   uint64_t used = replica_awaits_offer (replica)

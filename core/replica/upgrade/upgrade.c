@@ -7,7 +7,7 @@
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/snapshot.h"
-#include "replica/upgrade/inside.h"
+#include "replica/upgrade/internal.h"
 
 struct replica_upgrade *replica_upgrade_new (const struct replica *replica) {
   struct replica_upgrade *upgrade

@@ -4,7 +4,7 @@
 ** code, so all members change to a new version at the same index. In an
 ** upgrade, each member converts its state to the new code. Other directories
 ** call these functions; the state, struct replica_upgrade, is private
-** (inside.h).
+** (internal.h).
 **
 **   log        … │ u: VERSION 3                  │ u+1: SWITCH yes │ …
 **   leader       │ holds back all proposals      │ once members are ready

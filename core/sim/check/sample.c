@@ -16,27 +16,27 @@ static struct wire_view view_of (const struct raft_buffer *buffer) {
   return (struct wire_view){ buffer->data, buffer->size };
 }
 
-void sim_questions_add (struct sample_questions *questions,
-                        const struct machine_entry *query) {
-  struct raft_buffer *known = questions->list;
-  if (questions->count == SAMPLE_QUESTIONS) {
+void sim_queries_add (struct sample_queries *queries,
+                      const struct machine_entry *query) {
+  struct raft_buffer *known = queries->list;
+  if (queries->count == SAMPLE_QUERIES) {
     return;
   }
-  for (; known < questions->list + questions->count; known++) {
+  for (; known < queries->list + queries->count; known++) {
     if (known->size == query->payload_size
         && memcmp (known->data, query->payload, known->size) == 0) {
       return;
     }
   }
   raft_buffer_init (known, &raft_memory_plain);
-  questions->count
+  queries->count
     += raft_buffer_append (known, query->payload, query->payload_size)
        == RAFT_OK;
 }
 
-void sim_questions_free (struct sample_questions *questions) {
-  while (questions->count > 0) {
-    raft_buffer_free (&questions->list[--questions->count]);
+void sim_queries_free (struct sample_queries *queries) {
+  while (queries->count > 0) {
+    raft_buffer_free (&queries->list[--queries->count]);
   }
 }
 
@@ -60,10 +60,10 @@ static bool look (struct machine *machine, enum machine_view view,
   return request->status == RAFT_OK;
 }
 
-static bool ask (struct machine *machine, const struct raft_buffer *question,
+static bool ask (struct machine *machine, const struct raft_buffer *query,
                  struct raft_buffer *answers) {
-  struct machine_entry entry = { .payload = question->data,
-                                 .payload_size = question->size };
+  struct machine_entry entry = { .payload = query->data,
+                                 .payload_size = query->size };
   struct machine_result result = { 0 };
   struct machine_request request = { .operation = MACHINE_QUERY,
                                      .entries = &entry, .entry_count = 1,
@@ -82,7 +82,7 @@ static bool ask (struct machine *machine, const struct raft_buffer *question,
 /* The sample includes answers to queries only if the machine runs in the
 ** sandbox. Without a sandbox, members may legitimately answer differently. */
 struct state_sample *sim_sample_new (struct machine *machine,
-                                     const struct sample_questions *questions) {
+                                     const struct sample_queries *queries) {
   struct state_sample *sample = calloc (1, sizeof *sample);
   struct machine_request request;
   raft_assert (sample != NULL);
@@ -92,14 +92,14 @@ struct state_sample *sim_sample_new (struct machine *machine,
     = look (machine, MACHINE_VIEW_STATE, &request, sample->apply_place);
   sample->hash = request.hash;
   sample->state = request.bytes;
-  if (questions == NULL
+  if (queries == NULL
       || (sample->state.size == 0 && !request.state.is_sandboxed)) {
     return sample;
   }
   (void)look (machine, MACHINE_VIEW_FIELDS, &request, sample->snapshot_place);
   sample->fields = request.bytes;
-  while (request.state.is_sandboxed && sample->answer_count < questions->count
-         && ask (machine, &questions->list[sample->answer_count],
+  while (request.state.is_sandboxed && sample->answer_count < queries->count
+         && ask (machine, &queries->list[sample->answer_count],
                  &sample->answers)) {
     sample->answer_count++;
   }
@@ -117,12 +117,12 @@ void sim_sample_free (struct state_sample *sample) {
 
 static bool answers_differ (const struct state_sample *own,
                             const struct state_sample *other,
-                            const struct sample_questions *questions,
+                            const struct sample_queries *queries,
                             struct raft_detail *text) {
   struct wire_cursor a = { own->answers.data, own->answers.size, 0 };
   struct wire_cursor b = { other->answers.data, other->answers.size, 0 };
   for (size_t i = 0; i < own->answer_count && i < other->answer_count; i++) {
-    const struct raft_buffer *question = &questions->list[i];
+    const struct raft_buffer *query = &queries->list[i];
     char shown[SIM_VALUE_TEXT_BYTES];
     struct wire_view here, there;
     struct raft_detail place;
@@ -132,7 +132,7 @@ static bool answers_differ (const struct state_sample *own,
       (void)sim_value_difference (view_of (&own->fields),
                                   view_of (&other->fields), "self", &place);
       raft_fail (text, 0, "the query %s has another answer; %s",
-                 sim_value_text (shown, question->data, question->size),
+                 sim_value_text (shown, query->data, query->size),
                  place.text);
       return true;
     }
@@ -142,10 +142,10 @@ static bool answers_differ (const struct state_sample *own,
 
 bool sim_sample_differs (const struct state_sample *own,
                          const struct state_sample *other,
-                         const struct sample_questions *questions,
+                         const struct sample_queries *queries,
                          struct raft_detail *text) {
   if (!own->has_hash || !other->has_hash || own->hash == other->hash) {
-    return answers_differ (own, other, questions, text);
+    return answers_differ (own, other, queries, text);
   }
   if (other->state.size == 0
       || !sim_value_difference (view_of (&own->state), view_of (&other->state),

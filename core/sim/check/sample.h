@@ -14,10 +14,10 @@
 #include "port/machine.h"
 #include "wire/rpc.h"
 
-#define SAMPLE_QUESTIONS 16
+#define SAMPLE_QUERIES 16
 
-struct sample_questions {
-  struct raft_buffer list[SAMPLE_QUESTIONS];
+struct sample_queries {
+  struct raft_buffer list[SAMPLE_QUERIES];
   size_t count;
 };
 
@@ -41,21 +41,21 @@ struct state_sample {
 
 /* Remembers a client query for use in later samples, unless it is already in
 ** the list or the list is full. */
-void sim_questions_add (struct sample_questions *questions,
-                        const struct machine_entry *query);
-void sim_questions_free (struct sample_questions *questions);
+void sim_queries_add (struct sample_queries *queries,
+                      const struct machine_entry *query);
+void sim_queries_free (struct sample_queries *queries);
 
-/* Records the machine's current state. If 'questions' is not NULL and the
+/* Records the machine's current state. If 'queries' is not NULL and the
 ** machine runs in the sandbox, the sample also holds the machine's answers to
-** the queries in 'questions'. */
+** the queries in 'queries'. */
 struct state_sample *sim_sample_new (struct machine *machine,
-                                     const struct sample_questions *questions);
+                                     const struct sample_queries *queries);
 void sim_sample_free (struct state_sample *sample);
 /* Returns whether the samples show different states. If so, describes the
 ** difference in 'text'. */
 bool sim_sample_differs (const struct state_sample *own,
                          const struct state_sample *other,
-                         const struct sample_questions *questions,
+                         const struct sample_queries *queries,
                          struct raft_detail *text);
 
 #endif

@@ -47,7 +47,7 @@ struct check_states {
   struct state_member members[SIM_MEMBERS_MAX + 1];
   struct state_sample **samples; /* by the index of the last command */
   size_t capacity;
-  struct sample_questions questions;
+  struct sample_queries queries;
   uint64_t cost;  /* cost of the last sample, in bytes */
   uint64_t spent; /* total cost of the samples that are kept */
 };
@@ -71,7 +71,7 @@ void sim_check_states_free (struct check_states *states) {
       sim_sample_free (sample);
     }
   }
-  sim_questions_free (&states->questions);
+  sim_queries_free (&states->queries);
   free (states->samples);
   free (states);
 }
@@ -144,12 +144,12 @@ static void compare (struct simulation *sim, struct sim_member *member,
   raft_index index = sim->checks->members[member->id].machine_index;
   struct state_sample **slot = slot_of (states, index, own->version);
   struct state_sample *sample = sim_sample_new (
-    member->machine.machine, entry == NULL ? &states->questions : NULL);
+    member->machine.machine, entry == NULL ? &states->queries : NULL);
   struct raft_detail what, since;
   sample->member = member->id;
   sample->version = own->version;
   if (*slot == NULL
-      || !sim_sample_differs (sample, *slot, &states->questions, &what)) {
+      || !sim_sample_differs (sample, *slot, &states->queries, &what)) {
     own->unchecked = *slot != NULL || entry != NULL ? 0 : own->unchecked;
   } else if (is_restored) {
     sim_violate (sim, "restored_state",
@@ -267,7 +267,7 @@ void sim_check_perform (struct simulation *sim, struct sim_member *member,
   if (request->operation == MACHINE_OPEN && member->machine.database != NULL) {
     sim_check_held (sim, member, request->held_index);
   } else if (request->operation == MACHINE_QUERY) {
-    sim_questions_add (&states->questions, &request->entries[0]);
+    sim_queries_add (&states->queries, &request->entries[0]);
   } else if (request->operation == MACHINE_SNAPSHOT) {
     sim_check_snapshot_index (sim, member);
     compare (sim, member, NULL, false);

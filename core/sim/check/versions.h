@@ -58,8 +58,8 @@ void sim_check_version_request (struct simulation *sim,
                                 struct sim_member *member,
                                 const struct machine_request *request);
 /* Checks that the version in force answered a client's operation. The test
-** machine (sim/member/editions.h) puts its version before each answer; this
-** function removes that prefix from operation->bytes. */
+** machine (sim/member/machine_versions.h) puts its version before each answer;
+** this function removes that prefix from operation->bytes. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation);
 /* Checks that the upgrade request 'id' was answered with RAFT_OK if and only if

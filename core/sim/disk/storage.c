@@ -174,7 +174,7 @@ static void maybe_copy (struct sim_storage *storage) {
   storage->older_syncs = 0;
 }
 
-void sim_storage_set_back (struct sim_storage *storage, uint32_t number) {
+void sim_storage_roll_back (struct sim_storage *storage, uint32_t number) {
   raft_assert (number < storage->older_count);
   sim_disk_free (storage->disk);
   storage->disk = sim_disk_copy (storage->older[number].disk);

@@ -55,8 +55,8 @@ struct sim_storage {
   uint32_t decided;
   enum sim_keep keeps; /* what survives a crash */
   /* The copies of the disk taken after earlier syncs, oldest first, to which a
-  ** fault can roll the disk back (faults/set_back.h). When the array is full,
-  ** every second copy is dropped and copies are taken less often. */
+  ** fault can roll the disk back (faults/disk_rollback.h). When the array is
+  ** full, every second copy is dropped and copies are taken less often. */
   struct sim_older older[SIM_OLDER_MAX];
   uint32_t older_count;
   uint32_t older_pause; /* syncs from one copy to the next */
@@ -81,7 +81,7 @@ void sim_storage_drain (struct sim_storage *storage);
 bool sim_storage_keeps_older (const struct simulation *sim);
 /* Replaces the disk by the copy storage->older[number]. The member's process
 ** must be down. */
-void sim_storage_set_back (struct sim_storage *storage, uint32_t number);
+void sim_storage_roll_back (struct sim_storage *storage, uint32_t number);
 /* Simulate a power loss and a killed process, respectively. Both functions drop
 ** pending requests. */
 void sim_storage_crash (struct sim_storage *storage);

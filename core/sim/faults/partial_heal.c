@@ -237,11 +237,11 @@ static void apply_fault (struct simulation *sim, raft_id id) {
 
 /* Returns whether a member runs on an older copy of its disk. Such a member
 ** must stop, but it learns of the rollback only from the greetings of the other
-** members (set_back.c). So the caller must cut no link while that member
+** members (disk_rollback.c). So the caller must cut no link while that member
 ** runs. */
 static bool has_unnoticed_rollback (const struct simulation *sim) {
   for (unsigned id = 1; id <= sim->member_count; id++) {
-    if (sim->members[id]->is_set_back && sim->members[id]->replica != NULL) {
+    if (sim->members[id]->is_rolled_back && sim->members[id]->replica != NULL) {
       return true;
     }
   }

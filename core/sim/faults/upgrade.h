@@ -6,7 +6,7 @@
 #ifndef RAFT_SIM_FAULTS_UPGRADE_H
 #define RAFT_SIM_FAULTS_UPGRADE_H
 
-#include "sim/member/editions.h"
+#include "sim/member/machine_versions.h"
 #include "sim/simulation.h"
 
 /* An upgrade converts the machine's state for the new code. This enum selects
@@ -17,8 +17,9 @@ enum sim_shortage {
   SIM_SHORT_ANY
 };
 
-/* Whether the members run the upgradable test machine (member/editions.h). */
-bool sim_has_editions (const struct simulation *sim);
+/* Whether the members run the upgradable test machine
+** (member/machine_versions.h). */
+bool sim_has_machine_versions (const struct simulation *sim);
 /* Returns which variant of the test machine's code the member finds in its
 ** local file at this start. */
 enum sim_edition sim_upgrade_file (struct sim_member *member);

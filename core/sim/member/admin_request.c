@@ -9,7 +9,7 @@
 
 #include "base/checksum.h"
 #include "sim/check/versions.h"
-#include "sim/member/editions.h"
+#include "sim/member/machine_versions.h"
 #include "wire/rpc.h"
 #include "wire/value.h"
 

@@ -27,8 +27,8 @@ void sim_admin_snapshot (struct sim_member *member);
 /* Asks for one ERASE entry of the erasure 'id'. */
 void sim_admin_erase (struct sim_member *member, uint64_t id);
 /* Asks for a machine upgrade. If the run uses the built-in test machine,
-** action->bytes holds the name of an edition (editions.h). Otherwise it holds
-** the new code, encoded as in the request. */
+** action->bytes holds the name of an edition (machine_versions.h). Otherwise it
+** holds the new code, encoded as in the request. */
 void sim_admin_upgrade (struct sim_member *member,
                         const struct sim_action *action);
 void sim_admin_on_answer (struct sim_member *member,

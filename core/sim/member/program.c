@@ -254,7 +254,7 @@ bool sim_program_decode (const struct sim_event *event,
   } else if (is_method (&rpc, "query")
              && wire_query_decode (rpc.params, &query, &why) == RAFT_OK) {
     *request
-      = (struct sim_program_request){ rpc.id, true, query.question, 0, 0 };
+      = (struct sim_program_request){ rpc.id, true, query.payload, 0, 0 };
     return true;
   }
   return false;

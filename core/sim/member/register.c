@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "base/checksum.h"
 #include "base/error.h"
-#include "sim/member/editions.h"
+#include "sim/member/machine_versions.h"
 #include "sim/member/machine.h"
 #include "wire/value.h"
 

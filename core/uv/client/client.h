@@ -57,7 +57,7 @@ struct real_client_options {
   /* default deadline of calls; 0: the default of core/client */
   raft_time deadline_us;
   raft_time retry_us;
-  const char *tls;       /* a folder of certificates (tls/files.h), or NULL */
+  const char *tls;       /* a directory as in tls/files.h, or NULL */
   bool no_session;
   bool no_forward;
   bool starts_at_first;
@@ -97,7 +97,7 @@ struct real_client {
 /* Initialises a client. 'caller' must be all zeros. After an error, call
 ** real_client_free to release what was allocated.
 ** Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EIO with an explanation in *detail
-** if the event loop cannot be created, and those of tls_folder_open. */
+** if the event loop cannot be created, and those of tls_directory_open. */
 int real_client_init (struct real_client *caller,
                       const struct real_client_options *options,
                       struct raft_detail *detail);

@@ -8,7 +8,7 @@
 
 #include "uv/http/bridge.h"
 #include "uv/incoming/connection.h"
-#include "uv/inside.h"
+#include "uv/internal.h"
 
 struct real_http {
   struct http_events *events;

@@ -8,7 +8,7 @@
 ** connection.
 **
 ** Of the rest, each member has a part of its own, for other members, admins and
-** its spare and guest places (places.h). Regular places, and any connections
+** its spare and guest slots (slots.h). Regular slots, and any connections
 ** beyond that part, draw on a pool that all members share. Members that draw at
 ** the same moment may overdraw it by one connection each.
 **
@@ -20,15 +20,15 @@
 #include <sys/select.h>
 
 #include "os/os.h"
-#include "uv/incoming/inside.h"
+#include "uv/incoming/internal.h"
 
 /* Connections allowed beyond the limit on the number of clients. They are for
 ** members, admin requests and connections that are not identified yet. */
 #define OTHER_CONNECTIONS ((uint64_t)64)
-/* There is one spare place for this many regular ones. */
+/* There is one spare slot for this many regular ones. */
 #define SPARE_SHARE 32u
-/* Guests get as many places, but at most one in this many of the other
-** connections. So they take no descriptor from regular places. */
+/* Guests get as many slots, but at most one in this many of the other
+** connections. So they take no descriptor from regular slots. */
 #define GUEST_SHARE 4u
 #define HTTPS_DESCRIPTORS 3u /* the most that a connection takes */
 
@@ -112,6 +112,6 @@ void incoming_budget_update (struct real_server *server) {
   clients->spare.descriptors_most = division.spare;
   clients->guest.descriptors_most = division.guest;
   /* A member that starts makes the pool smaller. The clients that no longer fit
-  ** keep their places, but must not lock out members and admins. */
+  ** keep their slots, but must not lock out members and admins. */
   server->descriptors_most = (left > placed ? left : placed) + division.own;
 }

@@ -44,7 +44,7 @@ struct real_handler {
   ** so it must not call real_connection_request again. */
   void (*on_response) (void *state, const uint8_t *data, size_t size);
   /* Returns whether every request has had its whole response, and no other has
-  ** begun. The connection may then be closed to make room (places.h). */
+  ** begun. The connection may then be closed to make room (slots.h). */
   bool (*is_idle) (void *state);
   /* Returns whether others wait for the memory of a response. The connection is
   ** then closed soon unless its client reads. */
@@ -77,7 +77,7 @@ int real_connection_request (struct real_connection *connection,
 void real_connection_set_deadline (struct real_connection *connection,
                                    uint64_t deadline_ms);
 /* Tells the member that the client has left, or is half-closed. Under overload,
-** the connection may then be closed to make room (places.h). */
+** the connection may then be closed to make room (slots.h). */
 void real_connection_on_end_of_file (struct real_connection *connection);
 
 /* Queues a copy of 'data' to be sent at the end of this loop iteration. The

@@ -2,7 +2,7 @@
 **
 ** handler.c - passes a connection that speaks HTTP to its handler. */
 
-#include "uv/incoming/inside.h"
+#include "uv/incoming/internal.h"
 
 static void on_http_bytes (struct real_stream *stream, const uint8_t *data,
                            size_t size) {
@@ -83,7 +83,7 @@ int real_connection_request (struct real_connection *connection,
   if (!incoming_is_open (connection)) {
     return RAFT_ECLOSED;
   }
-  if (!incoming_screen (connection, data, size)) {
+  if (!incoming_filter_request (connection, data, size)) {
     return RAFT_OK;
   }
   real_server_enter (connection->server, call_client, &call);

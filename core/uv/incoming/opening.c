@@ -10,7 +10,7 @@
 ** memory limits for new connections. */
 
 #include "uv/incoming/first_byte.h"
-#include "uv/incoming/inside.h"
+#include "uv/incoming/internal.h"
 
 void incoming_note_failure (struct real_connection *connection,
                             const char *why) {
@@ -64,9 +64,9 @@ static void on_secured (struct real_stream *stream) {
 }
 
 static void start_tls (struct real_connection *connection) {
-  struct tls_folder *folder = connection->server->security.folder;
+  struct tls_directory *dir = connection->server->security.dir;
   struct real_stream *stream = &connection->stream;
-  if (folder == NULL) {
+  if (dir == NULL) {
     reject (connection, "expected plain text, got TLS: this member runs "
                         "without --tls");
     return;
@@ -74,7 +74,7 @@ static void start_tls (struct real_connection *connection) {
   if (!incoming_admit_handshake (connection)) {
     return;
   }
-  stream->tls = tls_session_accept (folder);
+  stream->tls = tls_session_accept (dir);
   stream->on_secured = on_secured;
   stream->on_bytes = on_first_plain;
   connection->is_shaking_hands = true;

@@ -157,7 +157,7 @@ struct real_search {
 /* The part of a host name lookup that the resolver thread owns. The thread may
 ** outlive the event loop, so the two share no memory, and the result comes back
 ** through a pipe. */
-struct question {
+struct lookup {
   struct real_address address;
   uint32_t choice;
   int end; /* the write end */
@@ -170,34 +170,34 @@ struct answer {
 };
 
 static void look_up (void *argument) {
-  struct question *question = argument;
+  struct lookup *lookup = argument;
   struct answer answer;
   ssize_t ignored;
   int status;
   memset (&answer, 0, sizeof answer);
-  status = resolve (&question->address, question->choice, &answer.count,
+  status = resolve (&lookup->address, lookup->choice, &answer.count,
                     &answer.found);
   answer.status = status == 0           ? 0
                   : status == EAI_AGAIN ? UV_EAI_AGAIN
                                         : UV_EAI_NONAME;
-  ignored = write (question->end, &answer, sizeof answer);
+  ignored = write (lookup->end, &answer, sizeof answer);
   (void)ignored; /* the read end may be closed already */
-  (void)close (question->end);
-  free (question);
+  (void)close (lookup->end);
+  free (lookup);
 }
 
 static int start_thread (const struct real_address *address, uint32_t choice,
                          int end) {
-  struct question *question = malloc (sizeof *question);
+  struct lookup *lookup = malloc (sizeof *lookup);
   uv_thread_t thread;
-  if (question == NULL) {
+  if (lookup == NULL) {
     return UV_ENOMEM;
   }
-  question->address = *address;
-  question->choice = choice;
-  question->end = end;
-  if (real_thread_start (&thread, look_up, question) != RAFT_OK) {
-    free (question);
+  lookup->address = *address;
+  lookup->choice = choice;
+  lookup->end = end;
+  if (real_thread_start (&thread, look_up, lookup) != RAFT_OK) {
+    free (lookup);
     return UV_ENOMEM;
   }
   (void)pthread_detach (thread);

@@ -73,7 +73,7 @@ struct real_dialer {
   /* Called before a write that may raise SIGPIPE (see 'on_congested' in
   ** stream.h). */
   void (*congested) (void *owner);
-  struct tls_folder *tls;       /* NULL: plain text */
+  struct tls_directory *tls;       /* NULL: plain text */
   struct real_handshakes *handshakes; /* by endpoint; only with TLS */
   uint8_t *chunk;
   struct raft_buffer greeting; /* the encoded greeting */
@@ -98,7 +98,7 @@ struct real_dialer {
 int real_dialer_init (struct real_dialer *dialer);
 
 /* Makes all connections use TLS, with the certificates at 'path' (tls/files.h).
-** Errors: those of tls_folder_open. */
+** Errors: those of tls_directory_open. */
 int real_dialer_use_tls (struct real_dialer *dialer, const char *path,
                          struct raft_detail *why);
 

@@ -227,7 +227,7 @@ void real_links_flush (struct real_server *server) {
   }
 }
 
-void real_links_sweep (struct real_server *server) {
+void real_links_check (struct real_server *server) {
   struct real_link *link = server->links;
   while (link != NULL) {
     struct real_link *next = link->next;

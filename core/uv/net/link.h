@@ -9,7 +9,7 @@
 #ifndef RAFT_UV_NET_LINK_H
 #define RAFT_UV_NET_LINK_H
 
-#include "uv/inside.h"
+#include "uv/internal.h"
 #include "uv/net/stream.h"
 
 #define BACKOFF_FIRST_US (20 * RAFT_MILLISECOND)

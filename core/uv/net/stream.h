@@ -140,10 +140,10 @@ int real_stream_start (struct real_stream *stream);
 
 /* Begins a TLS handshake with 'member' (0: any member) on an outgoing
 ** connection. Call this after real_stream_start. The next flush sends the first
-** handshake message. 'folder' holds the certificates; NULL means no TLS. Calls
+** handshake message. 'dir' holds the certificates; NULL means no TLS. Calls
 ** 'on_secured' when the handshake is complete, or at once without TLS. Returns
 ** 0 or UV_ENOMEM. 'host' is as for tls_session_connect. */
-int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
+int real_stream_secure (struct real_stream *stream, struct tls_directory *dir,
                         raft_id member, const char *host,
                         void (*on_secured) (struct real_stream *stream));
 

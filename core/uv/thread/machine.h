@@ -37,7 +37,7 @@ struct real_apply {
   _Atomic bool is_full;     /* after the latest job */
   _Atomic bool is_interruptible; /* the running request is */
   struct machine_place place; /* where real_apply_interrupt found the machine */
-  unsigned stalled_sweeps;    /* sweeps that found the running call stalled */
+  unsigned stalled_checks;    /* checks that found the running call stalled */
   void *owner;
   /* Called on the event loop's thread for each finished request. The code that
   ** starts the machine's thread sets this callback, which must call

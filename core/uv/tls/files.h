@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** files.h - finds the files in a folder of certificates, and notices changes.
+** files.h - finds the files in a directory of certificates, and notices
+** changes.
 **
 **   ca.crt                    the certificates of the trusted authorities
 **   revoked.crl               their revocation lists; optional
@@ -36,23 +37,23 @@ struct tls_files {
 };
 
 /* Finds the certificate files of 'member', or of a client if 'member' is 0.
-** 'path' is a folder, or a certificate in it. If a client gives a folder, the
-** function picks the folder's client-NAME.crt, and fails if there are several
-** such files. If there is none, the function falls back to tls.crt and then to
-** a member's certificate.
+** 'path' is a directory, or a certificate in it. If a client gives a directory,
+** the function picks the directory's client-NAME.crt, and fails if there are
+** several such files. If there is none, the function falls back to tls.crt and
+** then to a member's certificate.
 ** Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);
 
-/* Returns the name of the certificate's file, without its folder. */
+/* Returns the name of the certificate's file, without its directory. */
 const char *tls_files_name (const struct tls_files *files);
 
-/* Sets *files to those of the certificate 'name' in the folder of 'own'.
+/* Sets *files to those of the certificate 'name' in the directory of 'own'.
 ** Errors: RAFT_EDENIED. */
 int tls_files_beside (struct tls_files *files, const struct tls_files *own,
                       const char *name);
 
-/* Lists the folder in alphabetical order, with the results of scandir(3). */
+/* Lists the directory in alphabetical order, with the results of scandir(3). */
 int tls_files_list (const struct tls_files *files, struct dirent ***entries);
 
 /* Returns a number that changes when any of the files changes. */

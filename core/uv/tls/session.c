@@ -13,7 +13,7 @@
 **                     close_notify, because each message has a length, so a
 **                     truncated message is never used.
 **   openssl-threads(7) Two threads must not use an object at once, so threads
-**                     never share a struct tls_folder. An SSL_CTX must not
+**                     never share a struct tls_directory. An SSL_CTX must not
 **                     change after its first SSL_new, so reloading the
 **                     certificate files creates a new SSL_CTX. */
 
@@ -30,7 +30,7 @@
 #define RECORD_BYTES ((size_t)SSL3_RT_MAX_PLAIN_LENGTH)
 
 struct tls_session {
-  struct tls_folder *folder;
+  struct tls_directory *dir;
   SSL *ssl;
   BIO *in;  /* 'in' and 'out' are owned by 'ssl' */
   BIO *out;
@@ -49,19 +49,19 @@ struct tls_session {
 /* Checks the peer's certificate. Returns X509_V_OK, or an X509 error from which
 ** OpenSSL chooses the TLS alert that it sends to the peer. */
 static int check_peer (struct tls_session *session, X509_STORE_CTX *store) {
-  const char *cluster = tls_folder_facts (session->folder)->identity.cluster;
+  const char *cluster = tls_directory_facts (session->dir)->identity.cluster;
   struct raft_detail *why = &session->problem;
   struct tls_identity *peer = &session->peer;
   if (tls_chain_verify (store, why) != RAFT_OK) {
     int error = X509_STORE_CTX_get_error (store);
     return error != X509_V_OK ? error : X509_V_ERR_UNSPECIFIED;
   }
-  if (tls_folder_check (session->folder, X509_STORE_CTX_get0_chain (store), why)
+  if (tls_directory_check (session->dir, X509_STORE_CTX_get0_chain (store), why)
       != RAFT_OK) {
     return X509_V_ERR_CERT_REVOKED;
   }
-  if (tls_folder_identify (session->folder, X509_STORE_CTX_get0_cert (store),
-                           peer, why) != RAFT_OK
+  if (tls_directory_identify (session->dir, X509_STORE_CTX_get0_cert (store),
+                              peer, why) != RAFT_OK
       || tls_identity_check (peer, cluster, session->expected, why)
            != RAFT_OK) {
     return X509_V_ERR_CERT_REJECTED;
@@ -93,7 +93,7 @@ int tls_session_check (const struct tls_session *session,
                        struct raft_detail *why) {
   STACK_OF (X509) *chain = SSL_get0_verified_chain (session->ssl);
   if (!session->has_peer
-      || tls_folder_check (session->folder, chain, why) == RAFT_OK) {
+      || tls_directory_check (session->dir, chain, why) == RAFT_OK) {
     return RAFT_OK;
   }
   return tls_certificate_blame (sk_X509_value (chain, 0), why);
@@ -146,7 +146,7 @@ static void fail_session (struct tls_session *session) {
     } else {
       (void)raft_fail (&session->problem, RAFT_EDENIED, "the other side "
                        "refuses this certificate: %s", complaint);
-      tls_folder_blame (session->folder, &session->problem);
+      tls_directory_blame (session->dir, &session->problem);
     }
   } else {
     session->state = TLS_STATE_FAILED;
@@ -303,14 +303,14 @@ int tls_session_output (struct tls_session *session, struct raft_slice *bytes) {
 
 /* ---- creation and release ----------------------------------------------- */
 
-static struct tls_session *session_new (struct tls_folder *folder) {
+static struct tls_session *session_new (struct tls_directory *dir) {
   struct tls_session *session = calloc (1, sizeof *session);
   if (session == NULL) {
     return NULL;
   }
-  (void)tls_folder_refresh (folder);
-  session->folder = folder;
-  session->ssl = SSL_new (tls_folder_context (folder));
+  (void)tls_directory_refresh (dir);
+  session->dir = dir;
+  session->ssl = SSL_new (tls_directory_context (dir));
   session->in = BIO_new (BIO_s_mem ());
   session->out = BIO_new (BIO_s_mem ());
   if (session->ssl == NULL || session->in == NULL || session->out == NULL
@@ -325,19 +325,19 @@ static struct tls_session *session_new (struct tls_folder *folder) {
   return session;
 }
 
-struct tls_session *tls_session_accept (struct tls_folder *folder) {
-  struct tls_session *session = session_new (folder);
+struct tls_session *tls_session_accept (struct tls_directory *dir) {
+  struct tls_session *session = session_new (dir);
   if (session != NULL) {
     SSL_set_accept_state (session->ssl);
   }
   return session;
 }
 
-struct tls_session *tls_session_connect (struct tls_folder *folder,
+struct tls_session *tls_session_connect (struct tls_directory *dir,
                                          raft_id member, const char *host) {
-  struct tls_session *session = session_new (folder);
+  struct tls_session *session = session_new (dir);
   if (session != NULL) {
-    const char *name = tls_folder_facts (folder)->identity.client.name;
+    const char *name = tls_directory_facts (dir)->identity.client.name;
     session->own_name = raft_checksum (name, strlen (name), 0) | 1;
     if (host != NULL) {
       (void)SSL_set_tlsext_host_name (session->ssl, host);

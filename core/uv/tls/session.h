@@ -13,7 +13,7 @@
 #define RAFT_UV_TLS_SESSION_H
 
 #include "base/slice.h"
-#include "uv/tls/folder.h"
+#include "uv/tls/directory.h"
 
 struct tls_session;
 struct x509_store_ctx_st; /* X509_STORE_CTX */
@@ -33,8 +33,8 @@ enum tls_state {
 ** expects to reach 'member' (0: any member). Both reload changed certificate
 ** files. They return NULL if memory runs out. The client sends 'host' as the
 ** server's name (SNI), unless it is NULL. That name is not verified. */
-struct tls_session *tls_session_accept (struct tls_folder *folder);
-struct tls_session *tls_session_connect (struct tls_folder *folder,
+struct tls_session *tls_session_accept (struct tls_directory *dir);
+struct tls_session *tls_session_connect (struct tls_directory *dir,
                                          raft_id member, const char *host);
 void tls_session_free (struct tls_session *session); /* NULL is allowed */
 
@@ -78,7 +78,7 @@ uint64_t tls_session_own_name (const struct tls_session *session);
 int tls_session_check (const struct tls_session *session,
                        struct raft_detail *why);
 
-/* For folder.c: the callback of SSL_CTX_set_cert_verify_callback. */
+/* For directory.c: the callback of SSL_CTX_set_cert_verify_callback. */
 int tls_session_verify (struct x509_store_ctx_st *store, void *argument);
 
 #endif

@@ -27,12 +27,13 @@ static bool is_candidate (const char *name, raft_id member) {
   return fnmatch (pattern, name, 0) == 0 || strcmp (name, "tls.crt") == 0;
 }
 
-/* If the certificate in use has left the folder, any other is meant to succeed
-** it, even one that was issued earlier, as for a long-planned change of CA. */
-static bool is_newer (const X509 *certificate, const struct tls_folder *folder,
+/* If the certificate in use has left the directory, any other is meant to
+** succeed it, even one that was issued earlier, as for a long-planned change of
+** CA. */
+static bool is_newer (const X509 *certificate, const struct tls_directory *dir,
                       bool is_own_file) {
-  const struct tls_facts *own = tls_folder_facts (folder);
-  const char *own_path = tls_folder_files (folder)->paths[TLS_FILE_CERTIFICATE];
+  const struct tls_facts *own = tls_directory_facts (dir);
+  const char *own_path = tls_directory_files (dir)->paths[TLS_FILE_CERTIFICATE];
   uint64_t starts = tls_certificate_starts (certificate);
   uint64_t expires = tls_certificate_expires (certificate);
   struct tls_identity identity;
@@ -49,35 +50,35 @@ static bool is_newer (const X509 *certificate, const struct tls_folder *folder,
 
 /* Writes to *why what speaks against the certificate at 'path'. */
 static void explain (const char *path, raft_id member, const char *host,
-                     const struct tls_folder *folder, struct raft_detail *why) {
-  const struct tls_facts *own = tls_folder_facts (folder);
-  struct tls_folder *other;
+                     const struct tls_directory *dir, struct raft_detail *why) {
+  const struct tls_facts *own = tls_directory_facts (dir);
+  struct tls_directory *other;
   const struct tls_facts *facts;
-  if (tls_folder_open (&other, path, own->identity.cluster, member,
-                       own->identity.client.has_any_id, why) != RAFT_OK) {
+  if (tls_directory_open (&other, path, own->identity.cluster, member,
+                          own->identity.client.has_any_id, why) != RAFT_OK) {
     return;
   }
-  facts = tls_folder_facts (other);
+  facts = tls_directory_facts (other);
   if (strcmp (facts->identity.cluster, own->identity.cluster) != 0) {
     (void)raft_fail (why, RAFT_OK, "it is of cluster %s",
                      facts->identity.cluster);
   } else if (member == RAFT_ID_NONE && !facts->identity.is_marked) {
     (void)raft_fail (why, RAFT_OK, "it is not for any id");
-  } else if (host != NULL && tls_folder_names_host (folder, host)
-             && !tls_folder_names_host (other, host)) {
+  } else if (host != NULL && tls_directory_names_host (dir, host)
+             && !tls_directory_names_host (other, host)) {
     (void)raft_fail (why, RAFT_OK, "it does not name %s", host);
   } else if (facts->issuer != own->issuer) {
     (void)raft_fail (why, RAFT_OK, "it has another issuer");
   } else {
     (void)raft_fail (why, RAFT_OK, "another file was chosen at the start");
   }
-  tls_folder_free (other);
+  tls_directory_free (other);
 }
 
 static void examine (struct tls_unused *unused, const struct tls_files *files,
-                     const struct tls_folder *folder, const char *host) {
+                     const struct tls_directory *dir, const char *host) {
   const char *name = tls_files_name (files);
-  bool is_own = strcmp (name, tls_files_name (tls_folder_files (folder))) == 0;
+  bool is_own = strcmp (name, tls_files_name (tls_directory_files (dir))) == 0;
   STACK_OF (X509) *chain = NULL;
   struct raft_detail why;
   BIO *in;
@@ -86,11 +87,11 @@ static void examine (struct tls_unused *unused, const struct tls_files *files,
       || tls_read_certificates (in, &chain, &why) != RAFT_OK) {
     (void)raft_fail (&unused->finding, RAFT_OK, "cannot tell whether %s is "
                      "newer: %s", name, why.text);
-  } else if (is_newer (sk_X509_value (chain, 0), folder, is_own)) {
+  } else if (is_newer (sk_X509_value (chain, 0), dir, is_own)) {
     if (is_own) {
-      why = *tls_folder_problem (folder);
+      why = *tls_directory_problem (dir);
     } else {
-      explain (files->paths[TLS_FILE_CERTIFICATE], unused->member, host, folder,
+      explain (files->paths[TLS_FILE_CERTIFICATE], unused->member, host, dir,
                &why);
     }
     (void)raft_fail (&unused->finding, RAFT_OK, "the newer %s is not in use: "
@@ -103,20 +104,20 @@ static void examine (struct tls_unused *unused, const struct tls_files *files,
 /* Sets *files to those of the certificate 'name', if the member could use it.
 ** Its own file counts only while reloading that fails. */
 static bool find_other (const struct tls_unused *unused,
-                        const struct tls_folder *folder, const char *name,
+                        const struct tls_directory *dir, const char *name,
                         struct tls_files *files) {
-  const struct tls_files *own = tls_folder_files (folder);
+  const struct tls_files *own = tls_directory_files (dir);
   bool counts = strcmp (name, tls_files_name (own)) == 0
-                  ? tls_folder_problem (folder) != NULL
+                  ? tls_directory_problem (dir) != NULL
                   : is_candidate (name, unused->member);
   return counts && tls_files_beside (files, own, name) == RAFT_OK;
 }
 
 bool tls_unused_refresh (struct tls_unused *unused,
-                         const struct tls_folder *folder, const char *host) {
-  const struct tls_files *own = tls_folder_files (folder);
+                         const struct tls_directory *dir, const char *host) {
+  const struct tls_files *own = tls_directory_files (dir);
   const struct raft_detail before = unused->finding;
-  uint64_t stamp = tls_files_stamp (own) + tls_folder_facts (folder)->starts
+  uint64_t stamp = tls_files_stamp (own) + tls_directory_facts (dir)->starts
                    + (uint64_t)time (NULL) / REREAD_SECONDS;
   struct tls_files files;
   struct dirent **entries;
@@ -125,7 +126,7 @@ bool tls_unused_refresh (struct tls_unused *unused,
     return false;
   }
   for (int i = 0; i < count; i++) {
-    if (find_other (unused, folder, entries[i]->d_name, &files)) {
+    if (find_other (unused, dir, entries[i]->d_name, &files)) {
       stamp += tls_files_stamp (&files);
     }
   }
@@ -133,8 +134,8 @@ bool tls_unused_refresh (struct tls_unused *unused,
     unused->stamp = stamp;
     unused->finding.text[0] = '\0';
     for (int i = 0; i < count && unused->finding.text[0] == '\0'; i++) {
-      if (find_other (unused, folder, entries[i]->d_name, &files)) {
-        examine (unused, &files, folder, host);
+      if (find_other (unused, dir, entries[i]->d_name, &files)) {
+        examine (unused, &files, dir, host);
       }
     }
   }

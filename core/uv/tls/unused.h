@@ -9,7 +9,7 @@
 #ifndef RAFT_UV_TLS_UNUSED_H
 #define RAFT_UV_TLS_UNUSED_H
 
-#include "uv/tls/folder.h"
+#include "uv/tls/directory.h"
 
 struct tls_unused {
   /* Whose files count, besides tls.crt. RAFT_ID_NONE: those of every member, as
@@ -22,6 +22,6 @@ struct tls_unused {
 /* Updates unused->finding, and returns whether it has changed. 'host' is the
 ** name or IP address that a certificate should name, or NULL. */
 bool tls_unused_refresh (struct tls_unused *unused,
-                         const struct tls_folder *folder, const char *host);
+                         const struct tls_directory *dir, const char *host);
 
 #endif

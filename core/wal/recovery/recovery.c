@@ -28,7 +28,7 @@
 #include <string.h>
 
 #include "base/panic.h"
-#include "wal/inside.h"
+#include "wal/internal.h"
 #include "wal/recovery/listing.h"
 #include "wal/recovery/replay.h"
 
@@ -312,12 +312,12 @@ static void on_ready_to_move (struct fs_request *request) {
   }
 }
 
-static void on_remade (struct wal_maker *maker, int status) {
-  struct wal_recovery *recovery = maker->owner;
+static void on_remade (struct wal_segment_create *create, int status) {
+  struct wal_recovery *recovery = create->owner;
   struct wal *wal = recovery->wal;
   if (status == RAFT_OK) {
     prepare (recovery, FS_CLOSE)->file = wal->current.file;
-    wal->current.file = maker->file;
+    wal->current.file = create->file;
     submit (recovery, on_replaced_closed);
   } else if (status == RAFT_EDISK_FULL) {
     wal_segment_name (1, recovery->name);
@@ -327,7 +327,8 @@ static void on_remade (struct wal_maker *maker, int status) {
   } else {
     fail_opening (recovery,
                   raft_fail (&recovery->detail, status, "%s: %s failed: %s",
-                             maker->name, wal_maker_step_name (maker),
+                             create->name,
+                             wal_segment_create_step_name (create),
                              raft_error_text (status)));
   }
 }
@@ -337,15 +338,15 @@ static void remake_first (struct wal_recovery *recovery) {
   const struct wal_place *last = &recovery->replay.last;
   recovery->slice = raft_slice_borrowed (recovery->kept.data + last->offset,
                                          (size_t)last->size);
-  wal->maker.head.identity = recovery->replay.identity;
-  wal->maker.head.number = 1;
-  wal->maker.head.size = wal->current.size;
-  wal->maker.head.salt = wal->current.salt;
-  wal->maker.slices = &recovery->slice;
-  wal->maker.slice_count = 1;
-  wal->maker.done = on_remade;
-  wal->maker.owner = recovery;
-  wal_maker_start (&wal->maker);
+  wal->create.head.identity = recovery->replay.identity;
+  wal->create.head.number = 1;
+  wal->create.head.size = wal->current.size;
+  wal->create.head.salt = wal->current.salt;
+  wal->create.slices = &recovery->slice;
+  wal->create.slice_count = 1;
+  wal->create.done = on_remade;
+  wal->create.owner = recovery;
+  wal_segment_create_start (&wal->create);
 }
 
 /* ---- removing an empty segment ------------------------------------------ */

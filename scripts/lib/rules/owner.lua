@@ -2,10 +2,10 @@
 --
 -- owner.lua - checks that only the directory that owns a struct changes it.
 --
--- The structs that a header named inside.h defines belong to its directory:
+-- The structs that a header named internal.h defines belong to its directory:
 --
---   core/replica/inside.h       struct replica       core/replica/*.c
---   core/replica/log/inside.h   struct replica_log   core/replica/log/*.c
+--   core/replica/internal.h       struct replica       core/replica/*.c
+--   core/replica/log/internal.h   struct replica_log   core/replica/log/*.c
 --
 -- Only that directory and those below it may include the header. So a struct is
 -- an incomplete type everywhere else, and the compiler refuses to look into it.
@@ -38,7 +38,7 @@ end
 local function owners(files)
   local found = {}
   for _, file in ipairs(files) do
-    if file.path:find("^core/.*/inside%.h$") then
+    if file.path:find("^core/.*/internal%.h$") then
       for name in source.bare_c(file.text):gmatch("\nstruct ([%w_]+) {") do
         found[name] = not owner.SHARED[name] and directory_of(file.path)
       end
@@ -49,11 +49,11 @@ end
 
 local function check_includes(file, found)
   for number, line in ipairs(source.lines(file.text)) do
-    local directory = line:match('^%s*#%s*include%s*"(.-)/inside%.h"')
+    local directory = line:match('^%s*#%s*include%s*"(.-)/internal%.h"')
     if directory and not is_within(file.path, "core/" .. directory)
       and not is_within(file.path, directory) then
       found[#found + 1] = { path = file.path, line = number, text =
-        ("%s/inside.h is private to its directory"):format(directory) }
+        ("%s/internal.h is private to its directory"):format(directory) }
     end
   end
 end

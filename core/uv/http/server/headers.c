@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "uv/http/server/field.h"
-#include "uv/http/server/inside.h"
+#include "uv/http/server/internal.h"
 
 /* libmicrohttpd builds the response headers in the part of the connection's
 ** memory that neither the request nor its read buffer uses. This limit on the

@@ -8,7 +8,7 @@
 ** the leader. That request goes through the usual checks for a read, but does
 ** not query the state machine. */
 
-#include "uv/http/server/inside.h"
+#include "uv/http/server/internal.h"
 #include "uv/http/server/json.h"
 #include "wire/value.h"
 
@@ -91,7 +91,7 @@ void http_health_on_result (struct http_connection *connection,
   static const uint8_t nil = 0xc0, no_params = 0x90;
   struct http_request *request = &connection->request;
   const struct http_parameters *asked = &request->parameters;
-  struct wire_query query = { .question = { &nil, 1 } };
+  struct wire_query query = { .payload = { &nil, 1 } };
   if (request->step == 2) {
     http_call (connection, "status", (struct wire_view){ &no_params, 1 });
   } else if (!check_status (connection, result)) {

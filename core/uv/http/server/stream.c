@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "uv/http/server/field.h"
-#include "uv/http/server/inside.h"
+#include "uv/http/server/internal.h"
 #include "uv/http/server/json.h"
 #include "wire/value.h"
 
@@ -25,7 +25,7 @@
 
 struct http_stream {
   char topic[HTTP_TARGET_MAX], prefix[HTTP_TARGET_MAX];
-  char question[HTTP_TARGET_MAX]; /* as JSON; empty for /events */
+  char query_json[HTTP_TARGET_MAX]; /* as JSON; empty for /events */
   char position[POSITION_MAX]; /* empty: the topic's last event */
   bool is_resumed;             /* the client has sent Last-Event-ID */
   bool is_open;                /* the response has begun */
@@ -46,31 +46,31 @@ static bool add_optional (struct raft_buffer *out, const char *text) {
 
 static void ask_for_events (struct http_connection *connection) {
   const struct http_stream *stream = connection->request.stream;
-  struct raft_buffer *question = &connection->daemon->value;
+  struct raft_buffer *payload = &connection->daemon->value;
   struct wire_query query = connection->request.parameters.query;
-  if (wire_value_array (question, 4) == RAFT_OK && add_text (question, "events")
-      && add_text (question, stream->topic)
-      && add_optional (question, stream->position)
-      && add_optional (question, stream->prefix)) {
-    query.question = (struct wire_view){ question->data, question->size };
+  if (wire_value_array (payload, 4) == RAFT_OK && add_text (payload, "events")
+      && add_text (payload, stream->topic)
+      && add_optional (payload, stream->position)
+      && add_optional (payload, stream->prefix)) {
+    query.payload = (struct wire_view){ payload->data, payload->size };
     query.read = WIRE_READ_FOLLOWER;
     http_call_query (connection, "query", &query);
   } else {
     (void)http_refuse (connection, 0, RAFT_ENOMEM, "out of memory");
   }
-  http_buffer_clear (question);
+  http_buffer_clear (payload);
 }
 
 static void ask_for_answer (struct http_connection *connection) {
   const struct http_stream *stream = connection->request.stream;
-  struct raft_buffer *question = &connection->daemon->value;
+  struct raft_buffer *payload = &connection->daemon->value;
   struct wire_query query = connection->request.parameters.query;
   struct wire_view json
-    = { (const uint8_t *)stream->question, strlen (stream->question) };
+    = { (const uint8_t *)stream->query_json, strlen (stream->query_json) };
   struct raft_detail why = { "" };
-  int status = http_json_read (json, question, &why);
+  int status = http_json_read (json, payload, &why);
   if (status == RAFT_OK) {
-    query.question = (struct wire_view){ question->data, question->size };
+    query.payload = (struct wire_view){ payload->data, payload->size };
     query.read = WIRE_READ_FOLLOWER;
     (void)wire_follow_parse (stream->position, strlen (stream->position),
                              &query.follow);
@@ -78,7 +78,7 @@ static void ask_for_answer (struct http_connection *connection) {
   } else {
     (void)http_refuse (connection, 0, status, "parameter query: %s", why.text);
   }
-  http_buffer_clear (question);
+  http_buffer_clear (payload);
 }
 
 /* Returns false for a text that cannot be the id of an event. */
@@ -122,11 +122,11 @@ void http_stream_start (struct http_connection *connection) {
 
 void http_stream_follow (struct http_connection *connection) {
   struct http_request *request = &connection->request;
-  const char *question = request->parameters.question;
+  const char *payload = request->parameters.query_json;
   const char *id = request->headers.last_event;
   size_t id_size = id != NULL ? http_value_size (id) : 0;
   struct wire_follow follow;
-  if (question == NULL || question[0] == '\0') {
+  if (payload == NULL || payload[0] == '\0') {
     (void)http_refuse (connection, 0, RAFT_EMALFORMED, "expected the parameter "
                        "query, got none");
   } else if (!wire_follow_parse (id, id_size, &follow)) {
@@ -136,7 +136,7 @@ void http_stream_follow (struct http_connection *connection) {
     (void)http_refuse (connection, 0, RAFT_ENOMEM, "out of memory");
   } else {
     /* It is a part of request.target, so it fits. */
-    memcpy (request->stream->question, question, strlen (question));
+    memcpy (request->stream->query_json, payload, strlen (payload));
     request->stream->is_resumed
       = id_size > 0 && set_position (request->stream, id, id_size);
     ask_for_answer (connection);
@@ -157,7 +157,7 @@ static ssize_t take_bytes (void *argument, uint64_t offset, char *out,
     if (stream->has_ended) {
       return MHD_CONTENT_READER_END_OF_STREAM;
     }
-    if (stream->question[0] != '\0') {
+    if (stream->query_json[0] != '\0') {
       ask_for_answer (connection);
     } else {
       ask_for_events (connection);
@@ -204,7 +204,7 @@ static bool put_id (struct raft_buffer *out, const char *position) {
 
 /* Writes the position of an event or an answer as the id, and remembers it. */
 static int write_id (struct http_request *request, struct wire_view map) {
-  bool is_followed = request->stream->question[0] != '\0';
+  bool is_followed = request->stream->query_json[0] != '\0';
   struct wire_view text;
   struct wire_view found
     = wire_map_find (map, is_followed ? "cursor" : "position");
@@ -279,7 +279,7 @@ void http_stream_on_result (struct http_connection *connection,
   char before[POSITION_MAX];
   int status;
   memcpy (before, stream->position, sizeof before);
-  status = stream->question[0] != '\0'
+  status = stream->query_json[0] != '\0'
              ? write_change (&connection->request, result)
              : write_answer (&connection->request, result);
   if (status == RAFT_OK) {

@@ -4,7 +4,7 @@
 ** read. */
 
 #include "os/memory.h"
-#include "uv/http/server/inside.h"
+#include "uv/http/server/internal.h"
 
 /* A repeated query with a wait may find no answer. It holds its room for this
 ** long. */
