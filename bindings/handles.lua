@@ -26,10 +26,10 @@
 ---@field is_lost fun(self): boolean
 ---@field close fun(self)
 
---- See system/bell.h.
----@class raft.core.Bell
+--- See system/wakeup_fd.h.
+---@class raft.core.WakeupFd
 ---@field fd fun(self): integer?
----@field ring fun(self)
+---@field signal fun(self)
 ---@field clear fun(self)
 ---@field close fun(self)
 
@@ -71,7 +71,7 @@
 ---@field lines fun(self): raft.coverage.File[] # with the option 'lines': the
 --- hits of the user's lines (machine/call/lines.h)
 ---@field apply fun(self, entries: table[]): table[]?, string?, string?, table?
----@field query fun(self, question: any, view: table?): string?, any, string?
+---@field query fun(self, query: any, view: table?): string?, any, string?
 ---@field digest fun(self): string?, string?, string?
 ---@field snapshot fun(self): true?, string?, string?
 ---@field view fun(self, view: "state"|"fields"): string?, string
@@ -79,7 +79,7 @@
 ---@field costs fun(self): { plain: table, checked: table? }?
 ---@field usage fun(self): integer?, integer?
 ---@field executed fun(self): integer # the instructions of all calls so far
----@field look fun(self, question: string): string?, string?, string?
+---@field look fun(self, query: string): string?, string?, string?
 ---@field pull fun(self): string?, string?, string?
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table

@@ -20,12 +20,12 @@ void machine_push_searcher (lua_State *L);
 /* The Lua function compiled (source, name, env) -> function. It returns nothing
 ** if the caller must compile the source itself, as after a syntax error. */
 int machine_compiled (lua_State *L);
-/* The Lua function rewritten (source, name, package_path, revision) -> the
+/* The Lua function rewritten (source, name, package_path, semantics) -> the
 ** source for an atomic machine. It returns nothing if the caller must rewrite
 ** the source. */
 int machine_rewritten (lua_State *L);
 /* Makes a later call of that function quick. Any thread may call this. */
 void machine_cache_rewritten (struct wire_view text, const char *package_path,
-                              uint64_t revision);
+                              uint64_t semantics);
 
 #endif

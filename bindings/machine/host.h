@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_HOST_H
 #define RAFT_BINDINGS_MACHINE_HOST_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes the table 'host', which gives the sandbox's Lua code access to the C
 ** functions of host.c. */

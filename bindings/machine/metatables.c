@@ -17,7 +17,7 @@
 /* With many metatables, the search of all is skipped after some commands, so
 ** that on average at most this many are searched per command. */
 #define METATABLES_PER_COMMAND 1024
-/* From revision 8 on, far more searches are skipped. Instead, the first
+/* From semantics 8 on, far more searches are skipped. Instead, the first
 ** TOUCHED_MAX metatables that the command has set or got are searched. */
 #define MANY_METATABLES 64
 #define UNTOUCHED_PER_COMMAND 8
@@ -69,7 +69,7 @@ static bool search_all (lua_State *L, struct lua_machine *self, int names) {
   int metatable = lua_gettop (L) + 1;
   bool is_found = false;
   size_t count = 0;
-  self->journal.has_missed_write = false;
+  self->undo_log.has_missed_write = false;
   lua_pushnil (L);
   while (lua_next (L, MACHINE_SLOT_METATABLES) != 0) {
     is_found |= has_refused (L, metatable, names);
@@ -82,16 +82,18 @@ static bool search_all (lua_State *L, struct lua_machine *self, int names) {
   return is_found;
 }
 
-/* The journal sees a refused field that a unit writes, and fails that unit. */
+/* The undo log sees a refused field that a transaction writes, and fails that
+** transaction. */
 static bool is_known_clean (const struct lua_machine *self) {
   return self->is_built_in
-         || (self->units.limit > 0 && self->semantics >= SINCE_LEAN_DISPATCH
-             && !self->journal.has_missed_write);
+         || (self->transactions.limit > 0
+             && self->semantics >= SINCE_LEAN_DISPATCH
+             && !self->undo_log.has_missed_write);
 }
 
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names) {
-  /* A full list may lack some, so the command counts as before revision 8. */
+  /* A full list may lack some, so the command counts as before semantics 8. */
   size_t skips = self->touched_count == TOUCHED_MAX
                    ? METATABLES_PER_COMMAND / UNTOUCHED_PER_COMMAND : 1;
   bool is_found = search_touched (L, self, names);

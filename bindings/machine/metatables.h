@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_METATABLES_H
 #define RAFT_BINDINGS_MACHINE_METATABLES_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* The number of fields that the sandbox forbids in a metatable. */
 #define MACHINE_REFUSED_COUNT 3

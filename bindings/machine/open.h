@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_OPEN_H
 #define RAFT_BINDINGS_MACHINE_OPEN_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* The last applied index and the code version that a machine has stored in its
 ** own files, as reported by its opened() method. A missing value is 0. */

@@ -103,14 +103,14 @@ static void free_pages (struct real_pages *port) {
   free (pages);
 }
 
-void binding_node_pages (lua_State *L, int index, struct real_pages **made) {
+void binding_node_pages (lua_State *L, int index, struct real_pages **port) {
   struct lua_pages *pages = calloc (1, sizeof *pages);
   struct raft_detail why = { "out of memory" };
   if (pages != NULL) {
     pages->port.render = render_in_lua;
     pages->port.free = free_pages;
     raft_buffer_init (&pages->settings, &raft_memory_plain);
-    *made = &pages->port;
+    *port = &pages->port;
   }
   if (pages == NULL
       || binding_value_encode (L, index, &pages->settings, &why) != RAFT_OK) {

@@ -97,15 +97,15 @@ static void set_bytes (lua_State *L, const char *name,
 }
 
 static void push_entry (lua_State *L, const struct kept_entries *kept,
-                        const struct kept_entry *one) {
-  const struct machine_entry *entry = &one->entry;
+                        const struct kept_entry *item) {
+  const struct machine_entry *entry = &item->entry;
   lua_newtable (L);
-  if (one->operation == MACHINE_QUERY) {
+  if (item->operation == MACHINE_QUERY) {
     field_set_string (L, "kind", "query");
-  } else if (one->operation != MACHINE_APPLY) {
+  } else if (item->operation != MACHINE_APPLY) {
     field_set_string (L, "kind", "upgrade");
-    field_set_number (L, "number", one->version);
-    field_set_boolean (L, "is_trial", one->operation == MACHINE_PREPARE);
+    field_set_number (L, "number", item->version);
+    field_set_boolean (L, "is_trial", item->operation == MACHINE_PREPARE);
   } else if (entry->is_tick) {
     field_set_string (L, "kind", "tick");
     field_set_number (L, "elapsed", entry->elapsed_us);
@@ -114,14 +114,14 @@ static void push_entry (lua_State *L, const struct kept_entries *kept,
   }
   field_set_number (L, "index", entry->index);
   field_set_number (L, "time", entry->time);
-  field_set_number (L, "now", one->now);
+  field_set_number (L, "now", item->now);
   if (entry->is_full) {
     field_set_boolean (L, "full", true);
   }
   field_push_hex (L, entry->random);
   lua_setfield (L, -2, "random");
-  set_bytes (L, "bytes", kept, one->offset, entry->payload_size);
-  set_bytes (L, "client", kept, one->offset + entry->payload_size,
+  set_bytes (L, "bytes", kept, item->offset, entry->payload_size);
+  set_bytes (L, "client", kept, item->offset + entry->payload_size,
              entry->client_size);
 }
 

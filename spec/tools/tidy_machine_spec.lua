@@ -13,7 +13,7 @@ local DOCUMENT = [[
 | call/ | `job`, `spent` | requests/ resets them |
 ]]
 local FILES = {
-  ["inside.h"] = '#include "bindings/machine/requests/apply.h"\n',
+  ["internal.h"] = '#include "bindings/machine/requests/apply.h"\n',
   ["requests/apply.h"] = "\nvoid apply (int n);\n",
   ["requests/apply.c"] = "\nvoid apply (int n) {\n  call (n);\n}\n",
   ["call/call.c"] = "\nstruct job *call (\n  int n) {\n}\n",
@@ -41,7 +41,7 @@ describe("tidy: the parts of a Lua machine", function ()
   it("accepts what points down, and the open headers", function ()
     assert.equal("", said("open.c", INCLUDE .. body "apply (1);"))
     assert.equal("", said("common/halt.c",
-      '#include "bindings/machine/inside.h"\n' .. body "/* apply (1); */"))
+      '#include "bindings/machine/internal.h"\n' .. body "/* apply (1); */"))
   end)
 
   it("refuses a call or a function's address that points up", function ()
@@ -74,7 +74,7 @@ describe("tidy: the parts of a Lua machine", function ()
   it("lets only the named parts change a field", function ()
     for _, statement in ipairs { "state->spent = 0;", "job->self->spent++;",
       "int *n = &job->self->spent;", "memset (&state->spent, 0, 8);" } do
-      for _, name in ipairs { "open.c", "call/hook.c", "requests/look.c" } do
+      for _, name in ipairs { "open.c", "call/hook.c", "requests/inspect.c" } do
         assert.equal("", said(name, body(statement)))
       end
       assert.matches("^common/ does not own 'spent'",

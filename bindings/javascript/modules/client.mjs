@@ -7,7 +7,7 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { now } from "./clock.mjs";
 import { FAREWELL, FORGET, PAUSE, POLL, TIMEOUT_MAX } from "./constants.mjs";
-import { KeyHistory } from "./doubts.mjs";
+import { KeyHistory } from "./key_ages.mjs";
 import { Failed, Lost, OutcomeUnknown, Refused, hasMetIndex, isPassing }
   from "./errors.mjs";
 import { Members } from "./members.mjs";
@@ -28,9 +28,9 @@ const WATCHERS_MAX = 16; // connections that only watch a hold
 /** A lock, lease or job. It renews itself while the event loop runs. */
 export class Hold {
   /** @param {Client} client @param {number} ttl
-   *  @param {{renew: any[], release: any[], question?: any[],
+   *  @param {{renew: any[], release: any[], query?: any[],
    *    isKept?: (answer: any) => boolean}} terms the service's requests; the
-   *    question waits while it is held */
+   *    query waits while it is held */
   constructor(client, ttl, terms) {
     this._client = client;
     this._members = client._members;
@@ -130,12 +130,12 @@ export class Hold {
   /** Waits, and notices if another client ends it meanwhile.
    *  @param {number} idle @param {Stop} stop */
   async _rest(idle, stop) {
-    const members = this._members, { question, isKept } = this._terms;
-    if (!question || members.watchers >= WATCHERS_MAX) {
+    const members = this._members, { query, isKept } = this._terms;
+    if (!query || members.watchers >= WATCHERS_MAX) {
       return stop.pause(idle, { isBackground: true });
     }
     const ends = now() + idle;
-    const call = { path: "/query", body: encode(question), queue: "holder",
+    const call = { path: "/query", body: encode(query), queue: "holder",
       isBackground: true };
     members.watchers++;
     const answer = await members.send(call,
@@ -143,7 +143,7 @@ export class Hold {
     ).finally(() => members.watchers--);
     if (!isKept(answer)) {
       this._ends = 0;
-    } else if (now() < ends) { // a user's own question may not wait
+    } else if (now() < ends) { // a user's own query may not wait
       await stop.pause(Math.min(PAUSE, ends - now()), { isBackground: true });
     }
   }
@@ -174,7 +174,7 @@ export class Lock extends Hold {
    *  @param {number} token */
   constructor(client, ttl, name, token) {
     super(client, ttl, { renew: ["renew", name, token, ttlText(ttl)],
-      release: ["release", name, token], question: ["holder", name, token],
+      release: ["release", name, token], query: ["holder", name, token],
       isKept: (holder) => !holder || holder.token === token });
     this.name = name;
     /** Higher than the token of every earlier holder. */
@@ -187,7 +187,7 @@ export class Lease extends Hold {
   /** @param {Client} client @param {number} ttl @param {string} id */
   constructor(client, ttl, id) {
     super(client, ttl, { renew: ["lease.renew", id],
-      release: ["lease.revoke", id], question: ["lease.lives", id] });
+      release: ["lease.revoke", id], query: ["lease.lives", id] });
     this.id = id;
   }
 
@@ -266,7 +266,7 @@ const APPLIED = ["apply_failed", "result_lost"];
 
 /** Returns the ticket with which a repeated call goes on.
  *  @param {string} [key] @param {KeyHistory} [history] */
-const ticketOf = (key, history) => history?.doubt?.ticket
+const ticketOf = (key, history) => history?.keyAge?.ticket
   ?? key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
 
 /** The signal cancels the wait, and not what was got.
@@ -339,7 +339,7 @@ export class Client {
       : undefined;
     const call = { path: "/propose", body, queue: "command", key,
       isInSeries: !key, mayJoin: this._mayJoin,
-      doubtedAt: history?.doubt?.since };
+      doubtedAt: history?.keyAge?.since };
     try {
       const answer = await this._members.run([signal], (stop) => {
         if (wait !== undefined) {
@@ -486,7 +486,7 @@ export class Client {
     }
   }
 
-  /** @param {Call} call a question @param {number} ends @param {Stop} stop */
+  /** @param {Call} call a query @param {number} ends @param {Stop} stop */
   async _poll(call, ends, stop) {
     const last = Math.max(ends, now()) + this.timeout - 2 * PAUSE;
     for (;;) {
@@ -519,7 +519,7 @@ export class Client {
   async _waitInLine(text, ends, key, stop, { make, history, next }) {
     const stem = key && createHash("sha256").update(key).digest("hex");
     let ticket = next?.ticket ?? ticketOf(key, history);
-    let call, attempt = next?.attempt ?? history?.doubt?.attempt ?? 1;
+    let call, attempt = next?.attempt ?? history?.keyAge?.attempt ?? 1;
     // Equal commands get their turns in order, so most can wait here. Hundreds
     // in the line would take the connections, and answer roll calls too late.
     const { lines } = this._members;
@@ -533,7 +533,7 @@ export class Client {
         if (stem && attempt > 1) key = `${stem}-${attempt}`;
         call = /** @type {Call} */ ({ path: "/propose", key, isInSeries: !key,
           ticket, queue: ticket ? "urgent" : "command",
-          doubtedAt: history?.doubt?.since,
+          doubtedAt: history?.keyAge?.since,
           body: `["line.try",${text},${encode(ticket)}]` });
         const answer = await this._try(call, ends, stop, Boolean(make));
         if (!answer) continue;

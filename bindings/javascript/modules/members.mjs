@@ -12,7 +12,7 @@ import { now } from "./clock.mjs";
 import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, FAREWELL, FORGET, GRACE, LINGER,
   MAY_BE_APPLIED, PASSING, PAUSE, PROBE_PAUSE, RESULT_MAX, STAY, TIMEOUT_MAX,
   UNSTATED_AGE, ignore } from "./constants.mjs";
-import { KeyHistory, seriesClock } from "./doubts.mjs";
+import { KeyHistory, seriesClock } from "./key_ages.mjs";
 import { Failed } from "./errors.mjs";
 import { Pool, resetOnClose } from "./pool.mjs";
 import { Queue } from "./queue.mjs";

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "bindings/machine/common/since.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 #define IS_5_1 (LUA_VERSION_NUM == 501) /* or LuaJIT */
 /* How many quantifiers and parentheses an attempt may pass. Lua 5.1 itself has

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** replace.c - string.gsub from revision 6 on.
+** replace.c - string.gsub from semantics 6 on.
 **
 ** A result that is too large must fail before it fills the memory. So once the
 ** result is much longer than the subject, the rest is only measured. A second
@@ -11,9 +11,9 @@
 
 #include "bindings/machine/atomic/atomic.h"
 #include "bindings/machine/atomic/pattern.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
-#define REPLACED_GSUB lua_upvalueindex (3) /* that of revision 5 */
+#define REPLACED_GSUB lua_upvalueindex (3) /* that of semantics 5 */
 #define UNMEASURED_GROWTH 8
 
 enum replace_stack { AT_REPLACEMENT = 3, AT_MOST, AT_VALUE, AT_SAVED };

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** search.c - string.find, match and gmatch from revision 6 on. They take the
-** steps that charges.c takes under revision 5, and those of pattern.h. */
+** search.c - string.find, match and gmatch from semantics 6 on. They take the
+** steps that metering.c takes under semantics 5, and those of pattern.h. */
 
 #include <string.h>
 
 #include "bindings/machine/atomic/atomic.h"
 #include "bindings/machine/atomic/pattern.h"
 #include "bindings/machine/common/since.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 #define ITERATOR_SEARCH lua_upvalueindex (3) /* the two strings follow */
 
@@ -57,21 +57,22 @@ static uint64_t scan_steps (size_t first, size_t last) {
 }
 
 /* Returns the steps for what a successful string.match has read from 'first'.
-** Revision 6 sees only a position in the second capture, and revision 7 counts
-** all bytes. Revision 8 stays between them, and counts the free work. */
+** Semantics 6 sees only a position in the second capture, and semantics 7
+** counts all bytes. Semantics 8 stays between them, and counts the free
+** work. */
 static uint64_t match_steps (const struct pattern_search *search,
                              const struct pattern_match *match, size_t first,
                              int64_t work) {
-  uint64_t revision = search->dialect->machine->semantics, steps = 0;
+  uint64_t semantics = search->dialect->machine->semantics, steps = 0;
   uint64_t most
     = scan_steps (first, (size_t)(match->whole.end - search->subject));
   if (match->count >= 2 && match->captures[1].end == NULL) {
     steps = scan_steps (
       first, (size_t)(match->captures[1].start - search->subject) + 1);
   }
-  if (revision < SINCE_CHARGED_SCANS) {
+  if (semantics < SINCE_CHARGED_SCANS) {
     return steps;
-  } else if (revision < SINCE_CHEAP_SCANS) {
+  } else if (semantics < SINCE_CHEAP_SCANS) {
     return most;
   } else if (work / PATTERN_WORK_PER_STEP > (int64_t)steps) {
     steps = (uint64_t)(work / PATTERN_WORK_PER_STEP);
@@ -101,7 +102,7 @@ static int search_once (lua_State *L, bool is_find) {
     credit = search.credit;
     is_found = machine_pattern_next (L, &search, &match);
   }
-  offset += position > 0; /* as under revision 5 */
+  offset += position > 0; /* as under semantics 5 */
   if (!is_found) {
     lua_pushnil (L);
     scanned = search.is_anchored ? 0 : (size_t)(search.end - search.subject);

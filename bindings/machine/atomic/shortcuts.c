@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "bindings/machine/atomic/pattern.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 void machine_shortcuts_clear (struct machine_shortcuts *self) {
   if (self->owner != NULL) {
@@ -30,16 +30,16 @@ struct shortcut *machine_shortcut_at (const struct pattern_search *search,
   return *row != NULL ? *row + (at - search->subject) : NULL;
 }
 
-struct shortcut_sum machine_shortcut_sum (struct shortcut *one) {
+struct shortcut_sum machine_shortcut_sum (struct shortcut *link) {
   struct shortcut_sum sum = { 0, 0 };
-  for (; one->bytes != 0; one += one->bytes) {
-    struct shortcut next = one[one->bytes];
-    if (next.work <= UINT32_MAX - one->work) {
-      one->work += next.work;
-      one->bytes += next.bytes;
+  for (; link->bytes != 0; link += link->bytes) {
+    struct shortcut next = link[link->bytes];
+    if (next.work <= UINT32_MAX - link->work) {
+      link->work += next.work;
+      link->bytes += next.bytes;
     }
-    sum.work += one->work;
-    sum.bytes += one->bytes;
+    sum.work += link->work;
+    sum.bytes += link->bytes;
   }
   return sum;
 }

@@ -51,7 +51,7 @@ void machine_shortcuts_clear (struct machine_shortcuts *self);
 struct shortcut *machine_shortcut_at (const struct pattern_search *search,
                                       const char *item, const char *at);
 /* Adds up the chain that begins at 'one'. */
-struct shortcut_sum machine_shortcut_sum (struct shortcut *one);
+struct shortcut_sum machine_shortcut_sum (struct shortcut *link);
 /* Like machine_shortcut_at for an item %b, whose row is complete. */
 const struct shortcut *machine_shortcut_of_brackets (
   const struct pattern_search *search, const char *item, const char *at);

@@ -5,7 +5,7 @@
 #include "bindings/machine/atomic/walk.h"
 
 #include "bindings/machine/common/halt.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* A table with fewer pairs below it is walked again instead of remembered. */
 #define LARGE_PAIRS 256
@@ -69,10 +69,10 @@ bool machine_walk_value (lua_State *L, struct walk *self, unsigned level) {
 
 /* ---- written values ---------------------------------------------------- */
 
-/* The journal is read backwards. The numbers are stack indexes. */
+/* The undo log is read backwards. The numbers are stack indexes. */
 struct writes {
   int shifts; /* a table: by list, how often it has shifted since the record */
-  int first, second, third; /* the record (journal.h) */
+  int first, second, third; /* the record (undo_log.h) */
   bool only_changes;
   walk_write_fn *visit;
   void *context;
@@ -146,11 +146,11 @@ bool machine_walk_writes (lua_State *L, const struct lua_machine *machine,
   int top = lua_gettop (L);
   struct writes self = { top + 1, top + 2, top + 3, top + 4,
                          only_changes, visit, context };
-  struct machine_journal rest = machine->journal;
+  struct machine_undo_log rest = machine->undo_log;
   bool is_found = false;
   lua_newtable (L);
   while (!is_found && rest.size > 0) {
-    machine_journal_pop (L, &rest);
+    machine_undo_log_pop (L, &rest);
     is_found = visit_record (L, &self);
     lua_settop (L, self.shifts);
   }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
 ** walk.h - the two traversals of savable.c: through the tables below a value,
-** and through the values that a unit has written.
+** and through the values that a transaction has written.
 **
-** No result depends on the order of Lua's keys, or on whether the journal has
+** No result depends on the order of Lua's keys, or on whether the undo log has
 ** been pruned. Neither traversal runs Lua code or takes steps. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ATOMIC_WALK_H
@@ -38,7 +38,7 @@ typedef bool walk_write_fn (lua_State *L, void *context, int target);
 bool machine_walk_value (lua_State *L, struct walk *self, unsigned level);
 
 /* Calls 'visit' until it returns true, and returns whether it did. It gets each
-** table or userdata that is now in a field which the journal has noted, and
+** table or userdata that is now in a field which the undo log has noted, and
 ** perhaps its neighbours in a list. A compact map counts as written to itself.
 ** With 'only_changes', it may skip a field that has its old value. Only then
 ** can pruning change what it gets. */

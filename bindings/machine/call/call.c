@@ -26,8 +26,9 @@ static const char ours[] = "@raft/";
 
 int machine_count_file (lua_State *L) {
   struct lua_machine *self = machine_of (L);
-  if (self->given->lines != NULL
-      && !machine_lines_load (L, self->given->lines, &self->counted_files)) {
+  if (self->member_options->lines != NULL
+      && !machine_lines_load (L, self->member_options->lines,
+                              &self->counted_files)) {
     machine_halt_memory (self);
   }
   return 0;
@@ -43,13 +44,14 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
   struct lua_machine *self = machine_of (L);
   if (debug->event == LUA_HOOKLINE) {
     if (counts_lines (self)) {
-      machine_lines_hit (L, self->given->lines, &self->counted_files, debug);
+      machine_lines_hit (L, self->member_options->lines, &self->counted_files,
+                         debug);
     }
     if ((self->holes.events & LUA_MASKLINE) == 0) {
       return;
     }
   } else if (debug->event == LUA_HOOKCALL && counts_lines (self)) {
-    machine_lines_call (L, self->given->lines);
+    machine_lines_call (L, self->member_options->lines);
   }
   if (debug->event != LUA_HOOKCOUNT) {
     bool was_counting = machine_steps_count (&self->steps, false);
@@ -102,7 +104,7 @@ void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled) {
 
 static bool is_counted (const struct lua_machine *self) {
   return self->options.instructions > 0 || self->cancelled != NULL
-         || self->given->lines != NULL;
+         || self->member_options->lines != NULL;
 }
 
 void machine_reset_hook (lua_State *L, const struct lua_machine *self) {

@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_CALL_CALL_H
 #define RAFT_BINDINGS_MACHINE_CALL_CALL_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Prepares a new Lua state for the functions below. May raise an error. */
 void machine_call_open (lua_State *L, struct lua_machine *self);

@@ -9,7 +9,7 @@
 #include "base/checksum.h"
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/common/slots.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "wire/value.h"
 
 #define SLOTS (2 * MACHINE_HANDLERS_MAX) /* so that a search ends soon */

@@ -5,7 +5,7 @@
 ** Strings and fields have their own weight. A table may have several holders,
 ** so its references are counted first: a young table that has gained one is
 ** added, an old table that has lost one is freed, and one that has only moved
-** weighs nothing. From revision 10 on, long strings are counted likewise. */
+** weighs nothing. From semantics 10 on, long strings are counted likewise. */
 
 #include "bindings/machine/call/growth.h"
 
@@ -15,7 +15,7 @@
 #include "bindings/machine/common/halt.h"
 #include "bindings/machine/common/since.h"
 #include "bindings/machine/compact/value.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/value/value.h"
 
 #define FIELD_BYTES 32
@@ -23,7 +23,7 @@
 #define SCALAR_BYTES 9 /* the longest encoding of a number */
 /* Shorter strings weigh as much, so that "open" can become "cancelled". */
 #define SHORT_BYTES 40
-#define NOTE_BYTES 1024 /* that a unit which removes something may add */
+#define NOTE_BYTES 1024 /* that a transaction which removes something may add */
 /* Lua 5.1 and LuaJIT do not tell the allocator what a block is for. */
 #define TABLE_BLOCK_MIN 32
 #define TABLE_BLOCK_MAX 256
@@ -41,7 +41,7 @@ enum note {
 struct scale {
   struct machine_growth *growth;
   int old, counts;
-  bool is_strict; /* revision 10 or later */
+  bool is_strict; /* semantics 10 or later */
 };
 
 /* ---- young tables ------------------------------------------------------ */
@@ -219,7 +219,7 @@ static void count_changes (lua_State *L, const struct scale *scale, int holder,
       scale->growth->has_renewed |= is_renewal (L, scale, old, new);
       if (scale->is_strict && lua_isnil (L, old) != lua_isnil (L, new)) {
         scale->growth->has_removed |= lua_isnil (L, new);
-        machine_slack_note (L, machine_of (L), holder);
+        machine_rehash_note (L, machine_of (L), holder);
       }
     } else if (lua_isfunction (L, holder)) {
       (void)lua_getupvalue (L, holder, (int)lua_tointeger (L, key));
@@ -333,7 +333,7 @@ static bool is_library_writing (lua_State *L) {
 }
 
 void machine_growth_note (lua_State *L, struct lua_machine *self) {
-  int top = lua_gettop (L), first = top - JOURNAL_RECORD_VALUES + 1;
+  int top = lua_gettop (L), first = top - UNDO_LOG_RECORD_VALUES + 1;
   bool is_shift = lua_type (L, first) == LUA_TNUMBER;
   struct scale scale;
   /* An upvalue may be a local variable of a running function. */
@@ -378,7 +378,7 @@ int machine_growth_report (lua_State *L) {
   /* Earlier libraries pass true, which only needs to count for something. */
   reports->extras += lua_isboolean (L, 2) && lua_toboolean (L, 2);
   lua_pushboolean (L, self->semantics >= SINCE_SHORT_NOTES
-                        && self->journal.units > 0);
+                        && self->undo_log.depth > 0);
   return 1;
 }
 
@@ -398,8 +398,9 @@ static void add_pending (lua_State *L, const struct scale *scale,
   }
 }
 
-/* Returns whether the unit has stored a young table in an old one. That one is
-** then taken to be in the state, like the former tail of a linked list. */
+/* Returns whether the transaction has stored a young table in an old one. That
+** one is then taken to be in the state, like the former tail of a linked
+** list. */
 static bool has_got_young (lua_State *L, const struct scale *scale, int table) {
   int olds = lua_gettop (L) + 1;
   bool has_young = false;
@@ -428,8 +429,8 @@ static bool counts_whole (lua_State *L, const struct scale *scale, int at,
   return sign < 0 && !has_got_young (L, scale, at);
 }
 
-/* Pushes a list of the containers that the unit has added, if 'sign' is 1, or
-** has freed, if it is -1. */
+/* Pushes a list of the containers that the transaction has added, if 'sign' is
+** 1, or has freed, if it is -1. */
 static struct pending push_pending (lua_State *L, const struct scale *scale,
                                     int sign) {
   struct pending pending = { lua_gettop (L) + 1, 0 };
@@ -461,8 +462,8 @@ static bool may_be_emptied (lua_State *L, int key) {
   return is_container (L, key);
 }
 
-/* Returns whether a table is, or directly holds, one that the unit has changed.
-** Such a table is probably still in the state. */
+/* Returns whether a table is, or directly holds, one that the transaction has
+** changed. Such a table is probably still in the state. */
 static bool is_near_change (lua_State *L, const struct scale *scale, int at) {
   if (has (L, scale->old, at)) {
     return true;
@@ -504,8 +505,8 @@ static void weigh_long_pairs (struct machine_growth *growth,
   }
 }
 
-/* Weighs the containers that the unit has added or freed. Of the freed ones it
-** needs only enough to show that the state has shrunk. */
+/* Weighs the containers that the transaction has added or freed. Of the freed
+** ones it needs only enough to show that the state has shrunk. */
 static void weigh_containers (lua_State *L, const struct scale *scale,
                               int sign) {
   struct pending pending = push_pending (L, scale, sign);
@@ -543,7 +544,8 @@ static int refuse (lua_State *L) {
   return lua_error (L);
 }
 
-/* The verdict of revision 9, for which a table that loses a holder is freed. */
+/* The verdict of semantics 9, for which a table that loses a holder is
+** freed. */
 static bool outweighs_freed (lua_State *L, const struct scale *scale) {
   struct machine_growth *growth = scale->growth;
   growth->bytes += growth->mapped;
@@ -592,7 +594,7 @@ void machine_growth_check (lua_State *L, struct lua_machine *self) {
   int top = lua_gettop (L), holder;
   struct scale scale;
   bool has_grown;
-  if (self->journal.units != 1) {
+  if (self->undo_log.depth != 1) {
     return;
   }
   scale = push_scale (L, self);

@@ -3,20 +3,21 @@
 ** growth.h - refuses a handler that adds to the state, in an entry that the
 ** leader has marked as full (docs/internals/atomic.md#a-full-state).
 **
-** Each field that the outermost unit changes is weighed before and after. The
-** weight of a value is an estimate of its bytes. The work is in proportion to
-** what the unit has written, and an unmarked entry pays nothing.
+** Each field that the outermost transaction changes is weighed before and
+** after. The weight of a value is an estimate of its bytes. The work is in
+** proportion to what the transaction has written, and an unmarked entry pays
+** nothing.
 **
 ** The writes of the service library are left out, because most of them are the
 ** bookkeeping of a command that frees room. The library reports what matters
 ** through machine_growth_report.
 **
-** From revision 10 on, only a value of a compact map and the accounts of a
+** From semantics 10 on, only a value of a compact map and the accounts of a
 ** service are freed by their weight, because anything else may have further
-** holders. A unit that removes anything may add a short note instead.
+** holders. A transaction that removes anything may add a short note instead.
 **
 ** Rule: a weight depends on values alone, never on what the allocator counts.
-**       Weights belong to the revision of the sandbox. */
+**       Weights belong to the semantics. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_GROWTH_H
 #define RAFT_BINDINGS_MACHINE_CALL_GROWTH_H
@@ -43,11 +44,11 @@ struct growth_reports {
 struct machine_growth {
   bool is_marked;
   const void *instance; /* which no handler can free */
-  /* The tables that were made since the entry began, or since a unit of it was
-  ** kept. The state cannot have had them. */
+  /* The tables that were made since the entry began, or since a transaction of
+  ** it was kept. The state cannot have had them. */
   struct seen_set young;
   struct raft_buffer young_slots;
-  /* The rest is about the outermost unit. */
+  /* The rest is about the outermost transaction. */
   int notes;         /* their key in the registry (growth.c); 0: none */
   int64_t bytes;     /* of the changes that are no longer among the notes */
   int64_t mapped;    /* what compact maps have gained */
@@ -60,7 +61,8 @@ struct machine_growth {
 void machine_growth_begin (struct lua_machine *self, const void *instance);
 void machine_growth_end (struct lua_machine *self);
 
-/* Call this when a unit is rolled back, with the reports from before it. */
+/* Call this when a transaction is rolled back, with the reports from before
+** it. */
 void machine_growth_undo (struct lua_machine *self,
                           const struct growth_reports *before);
 
@@ -70,9 +72,9 @@ void machine_growth_undo (struct lua_machine *self,
 ** */
 void machine_growth_on_block (struct lua_machine *self, const void *block,
                               size_t tag, size_t size);
-/* Call this when an outermost unit begins. */
+/* Call this when an outermost transaction begins. */
 void machine_growth_enter (struct lua_machine *self);
-/* Notes the record of the journal that is on top of the stack. */
+/* Notes the record of the undo log that is on top of the stack. */
 void machine_growth_note (lua_State *L, struct lua_machine *self);
 /* Notes that an upvalue of the function on top of the stack, which is a
 ** variable of a file, may be about to change. */
@@ -82,9 +84,9 @@ void machine_growth_note_variable (lua_State *L, struct lua_machine *self,
 ** upvalue is the struct lua_machine. It returns whether the verdict covers the
 ** accounts, so that the library need not refuse each write. */
 int machine_growth_report (lua_State *L);
-/* Raises GROWTH_REFUSAL if the outermost unit has added to the state. */
+/* Raises GROWTH_REFUSAL if the outermost transaction has added to the state. */
 void machine_growth_check (lua_State *L, struct lua_machine *self);
-/* The same for raft.kv, which has no journal, and whose commands change one
+/* The same for raft.kv, which has no undo log, and whose commands change one
 ** pair. Call it before a value of 'size' bytes replaces 'old', or NULL. */
 void machine_growth_check_pair (lua_State *L, const struct tree_record *old,
                                 size_t size);

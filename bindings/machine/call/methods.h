@@ -9,7 +9,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_CALL_METHODS_H
 #define RAFT_BINDINGS_MACHINE_CALL_METHODS_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* X(symbol, name, is_reserved), with the requests (port/machine.h) that call
 ** the method. raft/machine.lua refuses an instance that has anything but a

@@ -3,7 +3,7 @@
 ** prune.c - see prune.h.
 **
 ** A rollback needs only the first old value of each field or variable, so false
-** replaces the later ones. It needs no table that only the journal refers to.
+** replaces the later ones. It needs no table that only the undo log refers to.
 ** So false replaces each record's table too, which moves to a weak list. */
 
 #include "bindings/machine/call/prune.h"
@@ -12,7 +12,7 @@
 
 #include "bindings/machine/memory/collector.h"
 
-#define WEAK_LIST 0 /* its key in the journal's list */
+#define WEAK_LIST 0 /* its key in the undo log's list */
 #define SMALL_BYTES 40
 
 /* All but the last two are stack indexes. */
@@ -23,16 +23,16 @@ struct pruning {
   int seen;
   int first, second, third; /* the current record */
   int size;                 /* values before that record */
-  uint64_t *moved;          /* that of the journal */
+  uint64_t *moved;          /* that of the undo log */
 };
 
 static int number_of (int size) {
-  return size / JOURNAL_RECORD_VALUES + 1;
+  return size / UNDO_LOG_RECORD_VALUES + 1;
 }
 
 static void push_record (lua_State *L, int list, int weak, int size) {
   int first = lua_gettop (L) + 1, table;
-  machine_journal_push (L, list, size);
+  machine_undo_log_push (L, list, size);
   table = lua_type (L, first) == LUA_TNUMBER ? first + 2 : first;
   if (!lua_toboolean (L, table)) {
     lua_rawgeti (L, weak, number_of (size));
@@ -40,10 +40,10 @@ static void push_record (lua_State *L, int list, int weak, int size) {
   }
 }
 
-void machine_prune_push (lua_State *L, const struct machine_journal *journal,
+void machine_prune_push (lua_State *L, const struct machine_undo_log *undo_log,
                          int size) {
   int list = lua_gettop (L) + 1;
-  lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
+  lua_rawgeti (L, LUA_REGISTRYINDEX, undo_log->list);
   lua_rawgeti (L, list, WEAK_LIST);
   push_record (L, list, list + 1, size);
   lua_remove (L, list);
@@ -161,24 +161,23 @@ static void unmark_record (lua_State *L, const struct pruning *self) {
   }
 }
 
-static void visit_records (lua_State *L, const struct machine_journal *journal,
-                           struct pruning *self,
-                           void (*visit) (lua_State *,
-                                          const struct pruning *)) {
-  for (self->size = journal->floor; self->size < journal->size;
-       self->size += JOURNAL_RECORD_VALUES) {
+static void visit_records (
+  lua_State *L, const struct machine_undo_log *undo_log, struct pruning *self,
+  void (*visit) (lua_State *, const struct pruning *)) {
+  for (self->size = undo_log->floor; self->size < undo_log->size;
+       self->size += UNDO_LOG_RECORD_VALUES) {
     push_record (L, self->list, self->weak, self->size);
     visit (L, self);
     lua_settop (L, self->seen);
   }
 }
 
-void machine_prune_journal (lua_State *L, struct machine_journal *journal) {
+void machine_prune_undo_log (lua_State *L, struct machine_undo_log *undo_log) {
   int top = lua_gettop (L);
   struct pruning self = { top + 1, top + 2, top + 3, top + 4, top + 5, top + 6,
-                          0, &journal->moved };
-  journal->moved = 0;
-  lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
+                          0, &undo_log->moved };
+  undo_log->moved = 0;
+  lua_rawgeti (L, LUA_REGISTRYINDEX, undo_log->list);
   lua_rawgeti (L, self.list, WEAK_LIST);
   if (lua_isnil (L, self.weak)) {
     lua_pop (L, 1);
@@ -191,8 +190,8 @@ void machine_prune_journal (lua_State *L, struct machine_journal *journal) {
     lua_rawseti (L, self.list, WEAK_LIST);
   }
   lua_newtable (L);
-  visit_records (L, journal, &self, survey_record);
-  visit_records (L, journal, &self, prune_record);
-  visit_records (L, journal, &self, unmark_record);
+  visit_records (L, undo_log, &self, survey_record);
+  visit_records (L, undo_log, &self, prune_record);
+  visit_records (L, undo_log, &self, unmark_record);
   lua_settop (L, top);
 }

@@ -4,7 +4,7 @@
 
 #include "bindings/machine/call/ranks.h"
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* These two are in the registry. Each maps a table to the ranks of its keys,
 ** and holds both weakly. NOTES only has the keys that the current period has
@@ -14,7 +14,7 @@
 #define COUNTER 0 /* its key in RANKS */
 
 /* NOTES is also a list of the ranks that the current period has replaced. */
-enum { OLD_JOURNAL_SIZE = 1, OLD_RANKS, OLD_KEY, OLD_RANK };
+enum { OLD_UNDO_LOG_SIZE = 1, OLD_RANKS, OLD_KEY, OLD_RANK };
 enum { BOX_MARK = 1, BOX_KEY, BOX_RANK };
 
 void machine_ranks_start (lua_State *L, struct machine_ranks *self) {
@@ -30,7 +30,7 @@ void machine_ranks_start (lua_State *L, struct machine_ranks *self) {
 /* ---- the two tables ---------------------------------------------------- */
 
 static uint64_t period_of (const struct lua_machine *machine) {
-  return 2 * machine->journal.number + (machine->journal.units == 0);
+  return 2 * machine->undo_log.number + (machine->undo_log.depth == 0);
 }
 
 static int push_registered (lua_State *L, const char *name) {
@@ -117,8 +117,8 @@ static bool note_raw (lua_State *L, struct lua_machine *machine, int table,
     lua_pushvalue (L, old);
     set_field (L, noted, key);
   } else {
-    if (has_rank && machine->journal.units > 0) {
-      lua_pushinteger (L, machine->journal.size);
+    if (has_rank && machine->undo_log.depth > 0) {
+      lua_pushinteger (L, machine->undo_log.size);
       lua_pushvalue (L, ranks);
       lua_pushvalue (L, key);
       lua_pushvalue (L, old);
@@ -154,7 +154,7 @@ void machine_ranks_undo (lua_State *L, struct lua_machine *machine) {
     for (int at = 1; at <= OLD_RANK; at++) {
       lua_rawgeti (L, notes, self->replaced - OLD_RANK + at);
     }
-    if (lua_tointeger (L, notes + OLD_JOURNAL_SIZE) < machine->journal.size) {
+    if (lua_tointeger (L, notes + OLD_UNDO_LOG_SIZE) < machine->undo_log.size) {
       break;
     }
     lua_rawset (L, notes + OLD_RANKS);

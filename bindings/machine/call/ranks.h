@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** ranks.h - orders the keys of a table that are objects (tables, functions and
-** userdata), in an atomic machine from revision 10 on.
+** userdata), in an atomic machine from semantics 10 on.
 **
 ** Such a key gets the next number of a counter, its "rank", whenever it enters
 ** a table. A snapshot keeps only the order (lua/raft/machine/links/ranks.lua),
@@ -20,7 +20,8 @@ struct lua_machine;
 
 struct machine_ranks {
   bool is_on;
-  /* The outermost unit, or the time after it, that the notes are about. */
+  /* The outermost transaction, or the time after it, that the notes are
+  ** about. */
   uint64_t period;
   int replaced; /* values in the list of the ranks that a rollback restores */
   uint64_t boxes; /* that are still keys of unfinished constructors */
@@ -34,11 +35,11 @@ static inline bool machine_is_object (lua_State *L, int index) {
 /* Call this before the machine's files are loaded. */
 void machine_ranks_start (lua_State *L, struct machine_ranks *self);
 
-/* Precedes 'table[key] = value' and its record in the journal, if the key is an
-** object. */
+/* Precedes 'table[key] = value' and its record in the undo log, if the key is
+** an object. */
 void machine_ranks_note_field (lua_State *L, struct lua_machine *machine,
                                int table, int key);
-/* Follows a rollback to the journal's present size. */
+/* Follows a rollback to the undo log's present size. */
 void machine_ranks_undo (lua_State *L, struct lua_machine *machine);
 
 /* A finished table does not show the order of its constructor. So each key that
@@ -48,9 +49,9 @@ void machine_ranks_box (lua_State *L, struct machine_ranks *self);
 /* Gives a constructor's table its real keys. */
 void machine_ranks_unbox (lua_State *L, struct machine_ranks *self, int table);
 
-/* Returns the rank of a key that the table has, or that the current unit has
-** removed from it. Otherwise returns 0, as it does for a key that a snapshot of
-** revision 9 has only counted. Allocates nothing. */
+/* Returns the rank of a key that the table has, or that the current transaction
+** has removed from it. Otherwise returns 0, as it does for a key that a
+** snapshot of semantics 9 has only counted. Allocates nothing. */
 uint64_t machine_ranks_get (lua_State *L, const struct lua_machine *machine,
                             int table, int key);
 

@@ -6,7 +6,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_HALT_H
 #define RAFT_BINDINGS_MACHINE_COMMON_HALT_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 #define MACHINE_STACK_FULL                                                     \
   "the machine's stack is full: a recursion without end?"

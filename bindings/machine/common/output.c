@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "wire/value.h"
 
 #define MESSAGE_BYTES 400 /* of a line, so that the traceback fits too */

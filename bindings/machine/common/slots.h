@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_SLOTS_H
 #define RAFT_BINDINGS_MACHINE_COMMON_SLOTS_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Fixed indexes on the Lua stack of an open machine. machine_protected_call
 ** passes all these values as arguments, so the called function finds them at

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/system/time_limit.h"
 #include "bindings/value/field.h"
 
@@ -18,7 +18,7 @@
 ** machine's memory, and none once half of that is in use. */
 void machine_copies_begin (struct lua_machine *self) {
   uint64_t share = self->options.memory_bytes / 256;
-  if (self->given->notes != NULL) {
+  if (self->member_options->notes != NULL) {
     self->compact.copies = (struct machine_copies){
       .is_open = true, .limit = share < BYTES_MAX ? (size_t)share : BYTES_MAX };
   }

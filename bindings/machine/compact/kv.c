@@ -43,7 +43,8 @@ void machine_compact_opened (lua_State *L, struct lua_machine *self) {
                          || self->source_hash == KV_4_SOURCE_HASH
                          || self->source_hash == KV_3_SOURCE_HASH
                          || self->source_hash == KV_2_SOURCE_HASH)
-                        && !self->given->commands && !self->given->describes;
+                        && !self->member_options->commands
+                        && !self->member_options->describes;
   if (self->compact.is_kv) {
     lua_getfield (L, -1, "instance");
     make_compact (L);

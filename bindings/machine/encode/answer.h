@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_ENCODE_ANSWER_H
 #define RAFT_BINDINGS_MACHINE_ENCODE_ANSWER_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Appends the encoding of the value on top of the stack to job->request->bytes.
 ** Raises an error if the value cannot be encoded. */

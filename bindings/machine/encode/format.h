@@ -17,10 +17,10 @@
 ** with each repeat replaced by its table, at most WIRE_VALUE_DEPTH tables are
 ** nested. A compact map contains no marks.
 **
-** From revision 9 on, 'class' may also be a zero byte followed by the name of a
-** constant, which is the metatable. A state that is no tree, or whose variables
-** have changed, is a "graph": a value with links that is a list of nodes
-** (lua/raft/machine/links/nodes.lua), of which the first is the
+** From semantics 9 on, 'class' may also be a zero byte followed by the name of
+** a constant, which is the metatable. A state that is no tree, or whose
+** variables have changed, is a "graph": a value with links that is a list of
+** nodes (lua/raft/machine/links/nodes.lua), of which the first is the
 ** raft.machine.Contents of whole.lua. There each compact map has the mark
 ** LINKS_SHARED_COMPACT, and counts as one level. */
 

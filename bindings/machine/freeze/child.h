@@ -22,7 +22,7 @@ struct child_result {
   uint64_t restored_hash; /* hash of the state after a test restore */
   char message[256];
   /* The fields of these names in struct machine_links. */
-  uint64_t doubts;
+  uint64_t suspects;
   char change[MACHINE_WARNING_BYTES];
 };
 

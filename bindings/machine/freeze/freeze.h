@@ -15,7 +15,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* These functions perform the requests MACHINE_SNAPSHOT, which starts a
 ** snapshot, and MACHINE_PULL, which returns its next piece (freeze.c). */

@@ -6,7 +6,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_HANDLE_MARSHAL_H
 #define RAFT_BINDINGS_MACHINE_HANDLE_MARSHAL_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/value/field.h"
 #include "port/machine.h"
 

@@ -6,7 +6,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_LINKS_IMAGE_H
 #define RAFT_BINDINGS_MACHINE_LINKS_IMAGE_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes the snapshot in self->image as the argument of restore() or migrate():
 ** a decoded value, an iterator over the snapshot's bytes, or nil for an empty

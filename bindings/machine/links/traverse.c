@@ -6,7 +6,7 @@
 
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/common/registry.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/memory/collector.h"
 
 /* A call that leaves less than this share of the limit as garbage is not worth

@@ -10,7 +10,7 @@
 #include "bindings/machine/common/registry.h"
 #include "bindings/machine/common/slots.h"
 #include "bindings/machine/encode/format.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes a method and its first two arguments: its object and the instance. */
 static void push_method (lua_State *L, const char *name) {

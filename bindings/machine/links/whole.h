@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** whole.h - saves and restores any state of a machine that has rollback, from
-** revision 9 on. lua/raft/machine/links/whole.lua does the conversions.
+** semantics 9 on. lua/raft/machine/links/whole.lua does the conversions.
 **
 ** These functions run in a protected call, and may raise errors. They need a
 ** machine whose links.is_whole is set. */

@@ -4,7 +4,7 @@
 
 #include "bindings/machine/memory/collector.h"
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/memory/heap.h"
 
 /* After a fork, garbage collection is postponed because it would cause a page

@@ -19,7 +19,7 @@ bool records_text_at (lua_State *L, int at, struct wire_view *text) {
     return false;
   }
   text->data = (const uint8_t *)lua_tolstring (L, at, &text->size);
-  return text->size <= PLACE_BYTES;
+  return text->size <= INDEX_KEY_BYTES;
 }
 
 bool records_index_read (lua_State *L, int table, struct records_index *index) {
@@ -51,20 +51,22 @@ bool records_index_read (lua_State *L, int table, struct records_index *index) {
   return false;
 }
 
-void records_place_begin (struct records_place *place, struct wire_view tag) {
-  memcpy (place->bytes, tag.data, tag.size);
-  place->size = tag.size;
+void records_index_key_begin (struct records_index_key *key,
+                              struct wire_view tag) {
+  memcpy (key->bytes, tag.data, tag.size);
+  key->size = tag.size;
 }
 
-bool records_place_extend (struct records_place *place,
-                           const struct wire_value *value, bool is_descending) {
+bool records_index_key_extend (struct records_index_key *key,
+                               const struct wire_value *value,
+                               bool is_descending) {
   const uint8_t *end
-    = records_sortable (value, is_descending, place->bytes + place->size);
+    = records_sortable (value, is_descending, key->bytes + key->size);
   if (end == NULL) {
     return false;
   }
-  place->size = (size_t)(end - place->bytes);
-  return place->size <= PLACE_BYTES;
+  key->size = (size_t)(end - key->bytes);
+  return key->size <= INDEX_KEY_BYTES;
 }
 
 /* As in Lua, an integer can equal a float. */
@@ -76,38 +78,40 @@ static bool are_equal (const struct wire_value *a, const struct wire_value *b) {
          && memcmp (a_bytes, b_bytes, (size_t)(a_end - a_bytes)) == 0;
 }
 
-bool records_place_find (struct records_place *place,
-                         const struct records_index *index,
-                         const struct records_fields *record) {
-  records_place_begin (place, index->tag);
+bool records_index_key_find (struct records_index_key *key,
+                             const struct records_index *index,
+                             const struct records_fields *record) {
+  records_index_key_begin (key, index->tag);
   for (int at = 0; at < index->count; at++) {
     const struct records_column *column = &index->columns[at];
     const struct wire_value *value = records_find (record, column->name);
     if (value == NULL
         || (!column->is_sorted && !are_equal (value, &column->wanted))) {
-      place->size = 0;
+      key->size = 0;
       break;
     } else if (column->is_sorted
-               && !records_place_extend (place, value, column->is_descending)) {
+               && !records_index_key_extend (key, value,
+                                             column->is_descending)) {
       return false;
     }
   }
   return true;
 }
 
-bool records_place_is_taken (const struct records_place *place,
-                             const struct tree *entries) {
-  struct wire_view start = records_view (place);
+bool records_index_key_is_taken (const struct records_index_key *key,
+                                 const struct tree *entries) {
+  struct wire_view start = records_view (key);
   const struct tree_record *next
     = start.size > 0 ? tree_after (entries, &start) : NULL;
   return next != NULL && next->key_size >= start.size
          && memcmp (next->bytes, start.data, start.size) == 0;
 }
 
-struct wire_view records_push_entry (lua_State *L, struct records_place *place,
-                                     struct wire_view row) {
-  size_t size = place->size + row.size;
-  memcpy (place->bytes + place->size, row.data, row.size);
-  lua_pushlstring (L, (const char *)place->bytes, size);
+struct wire_view records_push_index_entry (lua_State *L,
+                                           struct records_index_key *key,
+                                           struct wire_view primary_key) {
+  size_t size = key->size + primary_key.size;
+  memcpy (key->bytes + key->size, primary_key.data, primary_key.size);
+  lua_pushlstring (L, (const char *)key->bytes, size);
   return (struct wire_view){ (const uint8_t *)lua_tostring (L, -1), size };
 }

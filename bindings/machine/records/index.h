@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** index.h - reads the definition of an index, and finds a record's place in it.
+** index.h - reads the definition of an index, and finds a record's key in it.
 **
 ** A machine can pass any table as a definition. So these functions check each
 ** value, call no metamethod, and never take the length of a table. */
@@ -14,7 +14,7 @@
 
 /* Anything larger is left to the library's Lua code. */
 #define INDEX_COLUMNS 16
-#define PLACE_BYTES 2048
+#define INDEX_KEY_BYTES 2048
 
 /* The upvalues of each primitive: the machine, then the names of fields. */
 enum records_upvalue {
@@ -34,12 +34,14 @@ struct records_index {
   } columns[INDEX_COLUMNS];
 };
 
-struct records_place {
+struct records_index_key {
   size_t size; /* 0: the index leaves the record out */
-  uint8_t bytes[PLACE_BYTES + SORTABLE_BYTES]; /* room for a value or a row */
+  /* room for a value or a primary key */
+  uint8_t bytes[INDEX_KEY_BYTES + SORTABLE_BYTES];
 };
 
-static inline struct wire_view records_view (const struct records_place *of) {
+static inline struct wire_view records_view (
+  const struct records_index_key *of) {
   return (struct wire_view){ of->bytes, of->size };
 }
 
@@ -57,24 +59,27 @@ static inline int records_push (lua_State *L, int table,
 
 /* Returns whether a field of a table is true. */
 bool records_has (lua_State *L, int table, enum records_upvalue name);
-/* Returns false unless the value is a string of at most PLACE_BYTES. */
+/* Returns false unless the value is a string of at most INDEX_KEY_BYTES. */
 bool records_text_at (lua_State *L, int at, struct wire_view *text);
 /* Returns false if the value at 'table' is no index. Pushes up to 7 values,
 ** which keep the strings of the result alive. */
 bool records_index_read (lua_State *L, int table, struct records_index *index);
 
-void records_place_begin (struct records_place *place, struct wire_view tag);
+void records_index_key_begin (struct records_index_key *key,
+                              struct wire_view tag);
 /* These two return false if a value has no encoding, or does not fit. */
-bool records_place_extend (struct records_place *place,
-                           const struct wire_value *value, bool is_descending);
-bool records_place_find (struct records_place *place,
-                         const struct records_index *index,
-                         const struct records_fields *record);
-/* Returns whether some record has an entry at this place. */
-bool records_place_is_taken (const struct records_place *place,
-                             const struct tree *entries);
-/* Pushes place .. row, and returns that string. */
-struct wire_view records_push_entry (lua_State *L, struct records_place *place,
-                                     struct wire_view row);
+bool records_index_key_extend (struct records_index_key *key,
+                               const struct wire_value *value,
+                               bool is_descending);
+bool records_index_key_find (struct records_index_key *key,
+                             const struct records_index *index,
+                             const struct records_fields *record);
+/* Returns whether some record has an entry with this key. */
+bool records_index_key_is_taken (const struct records_index_key *key,
+                                 const struct tree *entries);
+/* Pushes key .. primary_key, and returns that string. */
+struct wire_view records_push_index_entry (lua_State *L,
+                                           struct records_index_key *key,
+                                           struct wire_view primary_key);
 
 #endif

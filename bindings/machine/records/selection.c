@@ -11,7 +11,7 @@
 
 #include "bindings/machine/compact/range.h"
 #include "bindings/machine/compact/value.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* These equal the limits of the library's Lua code. */
 #define PAGE_RECORDS 1000
@@ -72,18 +72,18 @@ static int count_range (lua_State *L) {
 
 /* ---- finding the records of a page ------------------------------------- */
 
-/* An entry's value is the length of the row with which its key ends. Returns
-** NULL if the entry is damaged. */
-static const struct tree_record *record_of (const struct compact_map *rows,
-                                            const struct tree_record *entry) {
+/* An entry's value is the length of the primary key with which its key ends.
+** Returns NULL if the entry is damaged. */
+static const struct tree_record *record_of (
+  const struct compact_map *rows, const struct tree_record *index_entry) {
   struct wire_cursor cursor
-    = { tree_record_value (entry).data, entry->value_size, 0 };
+    = { tree_record_value (index_entry).data, index_entry->value_size, 0 };
   uint64_t size;
-  if (wire_cursor_unsigned (&cursor, entry->key_size, &size) != RAFT_OK) {
+  if (wire_cursor_unsigned (&cursor, index_entry->key_size, &size) != RAFT_OK) {
     return NULL;
   }
   return tree_find (&rows->pairs.strings, (struct wire_view){
-    entry->bytes + (entry->key_size - size), (size_t)size });
+    index_entry->bytes + (index_entry->key_size - size), (size_t)size });
 }
 
 /* Returns what raft.size_of does, which counts one byte more for a short string
@@ -158,7 +158,7 @@ static bool is_answer (lua_State *L) {
   lua_Debug call;
   int level = 1;
   bool is_answerer;
-  if (self->journal.units != 2 || self->units.answerer == NULL
+  if (self->undo_log.depth != 2 || self->transactions.answerer == NULL
       || !lua_getstack (L, level, &call) || !lua_getinfo (L, "S", &call)
       || strcmp (call.source, "@raft/records/selection.lua") != 0) {
     return false;
@@ -170,7 +170,7 @@ static bool is_answer (lua_State *L) {
     (void)lua_getinfo (L, "S", &call);
   } while (strcmp (call.what, "tail") == 0);
   (void)lua_getinfo (L, "f", &call);
-  is_answerer = lua_tocfunction (L, -1) == self->units.answerer;
+  is_answerer = lua_tocfunction (L, -1) == self->transactions.answerer;
   lua_pop (L, 1);
   return is_answerer;
 }
@@ -200,7 +200,7 @@ static void push_decoded (lua_State *L, const struct page *page) {
     const struct tree_record *record = page->records[at];
     struct wire_view value = tree_record_value (record);
     struct compact_key key = { .text = tree_record_key (record) };
-    machine_losses_read (L, self, rows, &key, value);
+    machine_lost_changes_read (L, self, rows, &key, value);
     if (self->compact.copies.limit > 0) {
       lua_pushlstring (L, (const char *)record->bytes, record->key_size);
       lua_insert (L, -2);

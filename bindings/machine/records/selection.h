@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** selection.h - counts and pages of raft.records, from revision 7 on.
+** selection.h - counts and pages of raft.records, from semantics 7 on.
 ** lua/raft/records/selection.lua describes these primitives. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_SELECTION_H

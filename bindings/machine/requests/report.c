@@ -154,9 +154,9 @@ void machine_report_service (struct lua_machine *self,
     machine_counts_report (self->counts, report);
   }
   outer = uselocale (self->locale);
-  self->units.is_passing = true; /* the report calls gauges */
+  self->transactions.is_passing = true; /* the report calls gauges */
   (void)machine_optional_call (&job.job, body_report);
-  self->units.is_passing = false;
+  self->transactions.is_passing = false;
   (void)uselocale (outer);
   self->spent = spent;
 }

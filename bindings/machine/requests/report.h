@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_REQUESTS_REPORT_H
 #define RAFT_BINDINGS_MACHINE_REQUESTS_REPORT_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes a field of the instance's class, and returns whether it is a function
 ** of the service library. A user's function of the same name must not be

@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_REQUESTS_REQUESTS_H
 #define RAFT_BINDINGS_MACHINE_REQUESTS_REQUESTS_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Performs APPLY and QUERY (entries.c). */
 void machine_perform_entries (struct lua_machine *self,

@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_REQUESTS_SERVICES_H
 #define RAFT_BINDINGS_MACHINE_REQUESTS_SERVICES_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes entry.wake for APPLY, and view.wait for QUERY. The arguments 'wake'
 ** and 'wait' below are the stack index of that function. */

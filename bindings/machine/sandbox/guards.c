@@ -4,7 +4,7 @@
 ** table without metamethods. lua/raft/machine/guard.lua says what they guard
 ** against. */
 
-#include "bindings/machine/call/journal.h"
+#include "bindings/machine/call/undo_log.h"
 #include "bindings/machine/metatables.h"
 #include "bindings/machine/sandbox/sandbox.h"
 #include "bindings/value/value.h"
@@ -89,7 +89,7 @@ static void add_call (lua_State *L, const char *name, lua_CFunction function) {
 /* The upvalues of setmetatable. The names of the refused fields follow. */
 #define IN_USE lua_upvalueindex (1)    /* host.metatables */
 #define PROTECTED lua_upvalueindex (2) /* "__metatable" */
-#define REVISION lua_upvalueindex (3)
+#define SEMANTICS lua_upvalueindex (3)
 #define SETTING_MACHINE lua_upvalueindex (4)
 #define REFUSED(i) lua_upvalueindex (5 + (i))
 
@@ -108,16 +108,16 @@ static bool push_field (lua_State *L, int table, int name) {
 
 /* A query runs on one member, so raft.atomic rolls back what it does to a
 ** metatable. Without a rollback the query's table may last, and must not become
-** weak. From revision 9 on, the same holds for next_tick, digest, gauges and
+** weak. From semantics 9 on, the same holds for next_tick, digest, gauges and
 ** invariants. */
 static bool is_passing (lua_State *L) {
   const struct lua_machine *self = lua_touserdata (L, SETTING_MACHINE);
-  if (self->units.is_passing) {
-    return self->semantics >= SINCE_WHOLE_STATE && self->journal.units > 0;
+  if (self->transactions.is_passing) {
+    return self->semantics >= SINCE_WHOLE_STATE && self->undo_log.depth > 0;
   }
-  return lua_tointeger (L, REVISION) >= SINCE_QUERY_KEEPS_MODE
+  return lua_tointeger (L, SEMANTICS) >= SINCE_QUERY_KEEPS_MODE
          && self->job->request->operation == MACHINE_QUERY
-         && self->units.limit > 0;
+         && self->transactions.limit > 0;
 }
 
 static void admit_metatable (lua_State *L) {
@@ -126,12 +126,12 @@ static void admit_metatable (lua_State *L) {
     if (!push_field (L, 2, REFUSED (i))) {
       continue;
     } else if (i == MACHINE_REFUSED_MODE
-               && lua_tointeger (L, REVISION) >= SINCE_IGNORED_MODE) {
+               && lua_tointeger (L, SEMANTICS) >= SINCE_IGNORED_MODE) {
       /* In a command this takes no steps, since a restart decides whether a
       ** member's metatable still has the field. */
       lua_pushvalue (L, REFUSED (i));
       if (is_passing (L)) {
-        machine_journal_note_field (L, self, 2, lua_gettop (L));
+        machine_undo_log_note_field (L, self, 2, lua_gettop (L));
       }
       lua_pushnil (L);
       lua_rawset (L, 2);
@@ -143,7 +143,7 @@ static void admit_metatable (lua_State *L) {
   }
   if (!is_passing (L)) { /* links/metatables.lua reads the number */
     lua_pushvalue (L, 2);
-    lua_pushnumber (L, (lua_Number)self->journal.number);
+    lua_pushnumber (L, (lua_Number)self->undo_log.number);
     lua_rawset (L, IN_USE);
   }
   machine_touch_metatable (L, self, 2);
@@ -154,7 +154,7 @@ static void admit_metatable (lua_State *L) {
 ** that raft.map would give the first. */
 static bool admit_marker (lua_State *L) {
   lua_pushliteral (L, "raft.map");
-  if (lua_tointeger (L, REVISION) < SINCE_MARKER_BY_NAME
+  if (lua_tointeger (L, SEMANTICS) < SINCE_MARKER_BY_NAME
       || !lua_rawequal (L, 2, -1)) {
     return false;
   }
@@ -182,12 +182,12 @@ static int guard_setmetatable (lua_State *L) {
                           "expected)");
   }
   if (lua_getmetatable (L, 1) && push_field (L, lua_gettop (L), PROTECTED)
-      && !(lua_tointeger (L, REVISION) >= SINCE_UNMARKED_MAPS
+      && !(lua_tointeger (L, SEMANTICS) >= SINCE_UNMARKED_MAPS
            && binding_value_is_map (L, 1))) {
     return luaL_error (L, "cannot change a protected metatable");
   }
   lua_settop (L, 2);
-  machine_journal_note_metatable (L, lua_touserdata (L, SETTING_MACHINE), 1);
+  machine_undo_log_note_metatable (L, lua_touserdata (L, SETTING_MACHINE), 1);
   lua_setmetatable (L, 1);
   return 1;
 }
@@ -230,7 +230,7 @@ static int guard_rawget (lua_State *L) {
   return 1;
 }
 
-/* ---- raw writes, from revision 5 on ------------------------------------ */
+/* ---- raw writes, from semantics 5 on ----------------------------------- */
 
 /* A table must lose the marker of raft.map with its first key, and
 ** bindings/value/value.h says why. A raw write passes the marker's __newindex
@@ -249,8 +249,8 @@ static void maybe_unmark (lua_State *L, int table) {
 /* Upvalue 2 is the machine. */
 static int unmarking_rawset (lua_State *L) {
   lua_settop (L, 3);
-  machine_journal_note_field (L, lua_touserdata (L, lua_upvalueindex (2)), 1,
-                              2);
+  machine_undo_log_note_field (L, lua_touserdata (L, lua_upvalueindex (2)), 1,
+                               2);
   (void)guard_rawset (L);
   maybe_unmark (L, 1);
   return 1;
@@ -289,7 +289,7 @@ static void add_write (lua_State *L, struct lua_machine *self, const char *name,
 #endif
 
 void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
-  bool unmarks = sandbox_revision (L) >= SINCE_UNMARKED_MAPS;
+  bool unmarks = sandbox_semantics (L) >= SINCE_UNMARKED_MAPS;
 #if LUA_VERSION_NUM >= 503
   add_call (L, "pcall", guard_pcall);
   add_call (L, "xpcall", guard_xpcall);
@@ -299,7 +299,7 @@ void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
 #endif
   lua_getfield (L, SANDBOX_HOST, "metatables");
   lua_pushliteral (L, "__metatable");
-  lua_pushinteger (L, sandbox_revision (L));
+  lua_pushinteger (L, sandbox_semantics (L));
   lua_pushlightuserdata (L, self);
   machine_push_refused (L);
   lua_pushcclosure (L, guard_setmetatable, 4 + MACHINE_REFUSED_COUNT);

@@ -11,7 +11,7 @@
 
 /* An iterator's first upvalues: the table, 0, and the number of keys. */
 #define STEP_UPVALUES 3
-/* From revision 6 on, the registry has the sandbox's next under this key.
+/* From semantics 6 on, the registry has the sandbox's next under this key.
 ** Without it, an iterator ignores its arguments. */
 #define SANDBOX_NEXT "raft.next"
 

@@ -6,7 +6,7 @@
 
 #include "bindings/machine/sandbox/length.h"
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Two searches with such strides reach no position that overflows an int. */
 #define STRIDE_MAX (1 << 28)
@@ -62,7 +62,7 @@ static int first_border (lua_State *L, struct lua_machine *self, int list) {
 lua_Integer machine_length_border (lua_State *L, struct lua_machine *self,
                                    int list) {
   int length;
-  if (machine_journal_is_sequence (L, self, list)) {
+  if (machine_undo_log_is_sequence (L, self, list)) {
     return (lua_Integer)lua_rawlen (L, list);
   }
   length = search (L, list, 0, 1);
@@ -74,7 +74,7 @@ lua_Integer machine_length_border (lua_State *L, struct lua_machine *self,
 
 bool machine_length_is_steady (lua_State *L, const struct lua_machine *self,
                                int list) {
-  if (!self->units.has_steady_length || !lua_istable (L, list)) {
+  if (!self->transactions.has_steady_length || !lua_istable (L, list)) {
     return false;
   } else if (LUA_VERSION_NUM >= 503 && luaL_getmetafield (L, list, "__len")) {
     lua_pop (L, 1);

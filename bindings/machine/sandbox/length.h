@@ -6,7 +6,7 @@
 ** built, so a restart or a rollback can change it. A machine with a steady
 ** length gets the border of length.c instead. That is the greatest positive
 ** integer key, unless more than LENGTH_GAP_MAX keys in a row are missing before
-** it. Which border it is then belongs to the revision of the sandbox. */
+** it. Which border it is then belongs to the semantics. */
 
 #ifndef RAFT_BINDINGS_MACHINE_SANDBOX_LENGTH_H
 #define RAFT_BINDINGS_MACHINE_SANDBOX_LENGTH_H

@@ -5,7 +5,7 @@
 
 #include <math.h>
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/sandbox/sandbox.h"
 
 #if LUA_VERSION_NUM >= 503

@@ -110,7 +110,7 @@ void machine_normalise (struct lua_machine **trial, struct lua_machine *running,
     end (trial);
   }
   if (is_wanted (running, request)) {
-    *trial = machine_state_new (running->given, running->active);
+    *trial = machine_state_new (running->member_options, running->active);
     if (*trial != NULL && !begin_restore (*trial, running)) {
       end (trial);
     }

@@ -10,7 +10,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_VERSIONS_NORMALISE_H
 #define RAFT_BINDINGS_MACHINE_VERSIONS_NORMALISE_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Call this function after each request that the machine 'running' has
 ** performed. If a snapshot request has must_normalise set, the function

@@ -5,7 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_VERSIONS_VERSIONS_H
 #define RAFT_BINDINGS_MACHINE_VERSIONS_VERSIONS_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Returns the lua_machine that applies commands now, not the one that an
 ** upgrade is preparing. 'machine' must come from binding_machine_new. */

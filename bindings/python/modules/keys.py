@@ -11,7 +11,7 @@ import time
 
 from .calls import _Call
 from .clock import monotonic
-from .doubts import _Doubt, _own_doubts, _series_doubts
+from .key_ages import _KeyAge, _own_ages, _series_ages
 from .errors import Error, Failed, OutcomeUnknown, Refused
 from .members import _Members
 
@@ -68,8 +68,8 @@ class _Series:
                 self.members.forget(self.latest)
             self.idle.append((self.pid, self.stem, self.number))
         elif isinstance(error, OutcomeUnknown) and self.latest:
-            _series_doubts.note((*self.members.addresses, error.key),
-                                _Doubt(self.latest.sent or monotonic(), 1))
+            _series_ages.note((*self.members.addresses, error.key),
+                              _KeyAge(self.latest.sent or monotonic(), 1))
 
 
 if hasattr(os, "register_at_fork"):  # a child may get a dead ancestor's id
@@ -91,27 +91,27 @@ class _GivenKey:
         self.ticket: str | None = None  # in the latest attempt
         timed = _TIMED_KEY.match(key)
         self.name = (*members.addresses, key)
-        self.doubts = _series_doubts if timed else _own_doubts
-        self.doubt = self.doubts.by_name.get(self.name)
-        if timed and not self.doubt:  # another process may have made the key
+        self.ages = _series_ages if timed else _own_ages
+        self.key_age = self.ages.by_name.get(self.name)
+        if timed and not self.key_age:  # another process may have made the key
             age = max(0, _series_clock() - int(timed[1])) / 1e5
-            self.doubt = _Doubt(monotonic() - age, 1)
-        if self.doubt and self.doubt.ticket:
-            self.first_ticket = self.doubt.ticket
+            self.key_age = _KeyAge(monotonic() - age, 1)
+        if self.key_age and self.key_age.ticket:
+            self.first_ticket = self.key_age.ticket
 
     def attempt(self, body: bytes, ticket: str | None = None) -> _Call:
-        if self.doubt and ticket and self.number == 0:
-            self.number = self.doubt.attempt - 1
+        if self.key_age and ticket and self.number == 0:
+            self.number = self.key_age.attempt - 1
         self.ticket = ticket
-        if self.doubt and self.doubt.attempt <= self.number:
-            self.doubt = None  # that attempt has only got a ticket
-            self.doubts.forget(self.name)
+        if self.key_age and self.key_age.attempt <= self.number:
+            self.key_age = None  # that attempt has only got a ticket
+            self.ages.forget(self.name)
         key, self.number = self.key, self.number + 1
         if self.number > 1:
             key = f"{hashlib.sha256(key.encode()).hexdigest()}-{self.number}"
         self.latest = _Call("/propose", body, key)
-        if self.doubt:
-            self.latest.doubted_at = self.doubt.since
+        if self.key_age:
+            self.latest.doubted_at = self.key_age.since
         return self.latest
 
     def __enter__(self) -> _GivenKey:
@@ -120,10 +120,10 @@ class _GivenKey:
     def __exit__(self, _kind: object, error: object, _trace: object) -> None:
         if (error is None or isinstance(error, Refused)
                 or isinstance(error, Error) and error.code in _APPLIED):
-            self.doubts.forget(self.name)
+            self.ages.forget(self.name)
         elif self.latest and self.latest.sent is not None:
-            since = self.doubt.since if self.doubt else self.latest.sent
-            self.doubts.note(self.name, _Doubt(since, self.number, self.ticket))
+            since = self.key_age.since if self.key_age else self.latest.sent
+            self.ages.note(self.name, _KeyAge(since, self.number, self.ticket))
         if isinstance(error, OutcomeUnknown):
             error.key = self.key
         elif isinstance(error, Failed) and error.code not in _LASTING:

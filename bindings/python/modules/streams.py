@@ -103,7 +103,7 @@ class Watch(_Stream[dict[str, Any]]):
         super().__init__(client, on_contact)
         self.position, self._topic, self._prefix = position, topic, prefix
         # Leads from the last event of an answer past the skipped events that
-        # follow it. The topic may drop those before the next question.
+        # follow it. The topic may drop those before the next query.
         self._ahead: dict[str, str] = {}
 
     def _pop(self) -> dict[str, Any]:
@@ -112,8 +112,8 @@ class Watch(_Stream[dict[str, Any]]):
 
     def _next_call(self) -> _Call:
         after = self._ahead.get(self.position, self.position)
-        question = ["events", self._topic, after, self._prefix]
-        return _Call("/query", _encode(question), read="follower")
+        query = ["events", self._topic, after, self._prefix]
+        return _Call("/query", _encode(query), read="follower")
 
     def _advance(self, answer: Any) -> None:
         self._items.extend(answer["events"])

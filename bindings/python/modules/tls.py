@@ -92,8 +92,8 @@ def _name_in(der: bytes) -> str:
 
 
 class _Tls:
-    """The files of a TLS folder. OpenSSL would demand a current revocation list
-    of every issuer. luaraft does not, so this class looks into the lists."""
+    """The files of a TLS directory. OpenSSL would demand a current revocation
+    list of every issuer. luaraft does not, so this class reads the lists."""
 
     def __init__(self, path: Path, own: bytes, ca: bytes, crl: bytes) -> None:
         der = b"".join(_blocks(own, b"CERTIFICATE")[:1])

@@ -13,8 +13,8 @@ from .constants import _FAREWELL, _SPARE_MAX
 from .threads import Cancel, _guard
 
 _WAITING_MAX = 256  # waiters in lines that keep a connection
-_TURN_PAUSE = 0.5  # the least between the questions of a further waiter
-_TURN_RATE = 50  # the most questions per second of all further waiters
+_TURN_PAUSE = 0.5  # the least between the queries of a further waiter
+_TURN_RATE = 50  # the most queries per second of all further waiters
 
 
 class _Waiters:

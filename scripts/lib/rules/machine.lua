@@ -16,7 +16,7 @@ machine.TOP = "bindings/machine"
 machine.DOCUMENT = "docs/internals/machine.md"
 
 -- All parts may use these headers, so they have no place in the order.
-local OPEN = { ["inside.h"] = true, ["machine.h"] = true }
+local OPEN = { ["internal.h"] = true, ["machine.h"] = true }
 
 -- Adds the functions that a file defines for others, and the names that its
 -- functions and tables use, in the form of object.symbols.

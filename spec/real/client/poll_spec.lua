@@ -147,11 +147,12 @@ describe("the option poll", function()
       assert.equal(("closed"):rep(101), table.concat(ended))
     end)
 
-    for _, bell in ipairs { core.bell, function() end } do
-      spec("hands the loop on, " .. (bell == core.bell and "with" or "without")
+    for _, wakeup in ipairs { core.wakeup_fd, function() end } do
+      spec("hands the loop on, "
+        .. (wakeup == core.wakeup_fd and "with" or "without")
         .. " descriptors", function()
-        local real, ended = core.bell, {}
-        core.bell = bell
+        local real, ended = core.wakeup_fd, {}
+        core.wakeup_fd = wakeup
         open()
         local ok, message = pcall(run, function(spawn)
           for i, time in ipairs { "1ms", "20ms", "30ms", "1ms" } do
@@ -161,7 +162,7 @@ describe("the option poll", function()
             end)
           end
         end)
-        core.bell = real
+        core.wakeup_fd = real
         assert(ok, message)
         assert.same({ 1, 2, 3, 4 }, ended)
       end)

@@ -7,7 +7,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/records/compiled/shape.h"
 #include "bindings/machine/records/index.h"
 

@@ -6,28 +6,28 @@
 
 #include <string.h>
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/records/compiled/upvalues.h"
 
 enum counter { OF_SERVICE, OF_ACCOUNT, OF_COLLECTION, OF_IDS, COUNTERS };
 
-/* For each counter: the position of its latest note in the journal. */
+/* For each counter: the position of its latest note in the undo log. */
 void records_counters_push_notes (lua_State *L) {
   size_t size = COUNTERS * sizeof (int);
   memset (lua_newuserdata (L, size), 0, size);
 }
 
 
-/* Returns whether the innermost unit has noted a field at this position of the
-** journal. The field's key is on top. */
+/* Returns whether the innermost transaction has noted a field at this position
+** of the undo log. The field's key is on top. */
 static bool is_noted (lua_State *L, int table, int position) {
-  const struct machine_journal *journal = &machine_of (L)->journal;
+  const struct machine_undo_log *undo_log = &machine_of (L)->undo_log;
   bool is_found;
-  if (position < journal->floor || position >= journal->size
-      || journal->is_pruned) {
+  if (position < undo_log->floor || position >= undo_log->size
+      || undo_log->is_pruned) {
     return false;
   }
-  lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
+  lua_rawgeti (L, LUA_REGISTRYINDEX, undo_log->list);
   lua_rawgeti (L, -1, position + 1);
   lua_rawgeti (L, -2, position + 2);
   is_found = lua_rawequal (L, -2, table) && lua_rawequal (L, -1, -4);
@@ -45,8 +45,8 @@ static void set_field (lua_State *L, int table, int name,
   if (is_noted (L, table, positions[counter])) {
     machine_steps_take (L, &self->steps, STEPS_PER_WRITE);
   } else {
-    positions[counter] = self->journal.size;
-    machine_journal_note_field (L, self, table, lua_gettop (L));
+    positions[counter] = self->undo_log.size;
+    machine_undo_log_note_field (L, self, table, lua_gettop (L));
   }
   lua_insert (L, -2);
   lua_rawset (L, table);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** methods.h - the methods of a collection in C, from revision 7 on.
+** methods.h - the methods of a collection in C, from semantics 7 on.
 ** lua/raft/records/primitives.lua describes them. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_METHODS_H

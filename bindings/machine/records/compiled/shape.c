@@ -9,7 +9,7 @@
 
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/common/since.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/value/value.h"
 
 #define INDEX_CHAIN_MAX 16

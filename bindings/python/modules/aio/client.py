@@ -10,7 +10,7 @@ from typing import Any, Callable, Generic, Iterable, TypeVar
 
 from .awaiting import _run
 from .batches import _Queue
-from .lanes import _Threads
+from .executor import _Threads
 from ..client import Client, Hold, Job, Lease, Lock
 from ..constants import _S, _T
 from ..errors import Refused, _has_met_index

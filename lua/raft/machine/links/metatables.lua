@@ -64,10 +64,10 @@ local function search_table(search, t)
   end
 end
 
--- A rollback would bring back what the journal holds.
-local function add_journal(search, journal)
-  for at = 1, journal.n, 3 do
-    local target, key, old = journal[at], journal[at + 1], journal[at + 2]
+-- A rollback would bring back what the undo log holds.
+local function add_undo_log(search, undo_log)
+  for at = 1, undo_log.n, 3 do
+    local target, key, old = undo_log[at], undo_log[at + 1], undo_log[at + 2]
     if key == nil and type(old) == "table" then
       search.is_used[old] = true
     end
@@ -78,7 +78,7 @@ local function add_journal(search, journal)
 end
 
 -- Returns the set of the metatables of all tables that the machine can reach.
-local function find_used(definitions, instance, journal)
+local function find_used(definitions, instance, undo_log)
   local search = { is_used = {}, is_reached = {}, open = {}, waiting = {},
     names = definitions.names }
   reach(search, instance)
@@ -88,7 +88,7 @@ local function find_used(definitions, instance, journal)
   for _, entry in next, definitions.tables do
     reach(search, entry.table)
   end
-  add_journal(search, journal)
+  add_undo_log(search, undo_log)
   while search.open[1] do
     local t = table.remove(search.open)
     local name = definitions.names[t]
@@ -102,16 +102,16 @@ end
 --- Takes the former metatables that have a refused field out of the set.
 ---@param definitions raft.machine.Definitions
 ---@param instance table
----@param journal table? its records, and their length 'n'
----@param unit integer? whatever this unit has made a metatable stays one
+---@param undo_log table? its records, and their length 'n'
+---@param transaction integer? whatever it has made a metatable stays one
 ---@return string? first the field and the name of one that stays
-function metatables.drop_former(definitions, instance, journal, unit)
+function metatables.drop_former(definitions, instance, undo_log, transaction)
   local host = definitions.loader.host
   local used, first
   for meta, field in next, metatables.find_suspects(host) do
-    local is_used = host.metatables[meta] == unit
+    local is_used = host.metatables[meta] == transaction
     if not is_used then
-      used = used or find_used(definitions, instance, journal or { n = 0 })
+      used = used or find_used(definitions, instance, undo_log or { n = 0 })
       is_used = used[meta]
     end
     local text = field .. " in "

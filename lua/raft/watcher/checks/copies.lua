@@ -2,7 +2,7 @@
 --
 -- copies.lua - warns of a change to a copy from a compact map that goes nowhere
 -- (bindings/machine/compact/copies.h). From semantics 10 on, rollback fails
--- most such calls (call/losses.h), and a call that has failed is skipped.
+-- most such calls (call/lost_changes.h), and a call that has failed is skipped.
 --
 -- A change is lost if the map still has the field's old value, and no table
 -- around the field is in the answer, in the plain state, or among the values

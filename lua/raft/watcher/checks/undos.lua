@@ -5,7 +5,8 @@
 -- "runaway" ends lint and a driven run, because each further one takes as long.
 --
 -- Unlike other checks, this one runs inside the machine's call: an undo leaves
--- nothing to look at afterwards. bindings/machine/atomic/unit.c calls it.
+-- nothing to look at afterwards. bindings/machine/atomic/transaction.c calls
+-- it.
 
 local Survey = require "raft.watcher.checks.survey"
 

@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: MIT
+**
+** lost_changes.c - fails a transaction that would lose a change to a copy. */
+
+#include "bindings/machine/call/lost_changes.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/since.h"
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/internal.h"
+#include "bindings/system/time_limit.h"
+
+/* Is set in the hash of each key, so one set can hold keys and copies. */
+#define KEY_BIT ((uint64_t)1 << 63)
+#define KEPT_BYTES 4096 /* a larger buffer is freed rather than emptied */
+
+/* An assignment to a table of a copy, or a write to a compact map. */
+struct event {
+  uint64_t key;    /* that the copy was read from, or that is written */
+  uint32_t copy;   /* that is changed or stored; 0: a write of something else */
+  uint32_t copies; /* how many the transaction had read */
+  uint32_t file;   /* an offset in 'files' */
+  int line;        /* 0: there is none of the user's */
+  bool is_write;
+  bool replaces;   /* the key has a value */
+  bool differs;    /* from the one that is written */
+  bool is_doubtful; /* a copy returns to its key, after some other write */
+};
+
+/* ---- memory ------------------------------------------------------------ */
+
+void machine_lost_changes_open (struct machine_lost_changes *self) {
+  *self = (struct machine_lost_changes){ .tables.slots = &self->table_slots,
+                                         .notes.slots = &self->note_slots };
+  raft_buffer_init (&self->table_slots, &raft_memory_plain);
+  raft_buffer_init (&self->note_slots, &raft_memory_plain);
+  raft_buffer_init (&self->log, &raft_memory_plain);
+  raft_buffer_init (&self->files, &raft_memory_plain);
+}
+
+void machine_lost_changes_close (struct machine_lost_changes *self) {
+  raft_buffer_free (&self->table_slots);
+  raft_buffer_free (&self->note_slots);
+  raft_buffer_free (&self->log);
+  raft_buffer_free (&self->files);
+}
+
+static void empty (struct raft_buffer *buffer) {
+  buffer->size = 0;
+  if (buffer->capacity > KEPT_BYTES) {
+    raft_buffer_free (buffer);
+  }
+}
+
+void machine_lost_changes_begin (struct lua_machine *machine, bool keeps) {
+  const struct machine_job *job = machine->job;
+  machine->lost_changes.is_on = keeps
+                                && machine->semantics >= SINCE_NO_LOST_CHANGES
+                                && job != NULL && job->request != NULL
+                                && job->request->operation == MACHINE_APPLY;
+}
+
+void machine_lost_changes_end (struct machine_lost_changes *self) {
+  self->is_on = false;
+  if (self->copies > 0) {
+    self->copies = self->maps = self->written = 0;
+    self->may_fail = false;
+    machine_seen_clear (&self->tables);
+    empty (&self->log);
+    empty (&self->files);
+  }
+}
+
+static struct seen_table *find (const struct seen_set *set,
+                                const void *address) {
+  return (struct seen_table *)machine_seen_find (set, address);
+}
+
+static void put (struct machine_lost_changes *self, struct seen_set *set,
+                 struct seen_table entry) {
+  struct seen_table *slot = find (set, entry.address);
+  if (slot != NULL) {
+    *slot = entry;
+  } else if (machine_seen_add (set, entry) != RAFT_OK) {
+    self->lacks_memory = true;
+  }
+}
+
+/* ---- copies ------------------------------------------------------------ */
+
+/* In 'tables', a slot's 'result' and 'height' are the key and the number of a
+** copy, and its 'weight' is 1 for the outermost table. */
+struct reading {
+  struct binding_tables head; /* must be the first field */
+  struct machine_lost_changes *self;
+  uint64_t key;
+};
+
+static void on_table (lua_State *L, struct binding_tables *head,
+                      unsigned depth) {
+  const struct reading *reading = (struct reading *)head;
+  struct machine_lost_changes *self = reading->self;
+  put (self, &self->tables, (struct seen_table){
+    .address = lua_topointer (L, -1), .result = reading->key,
+    .height = self->copies, .weight = depth == 0 });
+}
+
+static struct map_userdata *userdata_of (const struct compact_map *map) {
+  return (void *)((char *)map - offsetof (struct map_userdata, map));
+}
+
+/* Addresses differ between members, so each transaction numbers its maps. */
+static uint64_t hash_of (const struct compact_map *map,
+                         const struct compact_key *key) {
+  uint64_t hash = key->text.data != NULL
+                    ? raft_checksum (key->text.data, key->text.size, 0)
+                    : raft_mix ((uint64_t)key->integer);
+  return raft_mix (hash + userdata_of (map)->number) | KEY_BIT;
+}
+
+void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
+                                const struct compact_map *map,
+                                const struct compact_key *key,
+                                struct wire_view value) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  struct map_userdata *owner = userdata_of (map);
+  struct reading reading = { { on_table }, self, 0 };
+  if (self->is_on) {
+    if (owner->transaction != machine->undo_log.number) {
+      owner->transaction = machine->undo_log.number;
+      owner->number = ++self->maps;
+    }
+    reading.key = hash_of (map, key);
+    self->copies++;
+  }
+  if (binding_value_decode_tables (L, value.data, value.size,
+                                   self->is_on ? &reading.head : NULL)
+      != RAFT_OK) {
+    (void)luaL_error (L, "a value of a compact map cannot be decoded");
+  }
+}
+
+void machine_lost_changes_on_block (struct machine_lost_changes *self,
+                                    const void *block) {
+  struct seen_table *slot = find (&self->tables, block);
+  if (slot != NULL) {
+    *slot = (struct seen_table){ .address = block };
+  }
+}
+
+struct tracked_copy machine_lost_changes_find (
+  lua_State *L, const struct machine_lost_changes *self, int index) {
+  const struct seen_table *slot = NULL;
+  if (lua_istable (L, index)) {
+    slot = find (&self->tables, lua_topointer (L, index));
+  }
+  if (slot == NULL || slot->weight == 0) {
+    return (struct tracked_copy){ 0, 0 };
+  }
+  return (struct tracked_copy){ slot->result, slot->height };
+}
+
+/* ---- the log ----------------------------------------------------------- */
+
+static struct event *event_at (const struct machine_lost_changes *self,
+                               size_t at) {
+  return (struct event *)(void *)self->log.data + at;
+}
+
+static size_t count_events (const struct machine_lost_changes *self) {
+  return self->log.size / sizeof (struct event);
+}
+
+static void append (struct machine_lost_changes *self,
+                    const struct event *event) {
+  if (raft_buffer_append (&self->log, event, sizeof *event) != RAFT_OK) {
+    self->lacks_memory = true;
+  }
+}
+
+/* Gives the running line to an event that may fail the transaction. */
+static void suspect (lua_State *L, struct machine_lost_changes *self,
+                     struct event *event) {
+  struct raft_buffer *files = &self->files;
+  lua_Debug at;
+  self->may_fail = true;
+  if (!binding_find_user_line (L, "@raft/", &at)) {
+    return;
+  }
+  if ((files->size == 0
+       || strcmp ((char *)files->data + files->size - LUA_IDSIZE, at.short_src)
+            != 0)
+      && raft_buffer_append (files, at.short_src, LUA_IDSIZE) != RAFT_OK) {
+    self->lacks_memory = true;
+    return;
+  }
+  event->file = (uint32_t)(files->size - LUA_IDSIZE);
+  event->line = at.currentline;
+}
+
+bool machine_lost_changes_is_part (lua_State *L,
+                                   const struct machine_lost_changes *self,
+                                   int table) {
+  const struct seen_table *slot
+    = find (&self->tables, lua_topointer (L, table));
+  return slot != NULL && slot->height != 0;
+}
+
+void machine_lost_changes_on_change (lua_State *L,
+                                     struct machine_lost_changes *self,
+                                     int table) {
+  const struct seen_table *slot
+    = find (&self->tables, lua_topointer (L, table));
+  size_t count = count_events (self);
+  struct event change;
+  if (slot == NULL || slot->height == 0) {
+    return;
+  } else if (count > 0 && !event_at (self, count - 1)->is_write
+             && event_at (self, count - 1)->copy == slot->height) {
+    return; /* the earlier change stands for this one */
+  }
+  change = (struct event){ .key = slot->result, .copy = slot->height };
+  suspect (L, self, &change);
+  append (self, &change);
+}
+
+/* Finding a line is slow, so only a store that may be stale gets one. */
+static void set_source (lua_State *L, struct machine_lost_changes *self,
+                        struct event *write, struct tracked_copy from) {
+  write->copy = from.number;
+  write->is_doubtful = from.key == write->key && write->replaces
+                       && self->written >= from.number;
+  if (write->is_doubtful) {
+    suspect (L, self, write);
+  }
+}
+
+void machine_lost_changes_on_write (lua_State *L, struct lua_machine *machine,
+                                    const struct compact_map *map,
+                                    const struct compact_key *key,
+                                    struct wire_view value,
+                                    struct tracked_copy from) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  struct event write = { .is_write = true, .copies = self->copies };
+  if (userdata_of (map)->transaction == machine->undo_log.number) {
+    const struct tree_record *old = compact_map_find (map, key);
+    write.key = hash_of (map, key);
+    write.replaces = old != NULL;
+    write.differs
+      = old == NULL || old->value_size != value.size
+        || memcmp (tree_record_value (old).data, value.data, value.size) != 0;
+  } else if (from.number == 0) {
+    return; /* no copy is from this map */
+  }
+  set_source (L, self, &write, from);
+  append (self, &write);
+  self->written = self->copies;
+}
+
+void machine_lost_changes_on_stored (lua_State *L,
+                                     struct machine_lost_changes *self,
+                                     size_t mark, uint64_t key,
+                                     struct tracked_copy from) {
+  size_t first = mark / sizeof (struct event);
+  for (size_t at = count_events (self); at > first; at--) {
+    struct event *event = event_at (self, at - 1);
+    if (event->is_write && event->key == key) {
+      set_source (L, self, event, from);
+      return;
+    }
+  }
+  append (self, &(struct event){ .is_write = true, .copy = from.number });
+}
+
+void machine_lost_changes_undo (struct machine_lost_changes *self,
+                                size_t mark) {
+  self->log.size = mark;
+}
+
+/* ---- the verdict ------------------------------------------------------- */
+
+/* In 'notes', a slot's 'result' is a key or the number of a copy, and its
+** 'height' the position of a write. An address may be too short for a key, so
+** this returns the first that is free or has that name. */
+static const void *address_of (const struct machine_lost_changes *self,
+                               uint64_t name) {
+  uintptr_t address = (uintptr_t)name << 1 | 1;
+  const struct seen_table *slot;
+  while ((slot = find (&self->notes, (void *)address)) != NULL
+         && slot->result != name) {
+    address += 2;
+  }
+  return (void *)address;
+}
+
+static void note (struct machine_lost_changes *self, uint64_t name,
+                  size_t position) {
+  put (self, &self->notes, (struct seen_table){
+    .address = address_of (self, name), .result = name,
+    .height = (uint32_t)position });
+}
+
+/* Returns the write that was noted last under a name, or NULL. */
+static const struct event *noted (const struct machine_lost_changes *self,
+                                  uint64_t name) {
+  const struct seen_table *slot = find (&self->notes, address_of (self, name));
+  return slot != NULL ? event_at (self, slot->height) : NULL;
+}
+
+/* Returns the first change after which its copy is not stored, and its key not
+** written. */
+static const struct event *find_lost (struct machine_lost_changes *self) {
+  const struct event *lost = NULL;
+  for (size_t at = count_events (self); at > 0; at--) {
+    const struct event *event = event_at (self, at - 1);
+    if (event->is_write) {
+      note (self, event->key, at - 1);
+      note (self, event->copy, at - 1);
+    } else if (noted (self, event->key) == NULL
+               && noted (self, event->copy) == NULL) {
+      lost = event;
+    }
+  }
+  machine_seen_clear (&self->notes);
+  return lost;
+}
+
+/* Returns the first store of a copy over a value that something else has
+** changed since the read. */
+static const struct event *find_stale (struct machine_lost_changes *self) {
+  const struct event *stale = NULL;
+  for (size_t at = 0; at < count_events (self) && stale == NULL; at++) {
+    const struct event *event = event_at (self, at);
+    const struct event *latest
+      = event->is_doubtful ? noted (self, event->key) : NULL;
+    if (latest != NULL && latest->copy != event->copy
+        && latest->copies >= event->copy) {
+      stale = event;
+    } else if (event->differs) {
+      note (self, event->key, at);
+    }
+  }
+  machine_seen_clear (&self->notes);
+  return stale;
+}
+
+static void fail (lua_State *L, const struct machine_lost_changes *self,
+                  const struct event *event, const char *text) {
+  if (event->line > 0) {
+    lua_pushfstring (L, "%s:%d: %s", (char *)self->files.data + event->file,
+                     event->line, text);
+  } else {
+    lua_pushstring (L, text);
+  }
+  (void)lua_error (L);
+}
+
+void machine_lost_changes_check (lua_State *L, struct lua_machine *machine) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  const struct event *stale = self->may_fail ? find_stale (self) : NULL;
+  const struct event *lost = self->may_fail ? find_lost (self) : NULL;
+  if (self->lacks_memory) {
+    machine_halt_memory (machine);
+    (void)luaL_error (L, "%s", machine->why);
+  } else if (stale != NULL) {
+    fail (L, self, stale,
+          "this stores a copy over a value that has changed since the copy was "
+          "read, which would undo that change; read the value again, or store "
+          "raft.copy(value) to overwrite it on purpose");
+  } else if (lost != NULL) {
+    fail (L, self, lost,
+          "this changes a copy of a stored value, and the change would be "
+          "lost; store the value afterwards, or change raft.copy(value) if you "
+          "do not mean to store it");
+  }
+}

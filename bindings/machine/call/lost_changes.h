@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: MIT
+**
+** lost_changes.h - from semantics 10 on, fails a transaction
+** (atomic/transaction.h) that would lose a change to a copy from a compact map,
+** or undo a write with an older copy.
+**
+** The outermost transaction keeps a log of the changes to its copies, and of
+** its writes to compact maps. Rolling back an inner transaction cuts the log,
+** and the verdict is read from what remains at the end. Nothing here takes
+** steps.
+**
+** Rule: the verdict depends neither on the collector nor on earlier
+**       transactions. A table of a copy is known by its address, so it is not
+**       kept alive, and the allocator reports each new table that may reuse an
+**       address.
+**
+** This memory does not count against the machine's limit, but is bounded by
+** what does: an event has a record in the undo log, and an address a table. */
+
+#ifndef RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
+#define RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
+
+#include "bindings/compat.h"
+#include "bindings/machine/compact/map.h"
+#include "bindings/machine/encode/seen.h"
+#include "wire/value.h"
+
+struct lua_machine;
+
+struct tracked_copy {
+  uint64_t key;    /* a hash of the map and the key from which it was read */
+  /* counts the transaction's reads from 1; 0: this is no copy */
+  uint32_t number;
+};
+
+struct machine_lost_changes {
+  bool is_on;        /* a transaction runs whose writes may stay */
+  bool may_fail;     /* the log has had a change or a doubtful store */
+  bool lacks_memory;
+  /* that the transaction has read; 0: there is nothing to note */
+  uint32_t copies;
+  uint32_t maps;     /* from which it has read them */
+  uint32_t written;  /* the value of 'copies' at the latest write */
+  struct seen_set tables; /* by address, the copy that each table is part of */
+  struct seen_set notes;  /* for the verdict */
+  struct raft_buffer table_slots, note_slots;
+  struct raft_buffer log;
+  struct raft_buffer files; /* the names to which the log refers */
+};
+
+void machine_lost_changes_open (struct machine_lost_changes *self);
+void machine_lost_changes_close (struct machine_lost_changes *self);
+
+/* These two enclose each outermost transaction. 'keeps' is false if that
+** transaction is always rolled back. */
+void machine_lost_changes_begin (struct lua_machine *machine, bool keeps);
+void machine_lost_changes_end (struct machine_lost_changes *self);
+/* Returns the present end of the log. */
+static inline size_t machine_lost_changes_mark (
+  const struct machine_lost_changes *self) {
+  return self->log.size;
+}
+/* Forgets what has happened since a mark. */
+void machine_lost_changes_undo (struct machine_lost_changes *self, size_t mark);
+/* Raises an error if the outermost transaction must fail. */
+void machine_lost_changes_check (lua_State *L, struct lua_machine *machine);
+
+/* Pushes a copy of the value of a key, or raises an error. */
+void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
+                                const struct compact_map *map,
+                                const struct compact_key *key,
+                                struct wire_view value);
+
+/* The remaining functions have nothing to do while 'copies' is 0. */
+
+/* Follows the allocation of a block that may be a table. */
+void machine_lost_changes_on_block (struct machine_lost_changes *self,
+                                    const void *block);
+/* Returns whether the table at a stack index is part of a copy. */
+bool machine_lost_changes_is_part (lua_State *L,
+                                   const struct machine_lost_changes *self,
+                                   int table);
+/* Precedes an assignment to the table at a stack index. */
+void machine_lost_changes_on_change (lua_State *L,
+                                     struct machine_lost_changes *self,
+                                     int table);
+/* Returns the copy that the value at a stack index is, as a whole. */
+struct tracked_copy machine_lost_changes_find (
+  lua_State *L, const struct machine_lost_changes *self, int index);
+/* Precedes a write, which stores the copy 'from', if that is one. An empty
+** value deletes the key. */
+void machine_lost_changes_on_write (lua_State *L, struct lua_machine *machine,
+                                    const struct compact_map *map,
+                                    const struct compact_key *key,
+                                    struct wire_view value,
+                                    struct tracked_copy from);
+/* Says that the write of 'key' since a mark has stored the copy 'from', by way
+** of another table. */
+void machine_lost_changes_on_stored (lua_State *L,
+                                     struct machine_lost_changes *self,
+                                     size_t mark, uint64_t key,
+                                     struct tracked_copy from);
+
+#endif
