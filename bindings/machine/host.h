@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** host.h - functions in C for the sandbox. */
+** host.h - the table 'host', through which the sandbox's Lua code calls C.
+** host.c lists its functions, and says why they are in C. */
 
 #ifndef RAFT_BINDINGS_MACHINE_HOST_H
 #define RAFT_BINDINGS_MACHINE_HOST_H

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** metatables.h - finds metatable fields that the sandbox forbids. */
+** metatables.h - finds metatable fields that the sandbox forbids, such as __gc
+** and __mode, whose effects depend on when a member collects garbage.
+** metatables.c says when it searches. */
 
 #ifndef RAFT_BINDINGS_MACHINE_METATABLES_H
 #define RAFT_BINDINGS_MACHINE_METATABLES_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** open.h - loads the code of a machine into a new Lua state. */
+** open.h - loads the code of a machine into a new Lua state, and asks a machine
+** that has files of its own which entries those already hold. */
 
 #ifndef RAFT_BINDINGS_MACHINE_OPEN_H
 #define RAFT_BINDINGS_MACHINE_OPEN_H

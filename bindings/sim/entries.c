@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** entries.c - see entries.h. */
+** entries.c - records the entries that the machines of a simulated run apply,
+** and hands them to Lua for a replay (entries.h). */
 
 #include "bindings/sim/entries.h"
 

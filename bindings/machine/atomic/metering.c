@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** metering.c - takes steps for the functions of the sandbox that do not count
-** their own, by the size of their arguments and results. */
+** metering.c - counts steps (call/steps.h) for library functions.
+**
+** The barrier sees only Lua code, so a call such as string.upper would cost one
+** step however long its string is. This file wraps the functions of the sandbox
+** that do not count their own work. The wrapper takes steps by the size of the
+** arguments and results, under a rule that lua/raft/machine/atomic.lua chooses
+** for each function. */
 
 #include <math.h>
 

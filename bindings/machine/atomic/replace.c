@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** replace.c - string.gsub from semantics 6 on.
+** replace.c - string.gsub for an atomic machine, from semantics 6 on. It uses
+** the matcher of pattern.h, which counts its work.
 **
 ** A result that is too large must fail before it fills the memory. So once the
 ** result is much longer than the subject, the rest is only measured. A second

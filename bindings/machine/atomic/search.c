@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** search.c - string.find, match and gmatch from semantics 6 on. They take the
-** steps that metering.c takes under semantics 5, and those of pattern.h. */
+** search.c - string.find, match and gmatch for an atomic machine, from
+** semantics 6 on.
+**
+** These functions use the matcher of pattern.h, so that backtracking costs
+** steps. Beyond that, they take the steps that metering.c takes for Lua's own
+** functions under semantics 5. */
 
 #include <string.h>
 

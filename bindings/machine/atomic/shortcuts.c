@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** shortcuts.c - memoizes what a slow search has walked. */
+** shortcuts.c - stores and follows the chains by which a slow pattern search
+** skips what has failed before (shortcuts.h). */
 
 #include <stdlib.h>
 

@@ -50,7 +50,7 @@ void machine_shortcuts_clear (struct machine_shortcuts *self);
 /* Returns the entry for the position 'at' in the row of 'item', or NULL. */
 struct shortcut *machine_shortcut_at (const struct pattern_search *search,
                                       const char *item, const char *at);
-/* Adds up the chain that begins at 'one'. */
+/* Adds up the chain that begins at 'link'. */
 struct shortcut_sum machine_shortcut_sum (struct shortcut *link);
 /* Like machine_shortcut_at for an item %b, whose row is complete. */
 const struct shortcut *machine_shortcut_of_brackets (

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** transaction.c - see transaction.h. lua/raft/machine/atomic.lua calls these
-** functions:
+** transaction.c - begins, checks and rolls back transactions (transaction.h).
+** lua/raft/machine/atomic.lua calls these functions:
 **
 **   start (limit, apply, query, tick)  says which methods are transactions
 **   call (kind, describe, fn, ...)     runs fn as a transaction, like pcall

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT
 **
-** transaction.h - runs the code of an atomic machine so that it can be undone.
+** transaction.h - runs the code of an atomic machine so that it can be rolled
+** back.
 **
-** A "transaction" is one call whose writes stay or go together. For a plain
-** machine it is a whole method. A service makes a transaction of each handler
-** itself (lua/raft/service/attempts.lua). A transaction inside another one
-** shares its steps. For any other machine these functions do nothing. */
+** A command that fails half way must not leave half of its writes in the state.
+** So it runs in a "transaction": the undo log (call/undo_log.h) collects the
+** old values, and a failure plays that log backwards. A query is always rolled
+** back, because only one member runs it.
+**
+** For a plain machine, a transaction is a whole method. A service makes one of
+** each handler itself (lua/raft/service/attempts.lua). A transaction inside
+** another one shares its steps. For a machine that is not atomic, these
+** functions do nothing. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ATOMIC_TRANSACTION_H
 #define RAFT_BINDINGS_MACHINE_ATOMIC_TRANSACTION_H

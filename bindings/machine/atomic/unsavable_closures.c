@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** unsavable_closures.c - finds a handler that keeps a function which no
-** snapshot can name.
+** unsavable_closures.c - searches a transaction's writes for closures and
+** coroutines.
 **
-** The undo log says where a handler has written, and the search looks at what
-** is there now. */
+** The undo log says where the handler has written, and the search looks at what
+** is there now. The problem and the rules are in the header. */
 
 #include "bindings/machine/atomic/unsavable_closures.h"
 

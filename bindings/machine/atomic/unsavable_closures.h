@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: MIT
 **
-** unsavable_closures.h - from semantics 9 on, finds a handler that keeps an
-** "unsavable closure": a function without a name
-** (lua/raft/machine/links/definitions.lua), or a coroutine. A snapshot stores
-** all else.
+** unsavable_closures.h - fails a handler that leaves a closure or a coroutine
+** in the state, from semantics 9 on.
 **
-** A table is "young" if it was made since the entry began, and since the latest
-** search. A handler keeps an unsavable closure if an older table, or a variable
-** of a file, reaches one through young tables. No older table is searched, so
-** the work is in proportion to that of the handler, and all members come to one
-** verdict. */
+** A snapshot stores a function by its name in the machine's files
+** (lua/raft/machine/links/definitions.lua). A closure that a handler has made
+** has no such name, and a coroutine cannot be stored at all. Searching the
+** whole state for them after each command would be too slow, but also needless,
+** since a table that has passed the search can gain one only through a later
+** write.
+**
+** So the search begins at the handler's writes, and enters only "young" tables:
+** those that were made since the entry began, and since the latest search. The
+** handler fails if an older table, or a variable of a file, reaches such a
+** value through young tables. The work is thus in proportion to that of the
+** handler, and all members come to the same verdict. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ATOMIC_UNSAVABLE_CLOSURES_H
 #define RAFT_BINDINGS_MACHINE_ATOMIC_UNSAVABLE_CLOSURES_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** walk.c - see walk.h. */
+** walk.c - traverses the tables below a value, and the values that a
+** transaction has written, for savable.c. */
 
 #include "bindings/machine/atomic/walk.h"
 

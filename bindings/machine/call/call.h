@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** call.h - runs C functions in protected calls of a machine. */
+** call.h - runs C functions in protected calls of a machine.
+**
+** Almost any use of a Lua state can raise an error, if only for lack of memory,
+** and outside lua_pcall that would abort the process. So every part passes its
+** work to these functions as a 'body'. They tell an error of the machine's
+** code, which all members get, from one that halts this member
+** (common/halt.h). */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_CALL_H
 #define RAFT_BINDINGS_MACHINE_CALL_CALL_H

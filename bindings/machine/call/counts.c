@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** counts.c - how often each handler of a service has run, and for how long. */
+** counts.c - counts the calls of a service's handlers and their time, for the
+** member's metrics (counts.h). */
 
 #include "bindings/machine/call/counts.h"
 

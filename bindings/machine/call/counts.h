@@ -2,6 +2,9 @@
 **
 ** counts.h - how often each handler of a service has run, and for how long.
 **
+** Operators want these metrics, but they differ between members, so the
+** machine's code must not be able to see them.
+**
 ** Rule: the counts are outside the Lua state, and no Lua code runs for them. So
 **       they take no steps, and cannot make members differ.
 ** Rule: only the names that the service's class has get a row, so that a caller

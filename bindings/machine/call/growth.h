@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** growth.h - refuses a handler that adds to the state, in an entry that the
-** leader has marked as full (docs/internals/atomic.md#a-full-state).
+** growth.h - refuses a handler that adds to a full state.
+**
+** A member that runs out of memory halts, and so would all the others at the
+** same command. But members cannot refuse a command by their own memory use,
+** which differs. So the leader marks each entry that it appends while it is
+** full, and in a marked entry a handler fails if it adds more than it frees
+** (docs/internals/atomic.md#a-full-state).
 **
 ** Each field that the outermost transaction changes is weighed before and
 ** after. The weight of a value is an estimate of its bytes. The work is in

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** holes.c - see holes.h. */
+** holes.c - the part of the debug hook that looks for holes in the lists that a
+** watched machine passes to functions such as ipairs (holes.h). */
 
 #include "bindings/machine/call/holes.h"
 

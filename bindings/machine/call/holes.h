@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** holes.h - notices when a watched machine passes a list with a hole to a
-** function such as ipairs. A debug hook looks at the calls, so the functions
-** stay Lua's own, and the machine's results stay the same. */
+** holes.h - notices when a machine passes a list with a hole to a function such
+** as ipairs.
+**
+** A "hole" is a missing index below the greatest one. Such functions may
+** silently stop there, so the watcher of lint and the simulator
+** (watch/watcher.h) warns of it. A debug hook looks at the calls, so the
+** functions stay Lua's own, and the machine's results stay the same. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_HOLES_H
 #define RAFT_BINDINGS_MACHINE_CALL_HOLES_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** interrupt.c - looks into a running call of a sandboxed machine.
+** interrupt.c - sets the hook that ends a running call or notes its line.
 **
 ** A count hook slows every instruction. So the hook is set only when it is
 ** needed, as the program lua does for Ctrl-C. No hook runs inside a C function,

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
 ** interrupt.h - looks into a running call of a sandboxed machine, to end it or
-** to learn its line. */
+** to learn its line.
+**
+** When a call runs too long or fills the memory, the operator needs to know
+** where in the code it is. A signal handler or the allocator notices that, but
+** neither may use the Lua state. So they only set a hook, which does the work
+** at the call's next instruction. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_INTERRUPT_H
 #define RAFT_BINDINGS_MACHINE_CALL_INTERRUPT_H

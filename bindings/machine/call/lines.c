@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** lines.c - see lines.h. */
+** lines.c - counts the lines of the user's files in a debug hook, for reports
+** of coverage (lines.h). */
 
 #include "bindings/machine/call/lines.h"
 

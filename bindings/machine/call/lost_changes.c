@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** lost_changes.c - fails a transaction that would lose a change to a copy. */
+** lost_changes.c - logs what a transaction does with its copies from compact
+** maps, and finds lost changes in that log (lost_changes.h). */
 
 #include "bindings/machine/call/lost_changes.h"
 

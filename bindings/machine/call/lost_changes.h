@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** lost_changes.h - from semantics 10 on, fails a transaction
-** (atomic/transaction.h) that would lose a change to a copy from a compact map,
-** or undo a write with an older copy.
+** lost_changes.h - fails a transaction that would lose a change to a value of a
+** compact map, from semantics 10 on.
+**
+** Reading a compact map (compact/compact.h) returns a copy of the stored table.
+** So "map[key].count = 1" changes nothing in the map, and storing an old copy
+** silently undoes the writes since it was read. Both mistakes fail the
+** transaction (atomic/transaction.h).
 **
 ** The outermost transaction keeps a log of the changes to its copies, and of
 ** its writes to compact maps. Rolling back an inner transaction cuts the log,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** prune.c - see prune.h.
+** prune.c - removes from the undo log what no rollback needs (prune.h).
 **
 ** A rollback needs only the first old value of each field or variable, so false
 ** replaces the later ones. It needs no table that only the undo log refers to.

@@ -2,6 +2,9 @@
 **
 ** prune.h - lets Lua collect what the undo log holds and no rollback needs.
 **
+** A handler that replaces a large value in a loop would otherwise keep every
+** old value alive, and run out of memory where plain Lua does not.
+**
 ** Members prune at different moments, so no machine may notice it. The undo log
 ** keeps its size. A rollback sets and clears the same keys in the same order,
 ** on which the length of a table with holes depends. */

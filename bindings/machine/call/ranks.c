@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** ranks.c - see ranks.h. */
+** ranks.c - keeps the ranks of keys that are objects (ranks.h) in weak tables,
+** and restores them after a rollback. */
 
 #include "bindings/machine/call/ranks.h"
 

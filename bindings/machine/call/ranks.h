@@ -3,6 +3,10 @@
 ** ranks.h - orders the keys of a table that are objects (tables, functions and
 ** userdata), in an atomic machine from semantics 10 on.
 **
+** pairs must visit keys in the same order on every member, but an object has
+** only its address to be sorted by, and that differs. So objects are visited in
+** the order in which they became keys of the table.
+**
 ** Such a key gets the next number of a counter, its "rank", whenever it enters
 ** a table. A snapshot keeps only the order (lua/raft/machine/links/ranks.lua),
 ** so the numbers differ between members, and so does whether a key that has

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** undo_log.c - see undo_log.h. */
+** undo_log.c - adds records to the undo log, and reads them back. undo_log.h
+** has their format, and atomic/transaction.c does the rollback. */
 
 #include "bindings/machine/call/undo_log.h"
 

@@ -2,6 +2,10 @@
 **
 ** undo_log.h - what a handler of an atomic machine has overwritten.
 **
+** Copying the state before each command would cost time in proportion to the
+** state. Instead, a handler writes in place, and each write first adds the old
+** value to this log, which a rollback plays backwards.
+**
 ** The undo log is a Lua list, so its memory counts as the machine's. Each
 ** record is three values, whose types tell its kind:
 **
@@ -12,8 +16,8 @@
 **   number       number  a table whose elements have moved by one place, from
 **                        the first position towards the second
 **
-** From semantics 8 on, the list itself may stand for an old value of nil. Lua
-** counts a list with many holes again and again while it grows.
+** From semantics 8 on, the list itself may stand for an old value of nil,
+** because Lua recounts a list with many holes again and again while it grows.
 **
 ** A "scratch table" is a young one (atomic/savable.h) that was made since a
 ** transaction last began or ended. A rollback removes every reference to it

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** halt.c - halts a machine. */
+** halt.c - records why a machine has halted (halt.h), and recognises the errors
+** that halt it. */
 
 #include "bindings/machine/common/halt.h"
 

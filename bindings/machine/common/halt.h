@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
 ** halt.h - halts a machine after an error that other members might not get,
-** such as running out of memory. A halted machine fails all later requests. */
+** such as running out of memory.
+**
+** If such an error became the result of a command, the states of the members
+** would diverge. So the machine stops instead, and fails all later requests. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_HALT_H
 #define RAFT_BINDINGS_MACHINE_COMMON_HALT_H

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** output.h - print, and the tracebacks of Lua errors (port/output.h). */
+** output.h - print, and the tracebacks of Lua errors (port/output.h).
+**
+** Both go to the member's log, as a help for debugging. They are no part of the
+** replicated state or of any result. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_OUTPUT_H
 #define RAFT_BINDINGS_MACHINE_COMMON_OUTPUT_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** own_lines.c - keeps the lines of luaraft's sandbox out of a machine's
-** errors. */
+** own_lines.c - removes the position in luaraft's sandbox from the text of an
+** error (own_lines.h). */
 
 #include "bindings/machine/common/own_lines.h"
 

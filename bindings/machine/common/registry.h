@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** registry.h - finds the Lua objects that describe a machine's state. */
+** registry.h - finds the Lua objects that describe a machine's state.
+**
+** These objects belong to links/, but the parts below it need them too. So they
+** are kept in Lua's registry, under the key that this header names. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_REGISTRY_H
 #define RAFT_BINDINGS_MACHINE_COMMON_REGISTRY_H

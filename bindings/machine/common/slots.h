@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** slots.h - the values that stay on the Lua stack of an open machine. */
+** slots.h - the values that stay on the Lua stack of an open machine.
+**
+** Each protected call needs the instance, the message handler and a few more
+** values, and looking them up outside that call could raise an error. So they
+** stay at fixed indexes of the stack, called "slots". */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_SLOTS_H
 #define RAFT_BINDINGS_MACHINE_COMMON_SLOTS_H

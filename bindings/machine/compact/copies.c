@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** copies.c - see copies.h. */
+** copies.c - lists the tables that a watched call reads from compact maps and
+** writes to them (copies.h). */
 
 #include "bindings/machine/compact/copies.h"
 

@@ -4,6 +4,10 @@
 ** compact maps and writes to them, for lua/raft/watcher/checks/copies.lua. No
 ** Lua code runs meanwhile, so the machine's count of instructions stays.
 **
+** A read from a compact map returns a copy, and users forget to store a copy
+** that they have changed. With this list, the watcher can find such a copy
+** after the call.
+**
 ** While the registry has a table "raft.writers", each write also adds the
 ** user's "FILE:LINE" to that set, or "" if a tail call has hidden the line. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** range.c - see range.h. */
+** range.c - counts and lists the records of a B-tree between two keys. */
 
 #include "bindings/machine/compact/range.h"
 

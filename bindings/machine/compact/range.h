@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** range.h - counts and lists the records of a tree between two keys. */
+** range.h - counts and lists the records of a tree between two keys.
+**
+** raft.records needs both for its counts and pages. So that a count need not
+** visit each record, the nodes remember the sizes of their subtrees. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_RANGE_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_RANGE_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** value.c - see value.h. */
+** value.c - encodes the compact map of a Lua value, and measures encoded values
+** as raft.size_of does. */
 
 #include "bindings/machine/compact/value.h"
 

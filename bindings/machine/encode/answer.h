@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** answer.h - encodes a machine's answers, inside a protected call. */
+** answer.h - encodes a machine's answers, inside a protected call.
+**
+** An answer leaves Lua as MessagePack, in the buffer of its request. A value
+** that has no encoding, or whose encoding is too large, raises a Lua error, so
+** it fails the call as any other error of the machine does. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ENCODE_ANSWER_H
 #define RAFT_BINDINGS_MACHINE_ENCODE_ANSWER_H

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** format.h - the encoding of a value with links.
+** format.h - the encoding of a value with links (links/links.h).
 **
-** Such a value is canonical MessagePack (wire/value.h), except that it may keep
-** its floats (encode/copy.h), and that a table inside it may have one of these
-** forms:
+** MessagePack can only express a tree without metatables. So a snapshot puts a
+** "mark" before each table that occurs more than once or that has a name, and
+** writes a later occurrence as a reference to the first.
+**
+** A value with links is canonical MessagePack (wire/value.h), except that it
+** may keep its floats (encode/copy.h), and that a table inside it may have one
+** of these forms:
 **
 **   LINKS_MARK, [kind, class, constant], the table
 **   LINKS_MARK, number

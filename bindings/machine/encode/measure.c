@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** measure.c - finds the size of a large value before it is encoded.
+** measure.c - adds up the size of a value's encoding without making it
+** (measure.h).
 **
 ** Rule: sizes and refusals are part of stored results, so they never change. */
 

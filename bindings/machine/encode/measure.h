@@ -2,9 +2,10 @@
 **
 ** measure.h - finds the size of a large value before it is encoded.
 **
-** A small value can hold one string or table at so many places that its
-** encoding takes gigabytes. To measure it takes time and memory in proportion
-** to its distinct tables. */
+** A value that takes little memory can hold one string or table at so many
+** places that its encoding takes gigabytes. Such a value must be refused before
+** the encoder fills the memory. Measuring it takes time and memory only in
+** proportion to its distinct tables. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ENCODE_MEASURE_H
 #define RAFT_BINDINGS_MACHINE_ENCODE_MEASURE_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** shared_maps.c - see shared_maps.h. */
+** shared_maps.c - keeps the list of the compact maps that an image shares
+** instead of encoding them (shared_maps.h). */
 
 #include "bindings/machine/encode/shared_maps.h"
 

@@ -3,11 +3,15 @@
 ** shared_maps.h - compact maps that pass to a new instance without being
 ** encoded.
 **
-** A "shared map" is a copy-on-write copy of a compact map that is not empty. In
-** its place, the image has one byte: that of an empty list. So an image with
-** shared maps is well formed, but wrong without them, and must never leave the
-** process. The Lua states that write and read it must share the heap of their
-** maps. */
+** An upgrade carries the state to the new code as an image (an encoded
+** snapshot), while commands wait. Encoding and decoding large compact maps
+** would take most of that time. So each map that is not empty travels beside
+** the image, as a copy-on-write copy. In its place, the image has one byte:
+** that of an empty list.
+**
+** Rule: such an image never leaves the process, because it is well formed, but
+**       wrong without its maps.
+** Rule: the Lua states that write and read it share the heap of their maps. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ENCODE_SHARED_MAPS_H
 #define RAFT_BINDINGS_MACHINE_ENCODE_SHARED_MAPS_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** fields.c - see fields.h. */
+** fields.c - splits an encoded state into its fields, and skips and compares
+** encoded values, for tools in Lua (fields.h). */
 
 #include "bindings/machine/handle/fields.h"
 

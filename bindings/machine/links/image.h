@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** image.h - decodes a snapshot for restore() or migrate(). These functions run
-** in a protected call and may raise errors. */
+** image.h - decodes an "image", the bytes of a snapshot, into the argument of
+** restore() or migrate(). These functions run in a protected call and may raise
+** errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_LINKS_IMAGE_H
 #define RAFT_BINDINGS_MACHINE_LINKS_IMAGE_H

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** repeats.c - see repeats.h. A Lua table of all long strings would count
-** against the memory limit, which a state of distinct strings might then
-** exceed. So a pass over the image first finds the strings that repeat. */
+** repeats.c - finds the long strings that occur more than once in an image
+** (repeats.h).
+**
+** A Lua table of all long strings would count against the memory limit, which a
+** state of distinct strings might then exceed. So a pass over the image first
+** finds the strings that repeat. */
 
 #include "bindings/machine/links/repeats.h"
 

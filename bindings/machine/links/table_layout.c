@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** table_layout.c - chooses the array part and the hash part of a restored
-** table. */
+** table_layout.c - reads ahead in the keys of an encoded table, to size the
+** array part and the hash part of the restored one (table_layout.h). */
 
 #include "bindings/machine/links/table_layout.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** traverse.c - copies or surveys a value as it is. */
+** traverse.c - runs encode/copy.c with the settings of a machine, and calls Lua
+** code without the machine's limits. */
 
 #include "bindings/machine/links/traverse.h"
 

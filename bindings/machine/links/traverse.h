@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** traverse.h - copies or surveys a value as it is, under the rules of its
-** machine, and calls luaraft's own Lua code there. */
+** traverse.h - what links.c and whole.c both need to save a state.
+**
+** One function copies or surveys (encode/copy.h) a value without converting it,
+** with the machine's limits and its names of classes and constants. The others
+** call luaraft's own Lua code in the machine's Lua state. */
 
 #ifndef RAFT_BINDINGS_MACHINE_LINKS_TRAVERSE_H
 #define RAFT_BINDINGS_MACHINE_LINKS_TRAVERSE_H

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
 ** whole.h - saves and restores any state of a machine that has rollback, from
-** semantics 9 on. lua/raft/machine/links/whole.lua does the conversions.
+** semantics 9 on.
+**
+** An image can hold shared tables (links.h), but not cycles, functions, tables
+** as keys, or the variables of the machine's files. So
+** lua/raft/machine/links/whole.lua converts a state that has any of these into
+** a flat list of nodes, which an image can hold, and back.
 **
 ** These functions run in a protected call, and may raise errors. They need a
 ** machine whose links.is_whole is set. */

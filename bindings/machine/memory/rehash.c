@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** rehash.c - makes the tables of a full state give back their empty slots. */
+** rehash.c - counts the fields that tables lose in a full state, and makes Lua
+** shrink those tables (rehash.h). */
 
 #include "bindings/machine/memory/rehash.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** index.c - see index.h. */
+** index.c - reads the definition of an index from its Lua table, and builds the
+** index keys of records (index.h). */
 
 #include "bindings/machine/records/index.h"
 

@@ -2,6 +2,14 @@
 **
 ** index.h - reads the definition of an index, and finds a record's key in it.
 **
+** A collection consists of two compact maps, which are sorted by the bytes of
+** their keys. An "index key" is the tag of an index, followed by the record's
+** values in an encoding that sorts (sortable.h). The map 'rows' has each record
+** under its "primary key", which is built in the same way. The map 'entries'
+** holds the other indexes: an "index entry" is an index key followed by the
+** primary key. lua/raft/records/store.lua defines this layout, and calls an
+** index key a place, and a primary key a row.
+**
 ** A machine can pass any table as a definition. So these functions check each
 ** value, call no metamethod, and never take the length of a table. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** selection.c - see selection.h.
+** selection.c - counts a range of an index, and reads a page of its records.
 **
 ** If a query returns a page at once, no Lua code can see its records. They
 ** then go into the answer as they are stored. The steps are the same. */

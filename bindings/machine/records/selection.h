@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
 ** selection.h - counts and pages of raft.records, from semantics 7 on.
-** lua/raft/records/selection.lua describes these primitives. */
+**
+** The records that a query selects are a range of keys in a compact map
+** (index.h), so these primitives can count and list them in the map's tree
+** (compact/range.h). lua/raft/records/selection.lua describes them. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_SELECTION_H
 #define RAFT_BINDINGS_MACHINE_RECORDS_SELECTION_H

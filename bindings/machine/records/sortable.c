@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** sortable.c - see sortable.h. */
+** sortable.c - encodes numbers, booleans and strings as bytes that sort like
+** the values. */
 
 #include "bindings/machine/records/sortable.h"
 

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** sortable.h - the encoding of lua/raft/records/sortable.lua. */
+** sortable.h - encodes values as bytes that sort like the values.
+**
+** A compact map orders its string keys byte by byte, so an index needs such an
+** encoding for its keys. States hold these bytes, so they must equal those of
+** lua/raft/records/sortable.lua, and never change. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_SORTABLE_H
 #define RAFT_BINDINGS_MACHINE_RECORDS_SORTABLE_H

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** inspect.c - reads a part of a Lua machine's state, for 'luaraft state'. */
+** inspect.c - reads a part of a Lua machine's state, for 'luaraft state'.
+**
+** A tool cannot reach into another Lua state, and encoding the whole state may
+** be too slow or impossible. So the tool's query is answered by Lua code inside
+** the machine's state, to which this file gives a few functions in C. */
 
 #include "bindings/machine/requests/inspect.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** memory_usage.c - finds out how much memory the state of a machine needs. */
+** memory_usage.c - measures the live data of a machine by collecting garbage,
+** and decides whether its state is full (memory_usage.h). */
 
 #include "bindings/machine/requests/memory_usage.h"
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** requests.h - performs the requests of a machine that is open. */
+** requests.h - performs the requests (port/machine.h) of a machine that is
+** open: commands, queries, snapshots and state hashes. machine.c calls these
+** functions. */
 
 #ifndef RAFT_BINDINGS_MACHINE_REQUESTS_REQUESTS_H
 #define RAFT_BINDINGS_MACHINE_REQUESTS_REQUESTS_H

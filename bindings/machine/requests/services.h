@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** services.h - what semantics 3 adds to the calls of a machine. */
+** services.h - what a service needs beyond apply() and query(), from semantics
+** 3 on.
+**
+** A plain machine only answers calls. A service also has timers and queries
+** that wait, so it must tell the member when it needs its next tick, which
+** topic a query waits for, and which topics a command has woken. */
 
 #ifndef RAFT_BINDINGS_MACHINE_REQUESTS_SERVICES_H
 #define RAFT_BINDINGS_MACHINE_REQUESTS_SERVICES_H

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
 ** guards.c - pcall, xpcall, setmetatable, and the functions that write to a
-** table without metamethods. lua/raft/machine/guard.lua says what they guard
-** against. */
+** table without metamethods.
+**
+** With Lua's own versions, a machine could catch an error that only one member
+** gets, observe the garbage collector through a metatable, or change the
+** sandbox's read-only tables. These versions prevent that, as do their frozen
+** twins in lua/raft/machine/guard.lua. */
 
 #include "bindings/machine/call/undo_log.h"
 #include "bindings/machine/metatables.h"

@@ -2,11 +2,12 @@
 **
 ** length.h - the length of a table, as a function of its keys alone.
 **
-** Which border Lua finds in a list with holes depends on how the table was
-** built, so a restart or a rollback can change it. A machine with a steady
-** length gets the border of length.c instead. That is the greatest positive
-** integer key, unless more than LENGTH_GAP_MAX keys in a row are missing before
-** it. Which border it is then belongs to the semantics. */
+** Lua's # may return any "border": an index whose next element is nil. Which
+** one it finds in a list with holes depends on how the table was built, so a
+** restart or a rollback can change it. A machine with a "steady length" gets
+** the border of length.c instead. That is the greatest positive integer key,
+** unless more than LENGTH_GAP_MAX keys in a row are missing before it. Which
+** border it is then belongs to the semantics. */
 
 #ifndef RAFT_BINDINGS_MACHINE_SANDBOX_LENGTH_H
 #define RAFT_BINDINGS_MACHINE_SANDBOX_LENGTH_H

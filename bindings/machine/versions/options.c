@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** options.c - reading the options of a Lua state machine. */
+** options.c - makes a Lua state machine (machine.h) from a Lua table of
+** options. */
 
 #include "bindings/machine/machine.h"
 #include "bindings/value/field.h"

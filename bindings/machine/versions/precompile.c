@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** precompile.c - see precompile.h. */
+** precompile.c - the thread that rewrites the files of an upgrade in advance
+** (precompile.h). */
 
 #include "bindings/machine/versions/precompile.h"
 

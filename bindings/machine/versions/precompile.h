@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** precompile.h - rewrites the code of an upgrade before commands must wait. */
+** precompile.h - rewrites the code of an upgrade before commands must wait.
+**
+** The files of an atomic machine are rewritten when they are loaded
+** (lua/raft/machine/atomic/rewrite.lua), which is slow for a large program, and
+** commands wait while an upgrade loads its code. So a thread does the rewriting
+** beforehand, and the upgrade finds the results in the cache of chunks.h. */
 
 #ifndef RAFT_BINDINGS_MACHINE_VERSIONS_PRECOMPILE_H
 #define RAFT_BINDINGS_MACHINE_VERSIONS_PRECOMPILE_H

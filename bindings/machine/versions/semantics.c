@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** semantics.c - finds the semantics under which
-** a local file runs. */
+** semantics.c - finds the semantics under which a local file runs, by loading
+** the file with ever newer ones (semantics.h). */
 
 #include "bindings/machine/versions/semantics.h"
 

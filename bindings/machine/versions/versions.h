@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** versions.h - the Lua states behind a struct machine. */
+** versions.h - gives other parts the running Lua state of a struct machine,
+** which has two during an upgrade (versions.c). */
 
 #ifndef RAFT_BINDINGS_MACHINE_VERSIONS_VERSIONS_H
 #define RAFT_BINDINGS_MACHINE_VERSIONS_VERSIONS_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** fingerprint.c - sums up a Lua value in one number. */
+** fingerprint.c - hashes any Lua value, within a limit on the work, so that the
+** watcher can tell whether it has changed (fingerprint.h). */
 
 #include "bindings/machine/watch/fingerprint.h"
 

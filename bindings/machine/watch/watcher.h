@@ -3,6 +3,9 @@
 ** watcher.h - runs lua/raft/watcher/checks.lua in the Lua state of a machine
 ** that lint or the simulator has opened. Real members have no watcher.
 **
+** The "watcher" looks for mistakes that raise no error, such as a broken
+** invariant or a list with a hole. A machine that has one is "watched".
+**
 ** The watcher runs between the calls of the machine, in protected calls of its
 ** own. Neither its instructions nor its memory count against the machine's
 ** limits, and it cannot halt the machine. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** compile.c - see compile.h. */
+** compile.c - reads the Lua tables that describe a type, and builds its shapes
+** (shape.h). */
 
 #include "bindings/machine/records/compiled/compile.h"
 

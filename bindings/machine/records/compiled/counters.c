@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** counters.c - see counters.h. */
+** counters.c - updates the byte counts of the service, the account and the
+** collection after a write, and the collection's last id (counters.h). */
 
 #include "bindings/machine/records/compiled/counters.h"
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** counters.h - counts the bytes and the last id of a write, as the Lua
-** function store.count does. */
+** counters.h - counts the bytes and the last id of a write, as the Lua function
+** store.count does.
+**
+** Each write changes the counts by which a service enforces its quotas. So that
+** a method in C (methods.h) need not call Lua for that, this module changes the
+** same fields, and adds them to the undo log. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_COUNTERS_H
 #define RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_COUNTERS_H

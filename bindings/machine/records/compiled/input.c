@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** input.c - see input.h. */
+** input.c - checks and encodes the fields that a caller passes to a write, and
+** adds the schema's defaults (input.h). */
 
 #include "bindings/machine/records/compiled/input.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** shape.c - see shape.h. */
+** shape.c - checks a Lua value against a compiled type (shape.h). */
 
 #include "bindings/machine/records/compiled/shape.h"
 

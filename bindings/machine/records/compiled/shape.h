@@ -2,10 +2,14 @@
 **
 ** shape.h - types of raft.arguments, compiled.
 **
-** A check gives the result of lua/raft/arguments/check.lua, or declines. It
-** declines each wrong value, each text with a pattern, a table of the type
-** 'any', and a duration that has an unusual form or causes a warning. It runs
-** no Lua code, and its verdict does not depend on the order of Lua's next. */
+** A declared argument or a schema is checked at every call, so its type is
+** turned once into a tree of C structs, called "shapes" (compile.h).
+**
+** A check gives the result of lua/raft/arguments/check.lua, or declines, which
+** leaves the check and its message to that file. It declines each wrong value,
+** each string with a pattern, a table of the type 'any', and a duration that
+** has an unusual form or causes a warning. It runs no Lua code, and its verdict
+** does not depend on the order of Lua's next. */
 
 #ifndef RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_SHAPE_H
 #define RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_SHAPE_H
