@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** host.h - functions in C for the sandbox. */
+** host.h - the table 'host', through which the sandbox's Lua code calls C.
+** host.c lists its functions, and says why they are in C. */
 
 #ifndef RAFT_BINDINGS_MACHINE_HOST_H
 #define RAFT_BINDINGS_MACHINE_HOST_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes the table 'host', which gives the sandbox's Lua code access to the C
 ** functions of host.c. */

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** open.h - loads the code of a machine into a new Lua state. */
+** open.h - loads the code of a machine into a new Lua state, and asks a machine
+** that has files of its own which entries those already hold. */
 
 #ifndef RAFT_BINDINGS_MACHINE_OPEN_H
 #define RAFT_BINDINGS_MACHINE_OPEN_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* The last applied index and the code version that a machine has stored in its
 ** own files, as reported by its opened() method. A missing value is 0. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** counts.c - how often each handler of a service has run, and for how long. */
+** counts.c - counts the calls of a service's handlers and their time, for the
+** member's metrics (counts.h). */
 
 #include "bindings/machine/call/counts.h"
 
@@ -9,7 +10,7 @@
 #include "base/checksum.h"
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/common/slots.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "wire/value.h"
 
 #define SLOTS (2 * MACHINE_HANDLERS_MAX) /* so that a search ends soon */

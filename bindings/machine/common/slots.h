@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** slots.h - the values that stay on the Lua stack of an open machine. */
+** slots.h - the values that stay on the Lua stack of an open machine.
+**
+** Each protected call needs the instance, the message handler and a few more
+** values, and looking them up outside that call could raise an error. So they
+** stay at fixed indexes of the stack, called "slots". */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMMON_SLOTS_H
 #define RAFT_BINDINGS_MACHINE_COMMON_SLOTS_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Fixed indexes on the Lua stack of an open machine. machine_protected_call
 ** passes all these values as arguments, so the called function finds them at

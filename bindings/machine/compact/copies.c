@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** copies.c - see copies.h. */
+** copies.c - lists the tables that a watched call reads from compact maps and
+** writes to them (copies.h). */
 
 #include "bindings/machine/compact/copies.h"
 
 #include <string.h>
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/system/time_limit.h"
 #include "bindings/value/field.h"
 
@@ -18,7 +19,7 @@
 ** machine's memory, and none once half of that is in use. */
 void machine_copies_begin (struct lua_machine *self) {
   uint64_t share = self->options.memory_bytes / 256;
-  if (self->given->notes != NULL) {
+  if (self->member_options->notes != NULL) {
     self->compact.copies = (struct machine_copies){
       .is_open = true, .limit = share < BYTES_MAX ? (size_t)share : BYTES_MAX };
   }

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** answer.h - encodes a machine's answers, inside a protected call. */
+** answer.h - encodes a machine's answers, inside a protected call.
+**
+** An answer leaves Lua as MessagePack, in the buffer of its request. A value
+** that has no encoding, or whose encoding is too large, raises a Lua error, so
+** it fails the call as any other error of the machine does. */
 
 #ifndef RAFT_BINDINGS_MACHINE_ENCODE_ANSWER_H
 #define RAFT_BINDINGS_MACHINE_ENCODE_ANSWER_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Appends the encoding of the value on top of the stack to job->request->bytes.
 ** Raises an error if the value cannot be encoded. */

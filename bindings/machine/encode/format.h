@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** format.h - the encoding of a value with links.
+** format.h - the encoding of a value with links (links/links.h).
 **
-** Such a value is canonical MessagePack (wire/value.h), except that it may keep
-** its floats (encode/copy.h), and that a table inside it may have one of these
-** forms:
+** MessagePack can only express a tree without metatables. So a snapshot puts a
+** "mark" before each table that occurs more than once or that has a name, and
+** writes a later occurrence as a reference to the first.
+**
+** A value with links is canonical MessagePack (wire/value.h), except that it
+** may keep its floats (encode/copy.h), and that a table inside it may have one
+** of these forms:
 **
 **   LINKS_MARK, [kind, class, constant], the table
 **   LINKS_MARK, number
@@ -17,10 +21,10 @@
 ** with each repeat replaced by its table, at most WIRE_VALUE_DEPTH tables are
 ** nested. A compact map contains no marks.
 **
-** From revision 9 on, 'class' may also be a zero byte followed by the name of a
-** constant, which is the metatable. A state that is no tree, or whose variables
-** have changed, is a "graph": a value with links that is a list of nodes
-** (lua/raft/machine/links/nodes.lua), of which the first is the
+** From semantics 9 on, 'class' may also be a zero byte followed by the name of
+** a constant, which is the metatable. A state that is no tree, or whose
+** variables have changed, is a "graph": a value with links that is a list of
+** nodes (lua/raft/machine/links/nodes.lua), of which the first is the
 ** raft.machine.Contents of whole.lua. There each compact map has the mark
 ** LINKS_SHARED_COMPACT, and counts as one level. */
 

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** image.h - decodes a snapshot for restore() or migrate(). These functions run
-** in a protected call and may raise errors. */
+** image.h - decodes an "image", the bytes of a snapshot, into the argument of
+** restore() or migrate(). These functions run in a protected call and may raise
+** errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_LINKS_IMAGE_H
 #define RAFT_BINDINGS_MACHINE_LINKS_IMAGE_H
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 
 /* Pushes the snapshot in self->image as the argument of restore() or migrate():
 ** a decoded value, an iterator over the snapshot's bytes, or nil for an empty

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** traverse.c - copies or surveys a value as it is. */
+** traverse.c - runs encode/copy.c with the settings of a machine, and calls Lua
+** code without the machine's limits. */
 
 #include "bindings/machine/links/traverse.h"
 
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/common/registry.h"
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/memory/collector.h"
 
 /* A call that leaves less than this share of the limit as garbage is not worth

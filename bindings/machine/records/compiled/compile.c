@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** compile.c - see compile.h. */
+** compile.c - reads the Lua tables that describe a type, and builds its shapes
+** (shape.h). */
 
 #include "bindings/machine/records/compiled/compile.h"
 
 #include <math.h>
 #include <string.h>
 
-#include "bindings/machine/inside.h"
+#include "bindings/machine/internal.h"
 #include "bindings/machine/records/compiled/shape.h"
 #include "bindings/machine/records/index.h"
 
