@@ -8,7 +8,7 @@
 
 #include "bindings/machine/internal.h"
 
-/* Passes the encoded 'query' to lua/raft/state/look.lua, which runs in the
+/* Passes the encoded 'query' to member/state/look.lua, which runs in the
 ** machine's Lua state, and appends the encoded answer to request->bytes. After
 ** a failure it returns false, and stores the error in the request. */
 bool machine_inspect (struct lua_machine *self, struct wire_view query,
