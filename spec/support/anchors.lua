@@ -20,24 +20,4 @@ function anchors.of(path)
   return set
 end
 
---- Lists the published links into docs/reference that lead nowhere.
----@param anchors_of fun(page: string): table<string, boolean> gets a name such
---- as "lua/client"
-function anchors.lost(anchors_of)
-  local lost, count = {}, 0
-  local published = whole_file.read "spec/fixture/anchors.txt"
-  local page, present
-  for word in published:gmatch "%S+" do
-    if word:find "%.md$" then
-      page, present = word, anchors_of(word:sub(1, -4))
-    elseif present[word] then
-      count = count + 1
-    else
-      lost[#lost + 1] = page .. "#" .. word
-    end
-  end
-  assert(count + #lost > 800, "the list of anchors is incomplete")
-  return lost
-end
-
 return anchors

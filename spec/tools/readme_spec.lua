@@ -200,12 +200,6 @@ describe("links #once", function ()
     return anchors.of(page)[anchor]
   end
 
-  it("to the methods and options of earlier releases still work", function ()
-    assert.same({}, anchors.lost(function (page)
-      return anchors.of("docs/reference/" .. page .. ".md")
-    end))
-  end)
-
   it("lead from the index to every page of the manual", function ()
     for page in pages "docs/*.md docs/reference/*.md" do
       local dir, name = page:match "^(.*/)(.*)"

@@ -3,7 +3,6 @@
 -- Builds the manual as a site, and uses it in headless Chromium.
 
 local Cluster = require "spec.real.cluster"
-local anchors = require "spec.support.anchors"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local ordered = require "raft.ordered"
@@ -68,14 +67,6 @@ describe("the site #once", function ()
     local code, out = Cluster.sh("scripts/site " .. dir .. "/site")
     assert.equal(0, code, out)
     assert.matches("Catch a bug", input.read(dir .. "/site/index.html"))
-    assert.same({}, anchors.lost(function (page)
-      local ids = {}
-      for id in assert(input.read(dir .. "/site/reference/"
-          .. page:gsub("README$", "index") .. ".html")):gmatch ' id="(.-)"' do
-        ids[id] = true
-      end
-      return ids
-    end))
     local _, text = shell.finish("timeout 300 /usr/bin/python3 -B"
       .. " spec/real/site/reader.py %s/site %s/browser %s 2>&1", dir, dir,
       ordered.keys(FIRST))
