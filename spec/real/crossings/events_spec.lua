@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Crosses the events in a cluster's life with the features that its clients
--- use (spec/crossings.md). Members 1 and 2 vote, and member 3 is a learner.
+-- use. Members 1 and 2 vote, and member 3 is a learner.
 
 local Cluster = require "spec.real.cluster"
 local old_logs = require "spec.real.old_logs"
