@@ -101,7 +101,6 @@ struct client_call {
   unsigned unresolved_tries; /* attempts whose outcome is still unknown */
   raft_time aged_at;         /* when the command's age was 'age_us' */
   bool has_stated_age;       /* in the last attempt */
-  bool is_age_refused;       /* so the next attempt goes without it */
   int refusal;               /* error code of the last refused attempt */
 };
 

@@ -356,7 +356,9 @@ export class Client {
         history?.settle();
       }
       if (error instanceof OutcomeUnknown) throw new OutcomeUnknown(error, key);
-      if (error instanceof Failed && !LASTING.includes(error.code)) {
+      // An earlier call had no age, so only this one may be malformed.
+      if (error instanceof Failed && (!LASTING.includes(error.code)
+          || error.code === "malformed" && history?.doubt)) {
         const message = `${error.message}; an earlier call with this key may`
           + " have been applied";
         throw new OutcomeUnknown({ ...error, message }, key);

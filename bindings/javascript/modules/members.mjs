@@ -11,7 +11,7 @@ import { firstSent, isFinal, isFromMember, isFromProxy, judged, stateAge,
 import { now } from "./clock.mjs";
 import { BATCH_BYTES, BATCH_PAUSE, CALLS_MAX, FAREWELL, FORGET, GRACE, LINGER,
   MAY_BE_APPLIED, PASSING, PAUSE, PROBE_PAUSE, RESULT_MAX, STAY, TIMEOUT_MAX,
-  UNSTATED_AGE, ignore } from "./constants.mjs";
+  ignore } from "./constants.mjs";
 import { KeyHistory, seriesClock } from "./doubts.mjs";
 import { Failed } from "./errors.mjs";
 import { Pool, resetOnClose } from "./pool.mjs";
@@ -753,9 +753,6 @@ const TRIAL_PAUSE = 1000; // between two such reads
 const STAY_SLOW = 5000; // before a slow member is left for another IP
 const SERIES_IDLE = 6e6; // a minute, in the units of a series
 
-const KEY_EXPIRED = { error: "key_expired", message: "the key may have expired "
-  + "since the first attempt, whose outcome is unknown" };
-
 // After these errors another member may serve.
 const REFUSALS = ["machine", "not_leader", "too_stale"];
 
@@ -1044,10 +1041,7 @@ export class Members {
       throwIfCancelled(call, stop);
       timeout = Math.max(1, ends - now());
     }
-    if (firstSent(call) === Infinity) {
-      return this.ask(address, call, timeout, wait, stop, connect);
-    }
-    return this.repeat(address, call, timeout, wait, stop, connect);
+    return this.ask(address, call, timeout, wait, stop, connect);
   }
 
   /** Each name has its own keys. Returns whether an earlier attempt may have
@@ -1057,22 +1051,6 @@ export class Members {
     if (this.ownName && this.ownName !== ownName) this.renamedAt = now();
     this.ownName = ownName;
     return firstSent(call) < this.renamedAt;
-  }
-
-  /** Sends a repetition again if a member has refused its age.
-   *  @type {Members["ask"]} */
-  async repeat(address, call, timeout, wait, stop, connect) {
-    const ends = now() + timeout;
-    call.statedAge = 0;
-    const reply = await this.ask(address, call, timeout, wait, stop, connect);
-    if (!call.statedAge || reply.answer.error !== "malformed") return reply;
-    if (call.statedAge > UNSTATED_AGE) {
-      return { ...reply, status: 410, answer: KEY_EXPIRED };
-    }
-    throwIfCancelled(call, stop);
-    call.isAgeRefused = true;
-    return this.repeat(address, call, Math.max(1, ends - now()), wait, stop,
-      connect);
   }
 
   /** Tries another member in the background, without a query. Later reads go

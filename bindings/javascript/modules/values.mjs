@@ -69,7 +69,6 @@ export function encode(value) {
     throw new TypeError(`${String(value)} would not arrive as it is`);
   }
   const pairs = Object.entries(value).filter((pair) => pair[1] !== undefined);
-  // A member of 1.10 would misread it even with its string as bytes.
   if (pairs.length === 1 && looksSpecial(...pairs[0])) {
     throw new TypeError(`a map of only ${pairs[0][0]} would not arrive as one`);
   }

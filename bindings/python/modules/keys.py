@@ -126,7 +126,10 @@ class _GivenKey:
             self.doubts.note(self.name, _Doubt(since, self.number, self.ticket))
         if isinstance(error, OutcomeUnknown):
             error.key = self.key
-        elif isinstance(error, Failed) and error.code not in _LASTING:
+        elif isinstance(error, Failed) and (
+                error.code not in _LASTING
+                # An earlier call had no age, so only this one may be malformed.
+                or error.code == "malformed" and self.doubt):
             raise _in_doubt(error, self.key) from None
 
 

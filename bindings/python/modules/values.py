@@ -53,7 +53,6 @@ def _plain(value: Any) -> Any:
     if isinstance(value, (list, tuple)):
         return [_plain(item) for item in value]
     if isinstance(value, dict):
-        # A member of 1.10 would misread it even with its string as bytes.
         if _looks_special(value):
             raise ValueError(f"{value} would not arrive as a map")
         for key in value:

@@ -49,9 +49,6 @@ local BYTES_MAX = 8 * 1024 * 1024
 local SILENCE_MIN_US, SILENCE_MAX_US = 250 * 1000, 400 * 1000
 local CLOSE_US, LEAVE_US = 200 * 1000, 1000 * 1000
 local TRIAL_US, TRIAL_PAUSE_US = 200 * 1000, 1000 * 1000
--- Members of 1.10 refuse an age. A repetition may go without it up to this age,
--- which is half of the default key_expire.
-local UNSTATED_AGE_MS = 300 * 1000
 local TRIAL_SHARE = 20 -- trials take at most one such part of the time
 
 -- After these errors a later attempt may succeed.
@@ -295,30 +292,16 @@ local function propose_with_key(call, body, key, age)
   local now = call.client.sockets.now
   call.has_key, call.is_repeated = true, age ~= nil
   call.first_sent = age and now() - age
-  local age_ms, is_age_refused = nil, false
   local function params_of()
-    age_ms = nil
+    local age_ms
     if age or call.unresolved > 1 then -- this attempt counts already
       age_ms = math.floor(math.max(0, now() - call.first_sent) / 1000) + 1
     else
       call.first_sent = now()
     end
-    if is_age_refused and (age_ms or 0) <= UNSTATED_AGE_MS then
-      age_ms = nil
-    end
-    is_age_refused = false
     return "\146" .. body .. encode { key = key, age_ms = age_ms }
   end
-  while true do
-    local response, message, code = run(call, "propose", params_of)
-    if not (age_ms and response and response.code == "malformed") then
-      return results_of(call, response, message, code)
-    elseif age_ms > UNSTATED_AGE_MS then
-      return nil, "the key may have expired since the first attempt, whose"
-        .. " outcome is unknown", "key_expired"
-    end
-    is_age_refused = true
-  end
+  return results_of(call, run(call, "propose", params_of))
 end
 
 -- ---- requests -------------------------------------------------------------

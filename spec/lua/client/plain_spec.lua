@@ -126,19 +126,16 @@ describe("raft.plain, with a key,", function()
     assert.same({ -1, 60, 120, 180, -1 }, ages(seen))
   end)
 
-  it("repeats at a member of 1.10 for five minutes", function()
+  it("is in doubt if a member refuses its age, as 1.10 does", function()
     local client, seen = rig(function(request)
       if request.method == "status" then
         return { cluster = ("a"):rep(16) }
       end
       return refusal(request.params[2].age_ms and "malformed" or "unknown")
     end)
-    local _, _, code, detail = client:propose("x",
-      { key = "old", timeout = "1h" })
-    assert.same({ "unknown", { key_expired = true } }, { code, detail })
-    local stated = ages(seen)
-    assert.same({ 299, -1, 300 },
-      { stated[#stated - 2], stated[#stated - 1], stated[#stated] })
+    assert.equal("unknown", code_of(client:propose("x", { key = "old" })))
+    assert(not client:propose("x", { key = "old" }))
+    assert.same({ -1, 0, 0 }, ages(seen))
   end)
 end)
 

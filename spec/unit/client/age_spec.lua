@@ -38,19 +38,9 @@ describe("client: a command with a key", function ()
     assert.equal("key_expired", runtime:completed_one().code)
   end)
 
-  it("is repeated at a member of 1.10 for five minutes", function ()
-    local refuse, runtime = begin()
-    assert.equal(290, refuse("unknown", 290))
-    assert.is_nil(refuse "malformed")
-    assert.equal(301, refuse("unknown", 11))
-    refuse "malformed"
-    assert.equal("key_expired", runtime:completed_one().code)
-  end)
-
-  it("is in doubt if it is malformed without its age too", function ()
+  it("is in doubt if a member refuses its age, as 1.10 does", function ()
     local refuse, runtime = begin()
     refuse "unknown"
-    refuse "malformed"
     refuse "malformed"
     assert.equal("unknown", runtime:completed_one().code)
   end)
