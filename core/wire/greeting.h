@@ -53,7 +53,7 @@ struct wire_greeting {
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
-  char release[32];      /* such as "2.0.0"; empty for a client, and for 1.10 */
+  char release[32];      /* such as "2.0.0"; empty for a client */
   bool bulk;             /* the connection is for snapshots (NET_BULK) */
   /* Set by a client that can only display errors that are strings (rpc.h).
   ** Such a client sends errors = "text" in its greeting. wire_greeting_encode

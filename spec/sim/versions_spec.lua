@@ -7,8 +7,7 @@
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
-local NEW = 32 -- a made-up feature
-local LASTING_KEYS = 2 ^ 17 -- what 'older' members lack by default
+local NEW = 32 -- a made-up feature, which 'older' members lack by default
 local SECOND = 1000000
 local SEEDS = helper.full and 300 or 12
 
@@ -22,7 +21,7 @@ local function agreed(cluster, members)
   local count = 0
   for id = 1, members do
     local status = cluster:status(id)
-    if status.features_agreed % (2 * LASTING_KEYS) >= LASTING_KEYS then
+    if status.features_agreed % (2 * NEW) >= NEW then
       count = count + 1
     end
   end

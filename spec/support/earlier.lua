@@ -26,7 +26,7 @@ Earlier.__index = Earlier
 local earlier = {}
 
 --- The previous release, which is the oldest that members talk to.
-earlier.PREVIOUS = "976508c54"
+earlier.PREVIOUS = "f63d28924"
 
 -- The lock keeps concurrent specs from building in the same directory.
 local BUILD = [[

@@ -251,7 +251,7 @@ void replica_preflight_on_code (struct replica *replica, raft_id from,
 
 /* ---- status.c --------------------------------------------------------- */
 /* Returns the highest revision of the sandbox ('semantics') that all
-** members support; while a member holds the features, that of 1.10 or the one
+** members support; while a member holds the features, that of 2.0 or the one
 ** in use. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers a successful upgrade request with the number, index and hash of the

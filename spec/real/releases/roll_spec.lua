@@ -131,6 +131,7 @@ describe("a busy cluster of the previous release #full #once", function ()
     for _, host in ipairs(fleet.hosts) do
       Fleet.start(host, as_old(host))
     end
+    fleet:bootstrap()
     assert.same({ 1, 2, 3 }, fleet:settle())
     start_writers()
     await_commands(fleet.hosts[1])

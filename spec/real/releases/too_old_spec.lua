@@ -6,11 +6,8 @@ local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
 
 local CASES = {
-  { name = "1.9.0", commit = "90845af8",
-    refusal = "expected luaraft 1.10 or newer, got an older release" },
-  { name = "1.10.0 with --format 1", commit = "976508c54",
-    options = { format = 1 },
-    refusal = "got 1.10 with %-%-format 1: restart it without" },
+  { name = "1.9.0", commit = "90845af8" },
+  { name = "1.10.0", commit = "976508c54" },
 }
 
 for _, case in ipairs(CASES) do
@@ -28,7 +25,7 @@ for _, case in ipairs(CASES) do
       client = cluster:client()
       old:init(cluster)
       for id = 1, 3 do
-        old:start(cluster, id, case.options)
+        old:start(cluster, id)
       end
       assert.equal(1, add())
     end)
@@ -42,10 +39,10 @@ for _, case in ipairs(CASES) do
       cluster:kill(3)
       cluster:start(3)
       assert.equal(1, cluster:exit_code(3))
-      assert.matches("start this member with 1.10, and update all members",
+      assert.matches("start this member with its earlier release",
         cluster:log_of(3), 1, true)
       assert.equal(2, add())
-      old:start(cluster, 3, case.options)
+      old:start(cluster, 3)
       cluster:kill(1)
       assert.equal(3, add())
     end)
@@ -58,8 +55,8 @@ for _, case in ipairs(CASES) do
       cluster:start(1)
       cluster:start(2)
       assert.equal(2, add())
-      old:start(cluster, 3, case.options)
-      cluster:await_log((cluster:leader()), case.refusal)
+      old:start(cluster, 3)
+      cluster:await_log((cluster:leader()), "expected luaraft 2.0 or newer")
       assert.equal(3, add())
       cluster:kill(3)
       cluster:start(3)

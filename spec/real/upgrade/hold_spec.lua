@@ -4,12 +4,14 @@
 -- back, and spec/unit/replica/versions_spec.lua has features of later builds.
 
 local Cluster = require "spec.real.cluster"
+local earlier = require "spec.support.earlier"
 local ledger = require "spec.real.upgrade.ledger"
 local old_logs = require "spec.real.old_logs"
 local raft = require "raft"
 
 local NEWEST = require("raft.machine.semantics").NEWEST
 local HOLD = { hold_features = true }
+local LASTING_KEYS = 2 ^ 17 -- the highest feature, which 1.10 lacks
 
 local function new_cluster(given)
   local cluster = Cluster.new(given)
@@ -29,7 +31,7 @@ describe("--hold-features #once", function ()
     assert.matches("features: held by member 2", out)
     local given = { machine = ledger.write(cluster, 3), add_rollback = true }
     assert.matches("needs semantics " .. NEWEST
-      .. ", .* 8: .*%-%-hold%-features",
+      .. ", .* 9: .*%-%-hold%-features",
       (select(2, ledger.upgrade(cluster, given))))
     cluster:kill(2)
     cluster:start(2)
@@ -37,6 +39,32 @@ describe("--hold-features #once", function ()
       return ledger.upgrade(cluster, given)
     end)
     assert.equal(NEWEST, select(2, cluster:ready()).machine_semantics)
+  end)
+
+  it("lets a cluster that still holds the features of 1.10 go from 2.0 to this"
+    .. " release, and back #full", function ()
+    local cluster = new_cluster { steady = true }
+    local old = earlier.build "f63d28924"
+    local known = old_logs.install(cluster, "held_cluster")
+    local held = { machine = ledger.write(cluster, 1), hold_features = true }
+    for id = 1, 3 do
+      old:start(cluster, id, held)
+    end
+    local load = ledger.load(cluster, known.answers)
+    load:advance(20)
+    local function roll(start)
+      for id = 1, 3 do
+        cluster:kill(id)
+        cluster:wait_end(id)
+        start(id)
+        cluster:transfer(id)
+        load:advance(20)
+        assert.is_true(cluster:status(id).features_agreed < LASTING_KEYS)
+      end
+    end
+    roll(function (id) cluster:start(id, nil, held) end)
+    roll(function (id) old:start(cluster, id, held) end)
+    load:check { 0 }
   end)
 
   it("keeps a new cluster from starting, which says why", function ()

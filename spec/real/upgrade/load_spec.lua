@@ -4,7 +4,6 @@
 -- and from a log in format 1 that has no version.
 
 local Cluster = require "spec.real.cluster"
-local earlier = require "spec.support.earlier"
 local helper = require "spec.support.helper"
 local ledger = require "spec.real.upgrade.ledger"
 local old_logs = require "spec.real.old_logs"
@@ -187,37 +186,6 @@ describe("a forwarded upgrade #full", function ()
     assert.matches("can be repeated %(unknown%)", command:read "*a")
     command:close()
   end)
-end)
-
-describe("the change to format 2 under load #full", function ()
-  for round = 0, 11 do
-    it("survives SIGKILL after " .. round * 2 .. " answers", function ()
-      local old = earlier.build(earlier.PREVIOUS)
-      local cluster = Cluster.new { steady = true }
-      finally(function () cluster:close() end)
-      cluster.member.machine = ledger.write(cluster, 1)
-      -- These keep their cluster in format 1 for as long as they lead.
-      old:start(cluster, 1, { hold_features = true })
-      old:start(cluster, 2, { hold_features = true })
-      old:start(cluster, 3, { hold_features = true })
-      local load = ledger.load(cluster)
-      load:advance(25)
-      restart(cluster, 3)
-      load:advance(25)
-      assert.equal(1, cluster:status(3).format)
-      cluster:transfer(3)
-      load:advance(round * 2)
-      local victims = round % 2 == 0 and { 1, 2, 3 } or { 3 }
-      for _, id in ipairs(victims) do
-        cluster:kill(id)
-      end
-      for id = 3, 1, -1 do
-        restart(cluster, id)
-      end
-      ledger.await(cluster, 1)
-      load:check { 0 }
-    end)
-  end
 end)
 
 describe("a stored cluster without a version #long #once", function ()

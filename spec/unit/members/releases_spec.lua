@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests how a member treats the peers whose release is older than 1.10.
+-- Tests how a member treats the peers whose release is older than 2.0.
 
 local core = require "raft.core"
 local harness = require "spec.support.harness"
@@ -9,7 +9,7 @@ local probe = require "raft.probe"
 
 local SECOND = 1e6
 -- The feature bits that these builds announce.
-local OF_1_9, OF_FORMAT_1 = 0x7fdf, 0x17acf
+local OF_1_9, OF_1_10, OF_2_0 = 0x7fdf, 0x1ffdf, 0x3ffdf
 
 local function state(made, id)
   return (made:state(id))
@@ -44,43 +44,35 @@ describe("replica: a greeting", function ()
     assert.equal(core.version, probe.greeting_decode(rpc.params).release)
   end)
 
-  it("of 1.10, which names none, is accepted", function ()
+  it("of 2.0 is accepted", function ()
     start(3)
-    assert.is_nil(greet(2, 0x1ffdf))
+    assert.is_nil(greet(2, OF_2_0))
   end)
 
-  it("of 1.9 is refused, with what to do", function ()
-    start(3)
-    assert.equal("unsupported", greet(2, OF_1_9))
-    assert.matches('why="expected luaraft 1.10 or newer, got an older release: '
-      .. "update it, of member 2", made:traces(), 1, true)
-  end)
+  for release, features in pairs { ["1.9"] = OF_1_9, ["1.10"] = OF_1_10 } do
+    it("of " .. release .. " is refused, with what to do", function ()
+      start(3)
+      assert.equal("unsupported", greet(2, features))
+      assert.matches('why="expected luaraft 2.0 or newer, got 1.10 or older: '
+        .. "update it, of member 2", made:traces(), 1, true)
+    end)
+  end
 
-  it("of 1.10 with --format 1 is refused, with what to do", function ()
+  it("is refused for each feature of 2.0 that it lacks", function ()
     start(3)
-    assert.equal("unsupported", greet(2, OF_FORMAT_1))
-    assert.matches('why="expected luaraft 1.10 or newer, got 1.10 with '
-      .. "--format 1: restart it without, of member 2", made:traces(), 1, true)
-  end)
-
-  it("is refused for each feature of 1.10 that it lacks", function ()
-    start(3)
-    for bit = 0, 16 do
+    for bit = 0, 17 do
       if bit ~= 5 then -- which no release has
-        assert.equal("unsupported", greet(2, 0x1ffdf - 2 ^ bit))
+        assert.equal("unsupported", greet(2, OF_2_0 - 2 ^ bit))
       end
     end
   end)
 
   it("that lacks a later feature is refused with its release", function ()
-    for release, shown in pairs { ["2.0.7"] = "2.0.7", [""] = "1.10" } do
-      start(3, harness.FEATURES + harness.LATER)
-      harness.start_as(made, 3, harness.FEATURES + harness.LATER)
-      made:run(3 * SECOND)
-      assert.equal("unsupported", greet(2, 0x1ffdf, false, release))
-      assert.matches("got 1ffdf (luaraft " .. shown .. ")", made:traces(), 1,
-        true)
-    end
+    start(3, harness.FEATURES + harness.LATER)
+    harness.start_as(made, 3, harness.FEATURES + harness.LATER)
+    made:run(3 * SECOND)
+    assert.equal("unsupported", greet(2, OF_2_0, false, "2.0.7"))
+    assert.matches("got 3ffdf (luaraft 2.0.7)", made:traces(), 1, true)
   end)
 
   it("stops the member if the older voters leave no majority", function ()
@@ -88,11 +80,11 @@ describe("replica: a greeting", function ()
       start(count)
       for older = 1, fatal do
         assert.equal("up", state(made, 1))
-        greet(1 + older, older == 1 and OF_1_9 or OF_FORMAT_1, true)
+        greet(1 + older, older == 1 and OF_1_9 or OF_1_10, true)
       end
       assert.same({ "stopped", "unsupported", "too many voters are older than "
-        .. "luaraft 1.10, or run with --format 1: start this member with 1.10, "
-        .. "and update all members to that release first" }, { made:state(1) })
+        .. "luaraft 2.0: start this member with its earlier release, and "
+        .. "follow the release notes of 2.0 first" }, { made:state(1) })
     end
   end)
 
@@ -117,7 +109,7 @@ end)
 describe("replica: an older member", function ()
   it("takes no part, and the others serve until it is updated", function ()
     local made = harness.new { members = 3 }
-    harness.start_as(made, 3, OF_1_9)
+    harness.start_as(made, 3, OF_1_10)
     made:run(3 * SECOND)
     assert.equal(1, harness.client(made, harness.leader(made, 2)):apply "one"
       .result)
@@ -160,13 +152,13 @@ describe("replica: an older member", function ()
   for _, option in ipairs { "replace_after_us", "swap_after_us" } do
     it("keeps its seat in spite of " .. option, function ()
       start(option)
-      harness.start_as(made, voter, OF_1_9)
+      harness.start_as(made, voter, OF_1_10)
       assert.same(UNCHANGED, roles_later())
     end)
 
     it("once updated, is subject to " .. option .. " again", function ()
       start(option)
-      harness.start_as(made, voter, OF_1_9)
+      harness.start_as(made, voter, OF_1_10)
       made:run(SECOND)
       harness.start_as(made, voter)
       made:run(SECOND)
@@ -189,7 +181,7 @@ describe("replica: an older member", function ()
     made:kill(SPARE)
     assert.same({}, roles_later().learners)
     start "replace_after_us"
-    harness.start_as(made, SPARE, OF_1_9)
+    harness.start_as(made, SPARE, OF_1_10)
     assert.same(UNCHANGED, roles_later())
   end)
 end)
