@@ -76,7 +76,7 @@ describe("simulated members, like real ones,", function ()
                             "real_clients", "tls_start", "wide_faults" } do
       assert.error_matches(function ()
         sim.run { [name] = 1 }
-      end, "option " .. name .. " was removed in 2.0: leave it out", 1, true)
+      end, 'unknown option "' .. name, 1, true)
     end
   end)
 end)

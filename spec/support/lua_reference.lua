@@ -130,8 +130,7 @@ function reference.check_options(heading, schema, common)
     end
   end
   for name, row in pairs(schema) do
-    if type(name) == "string" and not (row.inner or row.removed)
-    then
+    if type(name) == "string" and not row.inner then
       if row.required then
         real[name] = "required"
       elseif row.default ~= nil and type(row.default) ~= "table" then

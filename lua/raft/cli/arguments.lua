@@ -165,21 +165,6 @@ function arguments.parser(shell)
   return (parser_of(nil, nil, shell))
 end
 
--- Explains the first flag among 'words' that the command no longer has.
----@param command raft.cli.Command?
----@param words string[]
----@return string?
-local function removed_flag(command, words)
-  local removed = command and command.removed or {}
-  for _, word in ipairs(words) do
-    local name = word:match "^[^=]*"
-    if removed[name] then
-      return ("%s was removed in 2.0: %s"):format(name, removed[name])
-    end
-  end
-  return nil
-end
-
 --- Parses a command line.
 ---@param version string for --version
 ---@param words string[]
@@ -196,8 +181,7 @@ function arguments.read(version, words)
   elseif not ran then
     error(ok, 0)
   elseif not ok then
-    return nil, removed_flag(wanted, words)
-      or parsers.message(result, wanted and wanted.name)
+    return nil, parsers.message(result, wanted and wanted.name)
   end
   local given = parsers.remove_marks(result)
   local check = assert(commands.load(given.command)).check

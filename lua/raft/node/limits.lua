@@ -156,12 +156,7 @@ function bounds.limits(where, given, level)
   end
   local schema = {}
   for _, limit in ipairs(core.limits) do
-    local name = bounds.public_name(limit)
-    schema[name] = bounds.range(limit)
-    if name ~= limit.name then
-      schema[limit.name] = { removed = ('write %s, with a unit as in "2s"')
-        :format(name) }
-    end
+    schema[bounds.public_name(limit)] = bounds.range(limit)
   end
   local read, limits = options.check(where .. ": limits", given, schema,
     level), {}

@@ -130,10 +130,8 @@ end
 ---@param where string
 ---@param given any nil: no options
 ---@param names string[] the known options
----@param removed table<string, string>? options of earlier releases, each with
---- what to do instead
 ---@return table given
-function arguments.check_keys(where, given, names, removed)
+function arguments.check_keys(where, given, names)
   if given == nil then
     return {}
   elseif type(given) ~= "table" then
@@ -141,10 +139,7 @@ function arguments.check_keys(where, given, names, removed)
       .. select(2, messages.expected("a table of options", given)))
   end
   for key in pairs(given) do
-    if removed and removed[key] then
-      user_line.raise(("%s: option %s was removed in 2.0: %s"):format(where,
-        key, removed[key]))
-    elseif not tables.contains(names, key) then
+    if not tables.contains(names, key) then
       local near = type(key) == "string" and messages.nearest(key, names)
       user_line.raise(('%s: unknown option "%s", %s'):format(where,
         tostring(key), near and ('did you mean "%s"?'):format(near)

@@ -34,16 +34,10 @@ local FURTHER = {
 }
 
 local ROWS, SCHEMA = {}, tables.copy(FURTHER)
-for _, name in ipairs { "settings", "format", "keeps_history", "real_clients",
-  "tls_start", "wide_faults" } do
-  SCHEMA[name] = { removed = "leave it out, since the simulator always runs"
-    .. " the members and clients of this release" }
-end
 for _, row in ipairs(core.sim_options()) do
   ROWS[row.name] = row
   SCHEMA[row.name] = SCHEMA[row.name] or { "any" }
 end
-SCHEMA.nodes = { removed = "write members" }
 
 -- Maps durations as raft.node and raft.scenario name them to the simulator's
 -- own names, which saved failures have.

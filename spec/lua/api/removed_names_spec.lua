@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- An old name of an option or a flag gives an error that names the new one.
+-- An old name of an option or a flag gives an error, and is never ignored.
 
 local arguments = require "raft.cli.arguments"
 local command_line = require "spec.support.command_line"
@@ -42,36 +42,39 @@ local TAKERS = {
     require("raft.chaos").run(raft.scenario { run = nothing }, given)
   end,
   ["sim.run"] = raft.sim.run,
+  ["lint.run"] = require("raft.lint").run,
 }
 
 local OPTIONS = {
-  { "raft.node", "options", "machine_options" },
-  { "raft.node", "founding", "bootstrap" },
-  { "raft.init", "nodes", "members" },
-  { "admin:upgrade", "options", "machine_options" },
-  { "raft.client", "deadline", "timeout" },
-  { "raft.plain", "deadline", "timeout" },
-  { "raft.workload", "deadline", "timeout" },
-  { "raft.scenario", "nodes", "members" },
-  { "raft.scenario", "options", "sim_options" },
-  { "scenario:run", "nodes", "members" },
-  { "scenario:run", "world", "new_runtime" },
-  { "cluster:client", "deadline", "timeout" },
-  { "chaos.run", "nodes", "members" },
-  { "sim.run", "nodes", "members" },
+  { "raft.node", "options" },
+  { "raft.node", "founding" },
+  { "raft.node", "format" },
+  { "raft.init", "nodes" },
+  { "admin:upgrade", "options" },
+  { "raft.client", "deadline" },
+  { "raft.plain", "deadline" },
+  { "raft.workload", "deadline" },
+  { "raft.scenario", "nodes" },
+  { "raft.scenario", "options" },
+  { "scenario:run", "nodes" },
+  { "scenario:run", "world" },
+  { "cluster:client", "deadline" },
+  { "chaos.run", "nodes" },
+  { "sim.run", "nodes" },
+  { "lint.run", "search" },
 }
 
 local COMMAND_LINES = {
-  ["serve m --dir d --options 1"] = "write --machine-options",
-  ["serve m --dir d --no-founding"] = "write --no-bootstrap",
-  ['serve m --dir d --limits {"close_us":5}'] = "write close,",
-  ["upgrade m --dir d --options=1"] = "write --machine-options",
-  ["lint m --options 1"] = "write --machine-options",
-  ["lint m --time 1s"] = "write --limit-time",
-  ["check f --time 1s"] = "write --limit-time",
-  ["sim f --nodes 5"] = "write --members",
-  ["chaos f --nodes 5"] = "write --members",
-  ["cert authority --dir d"] = "write --tls",
+  ["serve m --dir d --options 1"] = "unknown option '--options'",
+  ["serve m --dir d --no-founding"] = "unknown option '--no-founding'",
+  ['serve m --dir d --limits {"close_us":5}'] = 'unknown option "close_us"',
+  ["upgrade m --dir d --options=1"] = "unknown option '--options'",
+  ["lint m --options 1"] = "unknown option '--options'",
+  ["lint m --time 1s"] = "unknown option '--time'",
+  ["check f --time 1s"] = "unknown option '--time'",
+  ["sim f --nodes 5"] = "unknown option '--nodes'",
+  ["chaos f --nodes 5"] = "unknown option '--nodes'",
+  ["cert authority --dir d"] = "unknown option '--dir'",
   ["transfer --dir d --to 2"] = "write --member 2",
   ["snapshot d"] = "expected --dir",
   ["wal d"] = "--dir DIR",
@@ -82,14 +85,18 @@ local function refuses(text, fn, given)
   assert.error_matches(function() fn(given) end, text, 1, true)
 end
 
+local function unknown(name)
+  return ('unknown option "%s"'):format(name)
+end
+
 local function advice(old, new)
   return ("%s was removed in 2.0: write %s"):format(old, new)
 end
 
-describe("an old name gives an error that names the new one:", function()
+describe("an old name gives an error:", function()
   for _, row in ipairs(OPTIONS) do
     it(row[2] .. " of " .. row[1], function()
-      refuses(advice(row[2], row[3]), TAKERS[row[1]], { [row[2]] = 1 })
+      refuses(unknown(row[2]), TAKERS[row[1]], { [row[2]] = 1 })
     end)
   end
 
@@ -107,9 +114,8 @@ describe("an old name gives an error that names the new one:", function()
 
   it("a member's limits in microseconds", function()
     for _, limit in ipairs(core.limits) do
-      local name = limit.name:match "^(.*)_us$"
-      if name then
-        refuses(advice(limit.name, name), TAKERS["raft.node"],
+      if limit.name:find "_us$" then
+        refuses(unknown(limit.name), TAKERS["raft.node"],
           { limits = { [limit.name] = 1000 } })
       end
     end
@@ -119,10 +125,9 @@ describe("an old name gives an error that names the new one:", function()
     for old, new in pairs { handovers = "transfers", format_1 = "everything",
       format_switch = "rolling_update", replays = "everything",
       resumes = "everything" } do
-      local text = advice(old, new)
-      refuses(text, function() return raft.sim.profiles[old] end)
+      refuses(advice(old, new), function() return raft.sim.profiles[old] end)
       local _, _, err = command_line.run { "sim", "--profile", old }
-      assert.matches(text, err, 1, true)
+      assert.matches('there is no "' .. old, err, 1, true)
       assert.is_table(raft.sim.profiles[new])
     end
   end)

@@ -284,20 +284,6 @@ describe("lint", function()
     end
   end)
 
-  it("names what replaces its search", function()
-    for _, name in ipairs { "search", "search_steps", "search_calls" } do
-      assert.error_matches(function()
-        lint.run { machine = "raft.kv", [name] = 5 }
-      end, name .. " was removed in 2.0: run luaraft sim MACHINE")
-    end
-    for flag, other in pairs { ["--search"] = "sim", ["--search-steps"] = "sim",
-      ["--search-calls"] = "sim", ["--save"] = "test" } do
-      local code, _, err = command_line.run { "lint", "a", flag, "5" }
-      assert.equal(2, code)
-      assert.matches("removed in 2.0: run luaraft " .. other, err, 1, true)
-    end
-  end)
-
   it("does not take a failing digest() for a missing one", function()
     local report = lint.run { commands = 1, machine = files.service [[
       function S.command:go() end

@@ -76,9 +76,9 @@ describe("a test", function()
       function() drive.scenario { machine = "raft.kv", settings = 9 } end,
       function() load("sim_options = { settings = 9 }," .. COUNTS) end,
     } do
-      assert.error_matches(call, "option settings was removed in 2.0: leave")
+      assert.error_matches(call, 'unknown option "settings"')
     end
-    expect(2, "%-%-settings was removed", "sim a.lua --settings 9")
+    expect(2, "unknown option.*%-%-settings", "sim a.lua --settings 9")
   end)
 
   it("is inconclusive with a doubt, unless it accepts that", function()

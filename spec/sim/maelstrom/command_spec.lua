@@ -117,7 +117,7 @@ describe("luaraft maelstrom test", function()
   end)
 
   it("says what to do about another request for a revision", function()
-    assert.matches("revision was removed in 2.0", test(2, "--revision 1"))
+    assert.matches("unknown option.*revision", test(2, "--revision 1"))
     local maelstrom = require("raft").workload.maelstrom
     assert.is_table(maelstrom { name = "echo", revision = 2 })
     assert.error_matches(function()

@@ -168,9 +168,6 @@ function Places:of(id)
   function place.shared_port_of(other)
     return links:port_of(nil, other)
   end
-  function place.door_of()
-    error("place.door_of was removed in 2.0: write place.shared_port_of", 2)
-  end
   function place.wrap(words)
     return wrap(self, place, words)
   end

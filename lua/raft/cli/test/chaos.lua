@@ -9,7 +9,6 @@ local parsers = require "raft.cli.parsers"
 local command = {
   name = "chaos", group = "test",
   summary = "Run scenarios or machines with real members on this host.",
-  removed = { ["--nodes"] = "write --members" },
   flags = {
     { "files FILE", "Lua files that return a scenario or a machine.",
       args = "+" },
