@@ -142,7 +142,7 @@ describe("members of the previous release #full #once", function ()
   end)
 
   it("take an upgrade only from their own release", function ()
-    local path = write(cluster, "")
+    local path = write(cluster, workshop.NO_ROLLBACK)
     for id = 1, 3 do
       release:start(cluster, id, { machine = path })
     end
@@ -154,7 +154,7 @@ describe("members of the previous release #full #once", function ()
     cluster:ready()
     assert.matches("runs an older luaraft", (select(2,
       ledger.upgrade(cluster, { machine = path, add_rollback = true }))))
-    write(cluster, "-- edited\n")
+    write(cluster, workshop.NO_ROLLBACK .. "-- edited\n")
     local code, printed = Cluster.sh(("%s upgrade %s --dir %s"):format(
       release.command, path, cluster:dir_of(2)))
     assert.equal(0, code, printed)
