@@ -10,7 +10,6 @@ local options = require "raft.internal.support.options"
 local output = require "raft.internal.support.output"
 local quantity = require "raft.internal.support.quantity"
 local report_story = require "raft.internal.harness.report.story"
-local scenario_options = require "raft.internal.harness.scenario.options"
 local scenario_result = require "raft.internal.harness.scenario.result"
 local shell = require "raft.internal.support.shell"
 local shrink = require "raft.internal.harness.scenario.result.shrink"
@@ -39,7 +38,6 @@ local CHECK = {
   members = { "whole", min = 1, max = address.PROGRAM_MEMBERS_MAX },
   replay = { "path" },
   seeds = { "any" },
-  settings = scenario_options.SETTINGS,
   shrink = { "boolean", default = true },
   strict = { "boolean" },
 }
