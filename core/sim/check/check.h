@@ -137,4 +137,9 @@ void sim_check_wiped (struct simulation *sim, raft_id wiped);
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
 
+/* Grows an array to at least 'needed' elements; new elements are zero. Returns
+** the array. */
+void *sim_check_grow (void *array, size_t *capacity, size_t needed,
+                      size_t element_size);
+
 #endif

@@ -7,11 +7,6 @@
 
 #include "sim/check/check.h"
 
-/* Grows an array to at least 'needed' elements; new elements are zero. Returns
-** the array. */
-void *sim_check_grow (void *array, size_t *capacity, size_t needed,
-                      size_t element_size);
-
 /* Returns the timings of the members, with their defaults filled in. */
 struct raft_timings sim_check_timings (const struct simulation *sim);
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "sim/check/internal.h"
+#include "sim/check/check.h"
 #include "sim/trace/steps.h"
 
 /* ---- records ----------------------------------------------------------- */
