@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sha256.c - SHA-256 (FIPS 180-4), also for builds without OpenSSL. */
+** sha256.c - SHA-256 (FIPS 180-4), for the layers that use no OpenSSL. */
 
 #include "base/sha256.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sha256.h - SHA-256 (FIPS 180-4), also for builds without OpenSSL. */
+** sha256.h - SHA-256 (FIPS 180-4), for the layers that use no OpenSSL. */
 
 #ifndef RAFT_BASE_SHA256_H
 #define RAFT_BASE_SHA256_H

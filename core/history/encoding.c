@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** encoding.c - detects a text file's encoding and line endings, and converts
-** UTF-16 to UTF-8; see encoding.h. */
+** UTF-16 to UTF-8. */
 
 #include "history/encoding.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** ignored.c - recording the fields that the reader ignores; see ignored.h. */
+** ignored.c - records the fields that the reader of a history ignores. */
 
 #include "history/ignored.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** parse.c - numbers, strings and containers for the parsers of JSON and EDN;
-** see parse.h. */
+** parse.c - numbers, strings and containers for the parsers of JSON and EDN. */
 
 #include "history/parse.h"
 

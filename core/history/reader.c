@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** reader.c - detecting the format of a history file and reading one event after
-** the other; see reader.h. */
+** reader.c - detects the format of a history file, and reads one event after
+** the other. */
 
 #include "history/reader.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** log.c - the terms, sizes and durability of log entries. See log.h. */
+** log.c - the terms, sizes and durability of log entries. */
 
 #include "raft/log.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** progress.c - the leader's view of one follower. See progress.h. */
+** progress.c - the leader's view of one follower. */
 
 #include "raft/progress.h"
 

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** rebuild_policy.c - decides when a query is cut off, and when the machine that
-** it has spoiled is rebuilt from the newest snapshot and the log. */
+** rebuild_policy.c - decides when a query is cut off, and when the machine is
+** rebuilt.
+**
+** A query that never ends would block all commands. But cutting it off "spoils"
+** the machine's state, which must then be rebuilt from the newest snapshot and
+** the log (machine/rebuild.c). Since that is costly, a query is cut off only at
+** its time limit, when the member ends, or when its client has left and it has
+** run for about as long as a rebuild would take. */
 
 #include "replica/common/activity.h"
 #include "replica/machine/machine.h"

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** status.c - the status page of a member: one map for people and programs. */
+** status.c - the status page of a member: one map for people and programs.
+**
+** Each part adds its own keys, so that its state can stay private. trouble.c
+** then derives the member's troubles from what the parts have reported, and
+** privacy.c hides texts from callers that are not trusted.
+** docs/reference/status.md explains the keys. */
 
 #include <stdio.h>
 #include <string.h>

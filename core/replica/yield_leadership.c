@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** yield_leadership.c - leaves the leadership to a member with a sound state,
-** when machine/integrity.c says so.
+** yield_leadership.c - leaves the leadership to a member that can serve better.
+**
+** Raft elects a member for its log, but that member's state may be wrong
+** (machine/integrity.c), or it may be a witness, which has no state. It cannot
+** simply refuse to lead, since it may be the only one with all entries. So it
+** tells the engine how far to "defer" to others in elections, and if it leads
+** anyway, it transfers the leadership to a voter whose state is sound.
 **
 ** Rule: a leader that must leave refuses all calls, and tries the sound voters
 **       in turn. They may all be unable to win, so it serves again after

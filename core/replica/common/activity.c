@@ -2,6 +2,10 @@
 **
 ** activity.c - the table of what excludes what on a member's state machine.
 **
+** Commands, queries, snapshots and upgrades all use one machine, and some must
+** not overlap. Instead of each part testing what the others do, a part names
+** its "activity" (activity.h), and this table says what that has to wait for.
+**
 ** The machine performs requests in the order of their submission
 ** (port/machine.h). So an activity has to wait only if it would otherwise see
 ** the wrong state. A query may follow a batch at once, for example, while a

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** life.c - begins and ends each call from the runtime, and stops the member. */
+** life.c - begins and ends each call from the runtime, and stops the member.
+**
+** One call from the runtime can lead to others, such as callbacks of the disk.
+** So every entry point is enclosed in replica_enter and replica_leave, which
+** count the depth. Only the outermost call reads the clock, and only its end
+** runs the pending work (pending.c).
+**
+** Rule: a member stops once, and keeps the first reason. The runtime learns of
+**       it when the outermost call ends. */
 
 #include "replica/batch.h"
 #include "replica/internal.h"

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** status_map.c - builds a map with text keys in canonical encoding. */
+** status_map.c - builds a map with text keys in canonical encoding.
+**
+** Each part of a member adds its own keys to the status, but the canonical
+** encoding requires sorted keys. So the map collects the encoded values in a
+** buffer, and writes the pairs in order when it ends. */
 
 #include "replica/common/status_map.h"
 

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** step.c - passes events to the engine. */
+** step.c - lets the parts of a member pass events to the engine.
+**
+** The engine answers an event with effects that concern all parts, so the code
+** that performs them (replica/effect.c) lies above the parts. They reach it
+** through a callback, and need not include it.
+**
+** Rule: if memory runs out in a step, replica_step_or_retry arranges another
+**       attempt, so its caller must keep the event's cause. Any other error
+**       stops the member. */
 
 #include <string.h>
 

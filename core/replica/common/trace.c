@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** trace.c - emits a member's trace records, and keeps its last error. */
+** trace.c - emits a member's trace records, and keeps its last error.
+**
+** An operator who reads the status may have no access to the trace. So the
+** latest warning or error is also kept for the status, even if nobody listens
+** to the trace. */
 
 #include <string.h>
 

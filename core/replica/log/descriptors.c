@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** descriptors.c - lets disk requests wait while no file descriptor is free. */
+** descriptors.c - lets disk requests wait while no file descriptor is free.
+**
+** A failed disk request usually stops the member, but a lack of descriptors
+** passes and damages nothing. So this file wraps the disk, holds back a request
+** that has failed for that reason, and submits it again later. descriptors.h
+** has the rules. */
 
 #include "replica/log/descriptors.h"
 

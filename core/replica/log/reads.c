@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** reads.c - reads older entries back from the log. */
+** reads.c - reads older entries back from the log.
+**
+** The cache holds only the latest entries, but a follower that lags or a
+** machine that replays needs older ones. The engine then asks for a "load".
+** This file reads the entries from disk, reports them to the engine, and keeps
+** their bytes until they have been used.
+**
+** Rule: a load that lacks memory is repeated. Any other failure stops the
+**       member, since its log is damaged. */
 
 #include <string.h>
 

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** blame.c - names the call in which the machine has halted or stalls. */
+** blame.c - names the call in which the machine has halted or stalls.
+**
+** If the user's code hangs or stops the member, the operator needs to know
+** which call it was, and what to do. The machine records how far it has got in
+** a request, and this file turns that into a message with the handler's name,
+** the entry's index and advice. */
 
 #include "replica/internal.h"
 #include "replica/machine/internal.h"

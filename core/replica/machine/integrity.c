@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: MIT
 **
-** integrity.c - decides whether the states of this member and of the others
-** can be trusted. */
+** integrity.c - decides whether the states of this member and of the others can
+** be trusted.
+**
+** Raft keeps the logs equal, but a nondeterministic machine or an edited file
+** can still make a state wrong. Two checks find that, both by a running hash of
+** all results. Members compare their hashes with each other, and one that
+** differs from a majority stops. And after a restart, a member compares the
+** hash of its replay with the one that it has stored before.
+**
+** The outcome is the member's "integrity" (wire/integrity.h), which its probes
+** tell the others. It decides whether the member may lead, serve reads, and
+** have its hashes counted. Each section begins with its rules. */
 
 #include <string.h>
 
@@ -168,7 +178,8 @@ static void note_report (struct replica *replica, raft_id member,
   }
 }
 
-/* On a leader, gives the majority's hashes to a member that may not vote. */
+/* On a leader, sends the majority's hashes to a member whose own hashes do not
+** count. */
 static void repeat_verdicts (struct replica *replica, raft_id member) {
   for (size_t i = 0; i < DIGEST_POINTS && replica->role == RAFT_LEADER; i++) {
     const struct digest_poll *poll = &replica->machine->digest.polls[i];
@@ -531,7 +542,8 @@ void replica_integrity_rebuilt (struct replica *replica, raft_index first) {
 void replica_integrity_replaced (struct replica *replica, raft_id sender) {
   struct replica_integrity *self = &replica->machine->integrity;
   const struct replica_peer *peer = replica_peer_of (replica, sender);
-  /* An operator who replaces a state disowns the results that it gave. */
+  /* After --replace-state, the stored result hash belongs to the discarded
+  ** state. */
   if (!is_replaying (replica)
       || (replica->options.replaces_state && self->differs_from == 0)) {
     self->expected = (struct integrity_point){ 0 };

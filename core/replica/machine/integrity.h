@@ -42,7 +42,8 @@ raft_index replica_integrity_resumed (const struct replica *replica);
 /* Lets a leader commit the entries that its machine's own database includes.
 ** Returns whether it did. */
 bool replica_integrity_commit_held (struct replica *replica);
-/* Called for each applied entry. Returns true if the member may vote again. */
+/* Called for each applied entry. Returns true if the member's hashes count
+** again. */
 bool replica_integrity_applied (struct replica *replica, raft_term term);
 /* Called when a rebuild from the entry 'first' on has given other results. */
 void replica_integrity_rebuilt (struct replica *replica, raft_index first);

@@ -2,6 +2,9 @@
 **
 ** output.c - passes what the machine prints to the member's trace.
 **
+** A restart applies entries again, and their prints would look like new events.
+** So the member drops the output of entries that it has had before.
+**
 ** Rule: an entry prints at most once on a member. The entries that the member
 **       found in its log at the start count as printed. */
 

@@ -2,6 +2,12 @@
 **
 ** rebuild.c - brings a spoiled machine back to the applied index.
 **
+** A query that runs for too long is cut off, which may leave the machine's
+** state half changed, or "spoiled". Restarting the member would fix that, but
+** would cost its connections and its leadership. So the running member
+** "rebuilds" the machine alone: it restores the newest snapshot, and applies
+** the later entries again. replica/rebuild_policy.c decides when.
+**
 ** Rule: only the machine goes back. The member's applied index, sessions and
 **       versions stay, so no client and no other member sees an older state.
 ** Rule: the log also holds retries that the machine never got. A second session

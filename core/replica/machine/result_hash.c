@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** result_hash.c - compares the results of members by hashes. */
+** result_hash.c - compares the results of members by hashes.
+**
+** A machine that is not deterministic gives other results on some member, which
+** Raft itself never notices. So each member folds all results into one running
+** hash, and the leader counts which hash a majority has at the same index. This
+** file keeps the hashes and counts them, as result_hash.h describes.
+** integrity.c sends them, and acts on the outcome. */
 
 #include "replica/machine/result_hash.h"
 

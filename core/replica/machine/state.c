@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** state.c - opens and closes a member's state machine, and keeps how far its
-** state has got. */
+** state.c - opens and closes a member's state machine, and tracks which entries
+** its state includes.
+**
+** That is not one index. The machine may be working on a batch beyond the
+** applied index, and a machine with its own database may already hold later
+** entries when it opens (the "held" index). Other parts ask this file for the
+** index that they need, and tell it when a snapshot has replaced the state.
+**
+** Rule: a member stops if its machine's database is ahead of the log, because
+**       that database belongs to another member or cluster. */
 
 #include "replica/machine/machine.h"
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** answer.c - answers an operator's request about members or leadership, on the
-** operator's connection or through the member that has forwarded the request
-** (upgrade/request.c). */
+** answer.c - answers an operator's request about members or leadership.
+**
+** An operator may send such a request to a follower, which forwards it
+** (upgrade/request.c). This file sends the answer back the way that the request
+** came, so that the handlers need not know which way that was. */
 
 #include <string.h>
 

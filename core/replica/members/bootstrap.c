@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
 ** bootstrap.c - creates the directory of an initial member, or of a member that
-** joins later. Stops a member that has created a second cluster by mistake.
+** joins later.
+**
+** The first members write their logs separately, before they can talk, and must
+** still agree on the first entry. So that entry is computed from the initial
+** configuration alone. A member that has created a second cluster by mistake is
+** stopped here too.
 **
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is the
 **       hash of that entry. A member that joins gets entry 1 from the cluster,

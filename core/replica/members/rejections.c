@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** rejections.c - remembers refused greetings and decides which to trace. */
+** rejections.c - remembers refused greetings, and decides which to trace.
+**
+** A refused member reconnects again and again, and would fill the trace. So
+** this file keeps the last error code for each member, and a refusal is traced
+** only when that code changes. */
 
 #include "replica/members/rejections.h"
 

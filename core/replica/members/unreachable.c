@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** unreachable.c - members that this one cannot connect to, and why. */
+** unreachable.c - members that this one cannot connect to, and why.
+**
+** An operator needs the reason, such as a wrong address, but not for every
+** attempt, and not for a member that merely restarts. So a reason is reported
+** only after attempts have failed for a while, and then once. */
 
 #include "replica/members/unreachable.h"
 

@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** calls.c - connections of clients and their pending requests. */
+** calls.c - the tables of clients' connections, and of the calls that wait for
+** an entry.
+**
+** An answer must find its connection, which may have closed meanwhile. So a
+** call names its connection by a number, which is looked up in a hash table.
+** The calls themselves are in a ring in the order of their entries. Applying an
+** entry then takes the oldest call, and truncating the log takes the newest
+** ones, both without a search. */
 
 #include "replica/replies/calls.h"
 

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** retries.c - commands of sessions that are in the log and not applied yet. */
+** retries.c - commands of sessions that are in the log and not applied yet.
+**
+** A client that has lost its connection sends its pending commands again, which
+** would put each into the log twice. This hash table finds the first attempt by
+** its session and sequence number, so that the retry can wait for that entry
+** instead. It only saves work: the session would also recognise a second entry
+** when that is applied. */
 
 #include "replica/replies/retries.h"
 

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** cancelled_keys.c - the idempotency keys that "cancel_keys" has named. */
+** cancelled_keys.c - the idempotency keys that "cancel_keys" has named.
+**
+** A client may cancel a command on another connection than it sent it on, so
+** the cancellation can arrive first. The member therefore remembers cancelled
+** keys in a bounded table, and refuses a command that arrives late with one of
+** them. cancelled_keys.h has the rules. */
 
 #include "replica/requests/cancelled_keys.h"
 

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
 ** fair_queue.c - the commands that wait outside the log, and the calls that
-** their clients give up. */
+** their clients give up.
+**
+** No command can pass another in the log, so one client's bulk load would delay
+** everybody else. While the machine is behind (replies/work.h), the leader
+** therefore keeps new commands out of the log. Those of one connection form a
+** "flow", and the flows take turns, as in fair queueing. A command that still
+** waits here can also be dropped when its client gives up. */
 
 #include <string.h>
 
@@ -18,10 +24,7 @@
 
 /* ---- flows ------------------------------------------------------------- */
 
-/* Keeps commands out of the log while the machine is behind, since no
-** command can pass another in the log. They wait in a "flow" for each
-** connection, and the flows take turns. replies/work.h says when there is
-** room.
+/* The order in which waiting commands enter the log.
 **
 ** Rule: the proposals of one connection enter the log in their order, unless it
 **       gives up commands under overload (replies/overload.h), or asks that one

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** queue.c - the proposals that have not been passed to the engine yet. */
+** queue.c - the proposals that have not been passed to the engine yet.
+**
+** The proposals of one loop iteration go to the engine together (propose.c), by
+** which time the buffers in which they arrived may have been reused. So this
+** queue copies them, with all their bytes in one buffer. */
 
 #include "replica/requests/queue.h"
 

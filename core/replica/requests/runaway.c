@@ -2,8 +2,11 @@
 **
 ** runaway.c - limits the harm of queries that spoil the machine.
 **
-** The "lost time" lasts from the start of such a query to the end of the
-** rebuild. The member remembers the query for a multiple of that time.
+** A "runaway" is a query that had to be cut off, after which the machine must
+** be rebuilt (machine/rebuild.c). No command is applied meanwhile, so a client
+** that repeated such a query could stop the service. The "lost time" lasts from
+** the start of the query to the end of the rebuild, and the member remembers
+** the query for a multiple of that time.
 **
 ** Rule: the query fails with apply_failed, which no client repeats.
 ** Rule: while it is remembered, an equal query fails without running. That does

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** rate_limit.c - limits bytes per second. */
+** rate_limit.c - limits the bytes per second of snapshots, so that they leave
+** room for the log and for heartbeats.
+**
+** Instead of counting tokens, the limit keeps the time at which all bytes so
+** far would have passed at the allowed rate. More may pass when that time is
+** near. */
 
 #include "replica/snapshot/rate_limit.h"
 

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** retention.c - decides which snapshots and which part of the log stay on
-** disk, and removes the rest. */
+** retention.c - decides which snapshots and which part of the log stay on disk,
+** and removes the rest.
+**
+** Raft itself needs no entry that a snapshot covers. But such entries spare a
+** follower that lags the transfer of a whole snapshot, and with an older
+** snapshot they let an operator inspect or repair an earlier state. So the
+** member keeps some for each purpose, and gives them up when disk space is
+** short. The sections on the log and on the history have the rules. */
 
 #include <string.h>
 

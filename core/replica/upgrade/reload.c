@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** reload.c - reopens the machine of a running member with other code. */
+** reload.c - reopens the machine of a running member with other code.
+**
+** A member may have opened its machine before the log told it which code is
+** right, as around version 1 (first.c). The machine is then opened again,
+** without the conversion that an upgrade would need.
+**
+** Rule: a reload restores the newest snapshot, so no command may have been
+**       applied since that snapshot. */
 
 #include "replica/common/activity.h"
 #include "replica/machine/machine.h"
