@@ -6,8 +6,8 @@
 ** A query that never ends would block all commands. But cutting it off "spoils"
 ** the machine's state, which must then be rebuilt from the newest snapshot and
 ** the log (machine/rebuild.c). Since that is costly, a query is cut off only at
-** its time limit, when the member ends, or when its client has left and it has
-** run for about as long as a rebuild would take. */
+** its time limit, when the member ends, or when its client has given up and it
+** has run for as long as a rebuild would take, plus a grace period. */
 
 #include "replica/common/activity.h"
 #include "replica/machine/machine.h"
@@ -19,8 +19,9 @@
 #include "replica/top.h"
 #include "replica/upgrade/upgrade.h"
 
-/* A query without a client may be about to end by itself. So it gets about as
-** much time as the rebuild would cost. */
+/* A query without a client may be about to end by itself. So it gets as much
+** time as the rebuild would cost, and the grace period of
+** requests/runaway.c. */
 bool replica_should_cancel (const struct replica *replica,
                             const struct machine_request *query,
                             raft_time ran_us) {

@@ -7,8 +7,9 @@
 ** This file reads the entries from disk, reports them to the engine, and keeps
 ** their bytes until they have been used.
 **
-** Rule: a load that lacks memory is repeated. Any other failure stops the
-**       member, since its log is damaged. */
+** Rule: a load that lacks memory is repeated. If its entries are no longer in
+**       the log, the engine decides whether it still needs them. Any other
+**       failure stops the member, since its log is damaged. */
 
 #include <string.h>
 

@@ -313,7 +313,9 @@ bool replica_integrity_hashes_count (const struct replica *replica) {
   return replica_integrity_kind (replica) == INTEGRITY_SOUND;
 }
 
-/* Only a leader knows of such an obstacle. */
+/* Returns whether a member is unresponsive, stalled, out of disk space, or
+** receiving a snapshot. Always false on a follower, which does not track its
+** peers. */
 static bool is_unfit (const struct raft_status *raft, raft_id id) {
   for (uint32_t i = 0; i < raft->member_count; i++) {
     const struct raft_member_status *member = &raft->members[i];
@@ -439,7 +441,9 @@ void replica_integrity_on_time (struct replica *replica) {
   }
 }
 
-/* A connected member speaks for itself. */
+/* Records the report that member 'id' has stopped. Such a report is second-hand
+** or old, so it is ignored while that member is connected and sends probes of
+** its own. */
 static void note_stopped (struct replica *replica, raft_id id, uint64_t kind) {
   const struct replica_peer *peer = replica_peer_of (replica, id);
   if (peer != NULL && peer->link != LINK_UP
@@ -459,7 +463,8 @@ void replica_integrity_heard (struct replica *replica, raft_id from,
     replica_peer_set_integrity (replica, from, heard);
   }
   note_stopped (replica, heard->stopped, heard->stopped_kind);
-  /* A verdict stops that member, so the cluster must be able to spare it. */
+  /* The majority's hash stops a member that differs from it, so it is sent only
+  ** if a majority of the voters is sound. */
   if (heard->kind == INTEGRITY_REPLAY_DIFFERS && has_sound_majority (replica)) {
     repeat_verdicts (replica, from);
   }

@@ -2,11 +2,12 @@
 **
 ** rebuild.c - brings a spoiled machine back to the applied index.
 **
-** A query that runs for too long is cut off, which may leave the machine's
-** state half changed, or "spoiled". Restarting the member would fix that, but
-** would cost its connections and its leadership. So the running member
-** "rebuilds" the machine alone: it restores the newest snapshot, and applies
-** the later entries again. replica/rebuild_policy.c decides when.
+** A query that is cut off, or runs out of memory or stack, may leave the
+** machine's state half changed, or "spoiled". So may an interim snapshot that
+** halts the machine. Restarting the member would fix that, but would cost its
+** connections and its leadership. So the running member "rebuilds" the machine
+** alone: it restores the newest snapshot, and applies the later entries again.
+** replica/rebuild_policy.c decides when.
 **
 ** Rule: only the machine goes back. The member's applied index, sessions and
 **       versions stay, so no client and no other member sees an older state.

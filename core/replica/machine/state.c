@@ -53,7 +53,8 @@ static bool is_past_backup (const struct replica *replica, raft_index held) {
 
 /* The limit unapplied_bytes does not count the log that a member finds on its
 ** disk. Until that is applied, nobody knows whether it fills the memory, and so
-** whether a new command needs the mark. No answer could come sooner anyway. */
+** whether a new entry needs the flag 'is_full'. So new commands wait until
+** then, and could not be answered sooner anyway. */
 static void hold_commands (struct replica *replica) {
   if (replica->options.machine->room != MACHINE_UNMEASURED
       && replica_applied (replica) < replica_last (replica)) {
@@ -316,7 +317,8 @@ unsigned replica_machine_admin_commands (const struct replica *replica) {
   return replica->machine->admin_commands;
 }
 
-/* A version with these semantics shows that every member can read the mark. */
+/* A version with these semantics shows that every member can read an entry's
+** flag 'is_full'. */
 bool replica_machine_is_full (const struct replica *replica) {
   return replica->options.machine->room == MACHINE_FULL
          && replica->machine->versions.current.code.semantics

@@ -5,8 +5,9 @@
 **
 ** The first members write their logs separately, before they can talk, and must
 ** still agree on the first entry. So that entry is computed from the initial
-** configuration alone. A member that has created a second cluster by mistake is
-** stopped here too.
+** configuration alone. If a cluster's first member is created a second time, it
+** begins a new cluster at the old address. This file stops it when a later
+** member of the old cluster connects.
 **
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is the
 **       hash of that entry. A member that joins gets entry 1 from the cluster,

@@ -3,8 +3,9 @@
 ** rejections.c - remembers refused greetings, and decides which to trace.
 **
 ** A refused member reconnects again and again, and would fill the trace. So
-** this file keeps the last error code for each member, and a refusal is traced
-** only when that code changes. */
+** this file keeps the last error code for each member and direction. A refusal
+** is traced only if its code is new or the link was up in between, and at a
+** limited rate (rejections.h). */
 
 #include "replica/members/rejections.h"
 

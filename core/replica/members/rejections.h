@@ -4,7 +4,8 @@
 ** refusals that it has received from other members.
 **
 ** A refused member reconnects often. To keep the trace short, a refusal is
-** traced when its error code changes, and not for each connection. */
+** traced when its error code changes or the link was up in between, and not for
+** each connection. */
 
 #ifndef RAFT_REPLICA_MEMBERS_REJECTIONS_H
 #define RAFT_REPLICA_MEMBERS_REJECTIONS_H

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** waiting.c - the option 'is_waiting': the member stands in for a host that has
-** no log yet, so that the host answers status and /health. It runs on a scratch
-** directory. Its program (member/node/peers) decides what the status shows:
+** waiting.c - lets a host that has no log yet answer status and /health.
+**
+** With --peers, such a host waits until it can join a cluster or bootstrap one,
+** and its peers and operators must be able to query it meanwhile. So its
+** program (member/node/peers) runs a temporary member on a scratch directory,
+** with the option 'is_waiting'. The program makes all decisions, and this file
+** only passes data between it and the status:
 **
 **   show   [reason, founding]   the keys waiting_for and founding
 **   greet  ["host:port"]        counts as a greeting of the member at that
@@ -11,7 +15,8 @@
 **                               the program watches
 **
 ** A member with the option 'has_peers' serves 'show' and 'greet' too. It
-** ignores the address, and shows what its program has found out about the list:
+** ignores the address, and shows what its program has found out about the
+** peers:
 **
 **   show   [other_cluster, list_mismatch, list_mismatch_us]   false: absent
 **

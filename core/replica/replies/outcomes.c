@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** outcomes.c - counts clients' commands and queries by outcome: success or an
-** error code. */
+** outcomes.c - counts clients' commands and queries by outcome (success or an
+** error code), and records how long they took.
+**
+** Totals cannot show whether calls fail now. So this file also counts the calls
+** and failures of the current and the previous period, from which trouble.c
+** reports failing calls. */
 
 #include "replica/replies/outcomes.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** export.c - sends log entries to an operator's computer, which replays them in
-** the dry run of an upgrade (lua/raft/internal/member/admin/remote_log.lua).
+** export.c - sends log entries to an operator's host, which replays them in the
+** dry run of an upgrade (lua/raft/internal/member/admin/remote_log.lua).
 **
 ** The request 'read_log' takes a log index, and returns one or more encoded
 ** entries that start at that index.

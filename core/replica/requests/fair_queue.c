@@ -721,7 +721,8 @@ static void cancel (struct replica *replica, uint32_t slot) {
   replica_answer_error (replica, &caller, RAFT_ECANCELLED, NULL);
 }
 
-/* A collapse begins with callers whose commands have just entered the log. */
+/* Commands that are already in the log cannot be dropped, but still count as
+** given up: their callers are the first to give up when an overload begins. */
 static void cancel_commands (struct replica *replica,
                              const struct cancelled *cancelled) {
   size_t found = fair_queue_cancel (replica, cancelled);

@@ -2,11 +2,11 @@
 **
 ** runaway.c - limits the harm of queries that spoil the machine.
 **
-** A "runaway" is a query that had to be cut off, after which the machine must
-** be rebuilt (machine/rebuild.c). No command is applied meanwhile, so a client
-** that repeated such a query could stop the service. The "lost time" lasts from
-** the start of the query to the end of the rebuild, and the member remembers
-** the query for a multiple of that time.
+** A "runaway" is a query that was cut off, or ran out of memory or stack, after
+** which the machine must be rebuilt (machine/rebuild.c). No command is applied
+** meanwhile, so a client that repeated such a query could stop the service. The
+** "lost time" lasts from the start of the query to the end of the rebuild, and
+** the member remembers the query for a multiple of that time.
 **
 ** Rule: the query fails with apply_failed, which no client repeats.
 ** Rule: while it is remembered, an equal query fails without running. That does
@@ -48,7 +48,7 @@ static void count_cut (struct replica *replica) {
   self->cut_at = replica->now;
 }
 
-/* An upgrade may have mended the query, so the code is part of the hash. */
+/* An upgrade may have fixed the query, so the code is part of the hash. */
 static uint64_t hash_of (const struct replica *replica,
                          const struct replica_read *read) {
   uint64_t hash = raft_checksum (read->client.data, read->client.size,

@@ -5,7 +5,8 @@
 **
 ** Instead of counting tokens, the limit keeps the time at which all bytes so
 ** far would have passed at the allowed rate. More may pass when that time is
-** near. */
+** near. An unusually slow sync moves that time ahead, so that a snapshot pauses
+** while the disk is saturated. */
 
 #include "replica/snapshot/rate_limit.h"
 

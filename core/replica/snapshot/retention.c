@@ -224,12 +224,14 @@ void replica_process_retention (struct replica *replica) {
 **
 ** Rule: besides its two newest snapshots, a member keeps the oldest one that
 **       its log reaches. A log that begins with entry 1 needs none.
-** Rule: a snapshot that is a by-product removes none of the log's files, up to
-**       a bound. The engine compacts its own log as always.
+** Rule: a snapshot that was not meant to shorten the log, such as a backup's,
+**       removes none of the log's files, up to SPARED_INTERVALS. The engine
+**       compacts its own log as always.
 ** Rule: while a replay differs, the member keeps its log, and the snapshots
 **       from before that replay. A repair starts there (choose.c).
-** Rule: the member does not need any of this, so it goes when space is short.
-** Nothing is stored: the names of the files say all after a restart. */
+** Rule: the member itself needs none of these files, so it deletes them when
+**       space is short. It stores no list of them, since their names give their
+**       indexes after a restart. */
 
 /* Frequent backups postpone the snapshot that the log's size would cause. So
 ** they may spare only this many intervals of log files. */

@@ -13,8 +13,8 @@
 ** after VERSION is committed, and converts only if that entry accepts the
 ** version.
 **
-** Rule: a trial can be undone: the machine keeps the old state open, or the
-**       member first saves that state in a durable snapshot.
+** Rule: a trial can be rolled back: the machine keeps the old state open, or
+**       the member first saves that state in a durable snapshot.
 ** Rule: a member that cannot convert to an accepted version stops. It never
 **       applies a later entry with the old code. */
 
@@ -81,7 +81,7 @@ static void prepare (struct replica *replica, bool closes_first) {
   const struct decoded_version *proposed = &versions->proposed;
   struct upgrade_convert *convert = &replica->upgrade->convert;
   if (closes_first && convert->outcome != OUTCOME_YES) {
-    /* Only a snapshot can undo this trial. */
+    /* Only a snapshot can roll back this trial. */
     raft_assert (replica_snapshot_index (replica) == proposed_index (replica));
   }
   convert->entry.index = versions->value.proposed_index;

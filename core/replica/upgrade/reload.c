@@ -3,11 +3,13 @@
 ** reload.c - reopens the machine of a running member with other code.
 **
 ** A member may have opened its machine before the log told it which code is
-** right, as around version 1 (first.c). The machine is then opened again,
-** without the conversion that an upgrade would need.
+** right, as around version 1 (first.c). Or it has closed its old state for an
+** upgrade that is then rejected, or finds that its machine's database is
+** already converted (convert.c). In each case the machine is opened again,
+** without a conversion.
 **
-** Rule: a reload restores the newest snapshot, so no command may have been
-**       applied since that snapshot. */
+** Rule: replica_code_reload restores the newest snapshot, so no command may
+**       have been applied since that snapshot. */
 
 #include "replica/common/activity.h"
 #include "replica/machine/machine.h"
