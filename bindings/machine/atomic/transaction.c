@@ -337,8 +337,7 @@ static int transaction_call (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, TRANSACTION_MACHINE);
   int kind = luaL_checkoption (L, 1, NULL, kinds), size, outer;
   bool counts = !self->steps.is_counting && kind != TRANSACTION_WATCH;
-  bool ok, has_writes;
-  bool was_passing = self->transactions.is_passing;
+  bool was_passing = self->transactions.is_passing, ok, has_writes;
   struct machine_calls *timer = NULL;
   size_t lost_changes = machine_lost_changes_mark (&self->lost_changes);
   struct growth_reports reports = self->growth.reports;
