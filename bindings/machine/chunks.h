@@ -4,7 +4,9 @@
 ** caches the rewritten files of atomic machines.
 **
 ** A simulation opens thousands of machines, and each loads the sandbox and the
-** service library. The bytecode stays in memory: it is never stored or sent. */
+** service library. The bytecode stays in memory: it is never stored or sent.
+** LuaJIT compiles the files for each machine, because its bytecode loses the
+** layout of tables. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CHUNKS_H
 #define RAFT_BINDINGS_MACHINE_CHUNKS_H

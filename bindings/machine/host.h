@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** host.h - the table 'host', through which the sandbox's Lua code calls C.
-** host.c lists its functions, and says why they are in C. */
+** host.h - the table 'host', through which the sandbox's Lua code calls C. It
+** has the random numbers of an entry, and the handling of errors that halt the
+** machine. host.c describes these functions. */
 
 #ifndef RAFT_BINDINGS_MACHINE_HOST_H
 #define RAFT_BINDINGS_MACHINE_HOST_H

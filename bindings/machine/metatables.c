@@ -3,10 +3,14 @@
 ** metatables.c - finds metatable fields that the sandbox forbids.
 **
 ** A machine can add such a field (__gc, __mode or __close) after it has called
-** setmetatable. So the machine's metatables are searched after every command.
-** The search is written in C, because in Lua it would take longer than most
-** commands. If it finds a field, host.late in lua/raft/machine/guard.lua
-** removes the field and builds the error message. */
+** setmetatable. So the machine's metatables are searched after commands and
+** queries, in C, because in Lua that would take longer than most commands. The
+** more metatables there are, the more searches are skipped. From semantics 9
+** on, an atomic machine needs a search only after a write that its undo log has
+** missed.
+**
+** If a search finds a field, host.late in lua/raft/machine/guard.lua removes
+** the field and builds the error message. */
 
 #include "bindings/machine/metatables.h"
 

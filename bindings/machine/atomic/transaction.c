@@ -91,9 +91,9 @@ static void undo_to (lua_State *L, struct lua_machine *self, int size) {
   machine_ranks_undo (L, self);
 }
 
-/* Undoes a failed transaction under the eyes of
-** member/watcher/checks/undos.lua, if that runs. Its function may return
-** another, for after the undo. */
+/* Tells member/watcher/checks/undos.lua, if it runs, that a transaction has
+** failed. If that check returns a function, the transaction is rolled back
+** here, and the function is called afterwards. */
 static void undo_watched (lua_State *L, struct lua_machine *self, int size,
                           int raised, int text) {
   if (self->member_options->notes == NULL || self->halted != RAFT_OK) {
@@ -283,8 +283,10 @@ static int run_transaction (lua_State *L) {
   return lua_gettop (L) - 1;
 }
 
-/* Takes the kind of the second transaction. A guard or a rule has the kind
-** "read". A query that is a whole transaction is the machine's own code. */
+/* Returns whether no Lua code will read the result of a transaction at depth 2,
+** so that the result may stay encoded (records/selection.c). That holds for the
+** handler of a service's query, but not for a guard or a rule, which have the
+** kind "read", nor if the query is the machine's own code. */
 static bool is_unread_answer (const struct lua_machine *self, int kind) {
   return kind == TRANSACTION_WRITE
          && !self->transactions.is_whole[TRANSACTION_QUERY]

@@ -172,7 +172,8 @@ struct machine_calls *machine_counts_find_timer (const struct lua_machine *self,
   if (counts == NULL || !self->in_apply || self->job->request->now_ns == NULL) {
     return NULL;
   }
-  /* A handler's first argument is no function, so this is a wrapper of it. */
+  /* A handler never gets a function as its first argument. So if one follows,
+  ** that is the handler, and the function at 'index' only wraps it. */
   if (lua_isfunction (L, index + 1)) {
     index++;
   }

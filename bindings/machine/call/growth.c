@@ -3,9 +3,11 @@
 ** growth.c - refuses a handler that adds to a full state.
 **
 ** Strings and fields have their own weight. A table may have several holders,
-** so its references are counted first: a young table that has gained one is
-** added, an old table that has lost one is freed, and one that has only moved
-** weighs nothing. From semantics 10 on, long strings are counted likewise. */
+** so its references are counted first: a "young" table, which the transaction
+** has made, is added if it has gained a reference, and a table that has only
+** moved weighs nothing. Under semantics 9, an old table that has lost a
+** reference counts as freed. From semantics 10 on, that loss only permits the
+** note of growth.h, and the references to long strings are counted too. */
 
 #include "bindings/machine/call/growth.h"
 

@@ -17,9 +17,11 @@
 ** bookkeeping of a command that frees room. The library reports what matters
 ** through machine_growth_report.
 **
-** From semantics 10 on, only a value of a compact map and the accounts of a
-** service are freed by their weight, because anything else may have further
-** holders. A transaction that removes anything may add a short note instead.
+** From semantics 10 on, a table or a long string that is removed does not count
+** as freed, because other fields may still hold it. Only the values of compact
+** maps and the bytes that a service reports do. To make up for that, a
+** transaction that removes something may add up to 1 KiB, enough for a short
+** "note" such as an entry in a history.
 **
 ** Rule: a weight depends on values alone, never on what the allocator counts.
 **       Weights belong to the semantics. */

@@ -6,7 +6,9 @@
 ** A "hole" is a missing index below the greatest one. Such functions may
 ** silently stop there, so the watcher of lint and the simulator
 ** (watch/watcher.h) warns of it. A debug hook looks at the calls, so the
-** functions stay Lua's own, and the machine's results stay the same. */
+** functions stay Lua's own, and the machine's results stay the same. It
+** examines only small tables. The same hook can also call the watcher at chosen
+** lines. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_HOLES_H
 #define RAFT_BINDINGS_MACHINE_CALL_HOLES_H

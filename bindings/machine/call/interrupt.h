@@ -5,8 +5,10 @@
 **
 ** When a call runs too long or fills the memory, the operator needs to know
 ** where in the code it is. A signal handler or the allocator notices that, but
-** neither may use the Lua state. So they only set a hook, which does the work
-** at the call's next instruction. */
+** neither may run Lua code. So they set a hook, which notes the line at the
+** call's next instruction, and ends the call if its request has been cancelled.
+** Only when the allocator refuses one huge new block does it read the stack
+** itself. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_INTERRUPT_H
 #define RAFT_BINDINGS_MACHINE_CALL_INTERRUPT_H

@@ -18,8 +18,9 @@
 **       kept alive, and the allocator reports each new table that may reuse an
 **       address.
 **
-** This memory does not count against the machine's limit, but is bounded by
-** what does: an event has a record in the undo log, and an address a table. */
+** The log and the addresses do not count against the machine's memory limit.
+** The limit still bounds them, because each event in the log has a record in
+** the undo log, and each address was that of a Lua table. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
 #define RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H

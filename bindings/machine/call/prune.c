@@ -2,9 +2,10 @@
 **
 ** prune.c - removes from the undo log what no rollback needs (prune.h).
 **
-** A rollback needs only the first old value of each field or variable, so false
-** replaces the later ones. It needs no table that only the undo log refers to.
-** So false replaces each record's table too, which moves to a weak list. */
+** A rollback needs only the first old value of each field or variable, so
+** pruning overwrites later ones with false. Nor must a rollback repair a table
+** that only the undo log refers to. So pruning moves the table of a record to a
+** weak list, from which Lua may collect it, and leaves false in its place. */
 
 #include "bindings/machine/call/prune.h"
 

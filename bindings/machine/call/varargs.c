@@ -2,8 +2,11 @@
 **
 ** varargs.c - fails a handler before the values in "..." fill Lua's stack.
 **
-** Where Lua's stack overflows depends on its compiler and on earlier calls, so
-** an overflow halts the member. The count here depends only on the source. */
+** The point at which Lua's stack overflows depends on its compiler and on
+** earlier calls, so an overflow halts the member. This file counts only what is
+** equal on all members, the values in "..." and the named local variables of
+** the running calls, and raises an ordinary error at a lower limit. Lua 5.1
+** needs no such check, because only the memory limits its stack. */
 
 #include "bindings/machine/call/steps.h"
 

@@ -6,7 +6,8 @@
 ** lua/raft/kv.lua defines the results, and spec/lua/machine/kv_twin_spec.lua
 ** checks that this file gives the same ones. A machine that requires or copies
 ** kv.lua may replace the methods of kv.lua or access the stored data directly,
-** so the fast path is used only if the machine's source is exactly kv.lua. */
+** so the fast path is used only if the machine's source is exactly kv.lua, or
+** one of its frozen predecessors. */
 
 #include <stdio.h>
 

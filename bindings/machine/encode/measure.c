@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** measure.c - adds up the size of a value's encoding without making it
-** (measure.h).
+** measure.c - encodes a small value at once, and adds up the size of a large
+** one's encoding without making it (measure.h).
 **
 ** Rule: sizes and refusals are part of stored results, so they never change. */
 

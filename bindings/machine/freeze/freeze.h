@@ -3,11 +3,12 @@
 ** freeze.h - captures the state of a Lua machine at one log index, while the
 ** machine continues to apply commands.
 **
-** On Linux, a child process writes the snapshot of a large, sandboxed machine.
-** In all other cases the member does that work in small steps. If the machine's
-** snapshot() returns a value, the value is copied at once and the copy is
-** encoded step by step. If snapshot() returns a function, the calls of that
-** function are spread over the steps.
+** On Linux, a member forks a child process to write the snapshot of a sandboxed
+** machine, if the state is large or a restore must be tested (freeze.c), and if
+** the host has enough free memory. Otherwise the member does the work itself,
+** in small steps. If the machine's snapshot() returns a value, the value is
+** copied at once and the copy is encoded step by step. If snapshot() returns a
+** function, the calls of that function are spread over the steps.
 **
 ** Compact maps (compact/map.h) are copy-on-write and never copied, so their
 ** size is ignored when deciding whether a state is large. */

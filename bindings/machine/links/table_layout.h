@@ -7,9 +7,10 @@
 ** its dense integer keys would take up to three times the memory that they had.
 ** But the layout decides which border Lua's own # finds in a list with holes.
 **
-** Rule: without a steady length, a table whose positive integer keys have a gap
-**       keeps the layout that it has always got.
-** Rule: so does every table in an upgrade to semantics below 10, since a later
+** Rule: unless the machine has a steady length (sandbox/length.h), a map whose
+**       positive integer keys have a gap goes wholly into the hash part, so
+**       that old logs replay with the same lengths.
+** Rule: so does every map in an upgrade to semantics below 10, since a later
 **       command of that log may make a gap. */
 
 #ifndef RAFT_BINDINGS_MACHINE_LINKS_TABLE_LAYOUT_H

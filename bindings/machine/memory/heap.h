@@ -11,7 +11,8 @@
 **   page                 | struct heap_page | block | block | …   of one size
 **
 ** An empty page can be used for blocks of another size. Chunks are returned to
-** the system when the state is closed. */
+** the system only when the state is closed, or by machine_heap_trim. The
+** compact maps of a machine have a second such heap. */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_HEAP_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_HEAP_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** large.h - the blocks of a heap (heap.h) that come straight from its source.
+** large.h - the blocks of a heap (heap.h) that are too large for its pages, and
+** so come straight from its source (source.h).
 **
 ** Each block has a header that links the block into a list, so that the heap
 ** can visit all memory of a Lua state after the process has forked for a

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** rehash.c - counts the fields that tables lose in a full state, and makes Lua
-** shrink those tables (rehash.h). */
+** rehash.c - counts the fields that tables gain or lose in a full state, and
+** makes Lua shrink those tables (rehash.h). */
 
 #include "bindings/machine/memory/rehash.h"
 

@@ -2,8 +2,9 @@
 **
 ** selection.c - counts a range of an index, and reads a page of its records.
 **
-** If a query returns a page at once, no Lua code can see its records. They
-** then go into the answer as they are stored. The steps are the same. */
+** If the handler of a query returns a page by a tail call, no Lua code can see
+** its records. They then go into the answer as they are stored, without being
+** decoded, but take the same steps. */
 
 #include "bindings/machine/records/selection.h"
 

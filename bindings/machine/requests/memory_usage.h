@@ -8,9 +8,11 @@
 ** a state can double between two of them. So if the memory in use, all taken as
 ** live, comes near the limit, this module collects, in short steps.
 **
-** A state is "full" once its live data take three quarters of the limit. The
-** last quarter is for the commands that are in flight, for those that are
-** applied while a collection runs, and for garbage.
+** From semantics 9 on, a state is "full" once its live data take three quarters
+** of the limit. On Lua 5.1 and LuaJIT, which do not collect when an allocation
+** fails, Lua objects count 2.5 times for that. The last quarter is for the
+** commands that are in flight, for those that are applied while a collection
+** runs, and for garbage.
 **
 ** One command or a burst can need more than that quarter. So a machine with
 ** rollback gets "credit": it may exceed the limit while it applies entries or

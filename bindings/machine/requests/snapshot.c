@@ -3,8 +3,10 @@
 ** snapshot.c - dispatches the snapshot requests of a Lua state machine, and
 ** restores snapshots. The code that takes snapshots is in freeze/.
 **
-** If taking a snapshot fails, the machine continues without that snapshot. If
-** restoring fails, the machine halts. */
+** If snapshot() raises an error or the child process fails, the machine
+** continues without that snapshot. A fatal error in the member's own process
+** (common/halt.h) still halts the machine, and so does any failure of a
+** restore. */
 
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/call/methods.h"

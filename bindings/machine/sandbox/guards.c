@@ -5,8 +5,10 @@
 **
 ** With Lua's own versions, a machine could catch an error that only one member
 ** gets, observe the garbage collector through a metatable, or change the
-** sandbox's read-only tables. These versions prevent that, as do their frozen
-** twins in lua/raft/machine/guard.lua. */
+** sandbox's read-only tables. The functions here prevent that.
+** lua/raft/machine/guard.lua has frozen Lua versions of the guards. Before Lua
+** 5.3, pcall and xpcall exist only in Lua, because a coroutine cannot yield
+** across a C function there. */
 
 #include "bindings/machine/call/undo_log.h"
 #include "bindings/machine/metatables.h"

@@ -2,7 +2,9 @@
 **
 ** length.c - the length of a table, as a function of its keys alone.
 **
-** The search takes no steps, just as Lua's own takes none. */
+** The search doubles its stride until it is past the end, and then halves it.
+** Like Lua's own search it takes no steps, unless the keys lead it so far that
+** it must fall back on counting them one by one. */
 
 #include "bindings/machine/sandbox/length.h"
 

@@ -7,8 +7,10 @@
 ** invariant or a list with a hole. A machine that has one is "watched".
 **
 ** The watcher runs between the calls of the machine, in protected calls of its
-** own. Neither its instructions nor its memory count against the machine's
-** limits, and it cannot halt the machine. */
+** own. There, neither its instructions nor its memory count against the
+** machine's limits, and it cannot halt the machine. A few checks also run
+** during a call: from the debug hook (call/holes.h), and around a rollback
+** (atomic/transaction.c). */
 
 #ifndef RAFT_BINDINGS_MACHINE_WATCH_WATCHER_H
 #define RAFT_BINDINGS_MACHINE_WATCH_WATCHER_H
