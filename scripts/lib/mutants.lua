@@ -5,7 +5,7 @@
 -- For each bug the script prints the check that failed, the number of runs and
 -- seconds that the search took, and the number of actions and faults in the
 -- shortest failing run. The simulations use the general profiles of
--- raft/sim/profiles.lua; no profile was written for a particular bug. A bug
+-- sim/profiles.lua; no profile was written for a particular bug. A bug
 -- that the simulations cannot find is listed with the spec that finds it. In
 -- all functions, the parameter 'given' holds the command-line options.
 

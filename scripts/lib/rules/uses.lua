@@ -5,7 +5,7 @@
 --
 -- A module's use is the heading above its row in include.DOCUMENT. The
 -- order of the rows (include.lua) is not enough: it allows anything within
--- lua/raft/cli, and does not see that the field raft.sim loads a module.
+-- internal/cli, and does not see that the field raft.sim loads a module.
 
 local include = require "scripts.lib.rules.include"
 local source = require "scripts.lib.rules.source"

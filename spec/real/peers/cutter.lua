@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- cutter.lua - runs inside the supervisor (raft/chaos/supervisor), and cuts the
+-- cutter.lua - runs inside the supervisor (chaos/supervisor), and cuts the
 -- power before a chosen system call.
 --
 -- It counts the calls that change the disk. It names each by its verb and its

@@ -2,7 +2,7 @@
 --
 -- faults.lua - causes faults in member processes.
 --
--- These methods mirror those of the simulator (raft/sim/simulation.lua). They
+-- These methods mirror those of the simulator (sim/simulation.lua). They
 -- send signals to the processes, or fault commands to the members
 -- (core/uv/faults.h). When a member restarts, it is sent the commands for its
 -- ongoing faults again. A fault that cannot be injected into real processes

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- report.lua - what luaraft upgrade and luaraft lint --replay have in common.
--- raft/upgrade does the work.
+-- member/upgrade does the work.
 
 local core = require "raft.core"
 local declarations = require "raft.internal.member.upgrade.declarations"
