@@ -8,7 +8,7 @@
 -- peak. The exit code is 1 if the larger file exceeds a limit.
 
 local shell = require "raft.internal.support.shell"
-local toy_registers = require "spec.lua.check.transactions.toy_registers"
+local toy_registers = require "spec.lua.checker.transactions.toy_registers"
 
 local COUNTS, ROUNDS, RATIO_MAX, MB_MAX = { 10000, 100000 }, 5, 12, 256
 

@@ -7,7 +7,7 @@
 -- processor time of the check alone. The memory is the peak of the process.
 
 local check = require "raft.check"
-local toy_database = require "spec.lua.check.transactions.toy_database"
+local toy_database = require "spec.lua.checker.transactions.toy_database"
 
 local function peak_mb()
   for line in io.lines "/proc/self/status" do

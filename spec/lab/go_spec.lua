@@ -2,7 +2,7 @@
 --
 -- The course in Go, and in the language of any command.
 
-local open_player = require "spec.lua.play.player"
+local open_player = require "spec.lua.learn.play.player"
 local sim_command = require "spec.support.sim_command"
 
 describe("luaraft lab #once", function()

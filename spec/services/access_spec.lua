@@ -5,7 +5,7 @@
 local Commands = require "raft.internal.fuzz.generate.commands"
 local SHOP = require("spec.services.bank").SHOP
 local core = require "raft.core"
-local files = require "spec.lua.unit.files"
+local files = require "spec.lua.harness.unit.files"
 local lint = require "spec.support.brief_lint"
 local raft = require "raft"
 

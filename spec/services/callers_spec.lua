@@ -3,7 +3,7 @@
 -- raft.callers: who may read which events.
 
 local bank = require "spec.services.bank"
-local files = require "spec.lua.unit.files"
+local files = require "spec.lua.harness.unit.files"
 local raft = require "raft"
 local version = require "raft.internal.member.upgrade.version"
 

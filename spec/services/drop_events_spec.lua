@@ -2,7 +2,7 @@
 --
 -- The handlers with which an operator drops the events of a topic.
 
-local files = require "spec.lua.unit.files"
+local files = require "spec.lua.harness.unit.files"
 local raft = require "raft"
 
 teardown(files.remove)

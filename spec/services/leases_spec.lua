@@ -5,7 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Parameters = require "raft.internal.fuzz.search.parameters"
 local Rig = require "spec.services.rig"
-local files = require "spec.lua.unit.files"
+local files = require "spec.lua.harness.unit.files"
 local input = require "raft.internal.support.input"
 local raft = require "raft"
 local random = require "raft.internal.support.random"

@@ -3,7 +3,7 @@
 -- service.every: recurring timers.
 
 local Rig = require "spec.services.rig"
-local files = require "spec.lua.unit.files"
+local files = require "spec.lua.harness.unit.files"
 local raft = require "raft"
 
 teardown(files.remove)

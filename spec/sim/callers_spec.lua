@@ -3,7 +3,7 @@
 -- The names of callers in lint, in luaraft sim and in scenarios.
 
 local bank = require "spec.services.bank"
-local files = require "spec.lua.unit.files"
+local files = require "spec.lua.harness.unit.files"
 local lint = require "raft.lint"
 local raft = require "raft"
 local schedules = require "raft.schedule"

@@ -42,7 +42,7 @@ describe("the generator of the known bugs #once", function ()
 
   it("refuses a bug that nothing catches", function ()
     assert.error_matches(page, "expected a line Caught:")
-    for _, caught in ipairs { "elect", "spec/sim/set_back_spec.lua" } do
+    for _, caught in ipairs { "elect", "spec/sim/disk_rollback_spec.lua" } do
       assert.error_matches(function () page(caught) end,
         "expected an invariant or a spec with this bug")
     end

@@ -85,7 +85,7 @@ describe("the specs of scripts/test #once", function ()
 
   it("include those that another file tags for the level full", function ()
     local found = stages_by_file "full"
-    for _, name in ipairs { "sim/corpus", "real/chaos/corpus",
+    for _, name in ipairs { "sim/fuzz/corpus", "real/chaos/corpus",
       "real/clients/cases" } do
       assert.matches("full ", found["spec/" .. name .. "_spec.lua"])
     end

@@ -36,7 +36,6 @@ selection.DEFAULT_FILES = {
   "spec/real/chaos/backends_spec.lua",
   "spec/real/cli/cli_spec.lua",
   "spec/real/client/session_spec.lua",
-  "spec/real/crossings/kept_1_3_spec.lua",
   "spec/real/disk/kill_spec.lua",
   "spec/real/failover/processes_spec.lua",
   "spec/real/http/calls_spec.lua",
@@ -47,6 +46,7 @@ selection.DEFAULT_FILES = {
   "spec/real/peers/serve_spec.lua",
   "spec/real/snapshot/backup_spec.lua",
   "spec/real/snapshot/snapshot_spec.lua",
+  "spec/real/stored_data/kept_1_3_spec.lua",
   "spec/real/tls/roles_spec.lua",
   "spec/real/upgrade/stored_spec.lua",
   "spec/real/witness/routes_spec.lua",
@@ -55,8 +55,11 @@ selection.DEFAULT_FILES = {
 -- Below the level "full", a variant runs only in these directories of spec/.
 local FOCUS = {
   ["lua/api"] = { asan = true, luas = true },
-  ["lua/libraries"] = { asan = true, luas = true },
+  ["lua/fuzz/lint"] = { asan = true, luas = true },
+  ["lua/fuzz/search"] = { asan = true, luas = true },
+  ["lua/learn/textbook"] = { asan = true, luas = true },
   ["lua/machine"] = { asan = true, luas = true },
+  ["lua/member/upgrade"] = { asan = true, luas = true },
   ["lua/sandbox"] = { asan = true, luas = true },
   ["services/atomic"] = { asan = true, luas = true },
   ["services/links"] = { asan = true, luas = true },
@@ -105,6 +108,7 @@ end
 local function is_in_focus(path, variant)
   local row = FOCUS[path:match "^spec/([^/]+)"]
     or FOCUS[path:match "^spec/([^/]+/[^/]+)"]
+    or FOCUS[path:match "^spec/([^/]+/[^/]+/[^/]+)"]
   return row ~= nil and row[variant] == true
 end
 

@@ -2,7 +2,7 @@
 --
 -- What revision 7 of the sandbox changes, beside what revision 6 did.
 
-local Project = require "spec.lua.libraries.project"
+local Project = require "spec.lua.machine.libraries.project"
 local probe = require "raft.probe"
 local workshop = require "spec.support.workshop"
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs nemesis.tour on real processes. spec/lua/chaos/tour_spec.lua tests its
--- decisions in simulated time.
+-- Runs nemesis.tour on real processes. spec/lua/harness/tour/tour_spec.lua
+-- tests its decisions in simulated time.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"

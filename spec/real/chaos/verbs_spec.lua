@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Real processes name the same steps as the simulator does, which
--- spec/lua/scenario/steps_spec.lua tests with the same scripts.
+-- spec/lua/harness/scenario/steps_spec.lua tests with the same scripts.
 
 local Cluster = require "spec.real.cluster"
 local chaos = require "raft.chaos"

@@ -3,7 +3,7 @@
 -- luaraft dev, in a project of luaraft new.
 
 local Cluster = require "spec.real.cluster"
-local Project = require "spec.lua.libraries.project"
+local Project = require "spec.lua.machine.libraries.project"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"

@@ -6,7 +6,7 @@ local drive = require "raft.drive"
 local lint = require "raft.lint"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
-local watched = require "spec.lua.watch.watched"
+local watched = require "spec.lua.member.watcher.watched"
 local workshop = require "spec.support.workshop"
 
 local ATOMIC = 'require("raft.atomic").limit(5000) '

@@ -2,7 +2,7 @@
 --
 -- Crosses each workload, built in or printed in the manual, with subjects that
 -- are broken in the plainest ways, and with correct ones.
--- slips_spec.lua has the rows for mistakes in the test itself.
+-- vacuous_checks_spec.lua has the rows for mistakes in the test itself.
 -- spec/real/flaws/saboteurs_spec.lua has a sample for real processes.
 
 local ordered = require "raft.ordered"

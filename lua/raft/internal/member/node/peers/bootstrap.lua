@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- bootstrap.lua - decides how a host with an empty directory gets its log. It
--- does no I/O, so a spec enumerates its states (spec/lua/peers/model.lua).
+-- does no I/O, so a spec enumerates its states
+-- (spec/lua/member/node/peers/model.lua).
 --
 -- Hosts A, B and C start empty, and each opens a waiting room. A is first in
 -- the list, so once an operator has permitted a bootstrap, it offers a random
