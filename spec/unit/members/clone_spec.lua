@@ -10,28 +10,28 @@ local OWN, LATER = harness.FEATURES, harness.LATER
 local ORIGINAL, CLONE = 7, 8 -- start numbers
 
 describe("replica: a clone", function ()
-  local made, second
+  local cluster, second
 
   local function status(id)
-    return harness.client(made, id):ask("status", {}).result
+    return harness.client(cluster, id):ask("status", {}).result
   end
 
   -- Member 2 runs an older build than the others.
   local function start(has_peers)
-    made = probe.cluster { members = 3, peers = has_peers }
-    assert(made:init())
+    cluster = probe.cluster { members = 3, peers = has_peers }
+    assert(cluster:init())
     for id = 1, 3 do
-      made:set_version(id, 1, 1, OWN + (id == 2 and 0 or LATER))
-      made:start(id)
+      cluster:set_version(id, 1, 1, OWN + (id == 2 and 0 or LATER))
+      cluster:start(id)
     end
-    made:run(3e6)
-    harness.fill(made, harness.leader(made, 3), 1)
-    made:run(1e6)
+    cluster:run(3e6)
+    harness.fill(cluster, harness.leader(cluster, 3), 1)
+    cluster:run(1e6)
     second = status(2)
   end
 
   local function greet(id, number, dialled)
-    assert(made:hear(id, probe.greeting_encode { role = "member", member = 2,
+    assert(cluster:hear(id, probe.greeting_encode { role = "member", member = 2,
       protocol = 1, features = OWN + LATER, start = number,
       cluster = second.cluster, incarnation = second.incarnation_id,
       group = 0, machine_hash = 0, vm = "C" }, dialled))
@@ -42,17 +42,17 @@ describe("replica: a clone", function ()
   local function judge(ago_us)
     greet(1, ORIGINAL, 2)
     greet(1, CLONE)
-    assert.equal("unknown", made:judge_rival(1, 2, 0), "of the original")
-    made:run(10)
+    assert.equal("unknown", cluster:judge_rival(1, 2, 0), "of the original")
+    cluster:run(10)
     greet(1, ORIGINAL)
-    return made:judge_rival(1, 2, ago_us)
+    return cluster:judge_rival(1, 2, ago_us)
   end
 
   it("is named once the original has answered after it appeared", function ()
     start(true)
     assert.equal("clone", judge(5))
-    made:link_down(1, 2, "ended")
-    assert.equal("unknown", made:judge_rival(1, 2, 5))
+    cluster:link_down(1, 2, "ended")
+    assert.equal("unknown", cluster:judge_rival(1, 2, 5))
   end)
 
   it("is not named for a late greeting of a dead process", function ()
@@ -60,7 +60,7 @@ describe("replica: a clone", function ()
     assert.equal("suspect", judge(20))
     greet(1, CLONE, 2) -- the new link leads to the restarted process
     greet(1, ORIGINAL)
-    assert.equal("unknown", made:judge_rival(1, 2, 0))
+    assert.equal("unknown", cluster:judge_rival(1, 2, 0))
   end)
 
   it("is not named without the option peers", function ()
@@ -71,12 +71,12 @@ describe("replica: a clone", function ()
   -- Each argument is a greeting: on our link to member 2, or else incoming.
   local function agreed_after(...)
     start(true)
-    made:kill(2)
+    cluster:kill(2)
     for _, way in ipairs { ... } do
       greet(1, CLONE, way == "link" and 2 or nil)
       greet(3, CLONE, way == "link" and 2 or nil)
     end
-    made:run(5e6)
+    cluster:run(5e6)
     return status(1).features_agreed - harness.AGREED
   end
 

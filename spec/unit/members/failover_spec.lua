@@ -9,20 +9,20 @@ local harness = require "spec.support.harness"
 -- is down, once for each reason in '...'. Returns how many milliseconds the
 -- followers take to elect a new leader.
 local function time_to_lead(...)
-  local made = harness.new { members = 3 }
-  local old = harness.leader(made, 3)
-  harness.cut_off(made, old, true)
+  local cluster = harness.new { members = 3 }
+  local old = harness.leader(cluster, 3)
+  harness.cut_off(cluster, old, true)
   for _, why in ipairs { ... } do
     for id = 1, 3 do
       if id ~= old then
-        made:link_down(id, old, why)
+        cluster:link_down(id, old, why)
       end
     end
   end
   for passed = 1, 1000 do
-    made:run(1000)
+    cluster:run(1000)
     for id = 1, 3 do
-      if id ~= old and made:status(id).role == "leader" then
+      if id ~= old and cluster:status(id).role == "leader" then
         return passed
       end
     end

@@ -7,36 +7,36 @@ local members_harness = require "spec.support.members_harness"
 local probe = require "raft.probe"
 
 describe("replica: the table of peers", function ()
-  local made
+  local cluster
 
   before_each(function ()
-    made = members_harness.new(1, 1)
+    cluster = members_harness.new(1, 1)
   end)
 
   local function status()
-    return harness.client(made, 1):ask("status", {}).result
+    return harness.client(cluster, 1):ask("status", {}).result
   end
 
   -- Returns the error code, if the greeting is refused.
   local function greet(id, incarnation)
     local own = status()
-    local _, _, code = made:hear(1, probe.greeting_encode { role = "member",
+    local _, _, code = cluster:hear(1, probe.greeting_encode { role = "member",
       protocol = 1, features = own.features, group = 0, machine_hash = 0,
       vm = "C", bulk = false, member = id, incarnation = incarnation,
       cluster = own.cluster })
-    made:settle()
+    cluster:settle()
     return code
   end
 
   local function restart()
-    made:crash(1, 0)
-    made:start(1)
-    made:run(3e6)
+    cluster:crash(1, 0)
+    cluster:start(1)
+    cluster:run(3e6)
   end
 
   it("forgets former members, and no others", function ()
     for id = 3, 60 do
-      assert(members_harness.set(made, harness.client(made, 1, 100), {
+      assert(members_harness.set(cluster, harness.client(cluster, 1, 100), {
         voters = { 1 }, learners = members_harness.members({ 2, id }, 1),
       }).result)
       assert.is_nil(greet(2, 7))
@@ -51,7 +51,7 @@ describe("replica: the table of peers", function ()
 
   it("forgets them in a small cluster too", function ()
     for id = 2, 5 do
-      assert(members_harness.set(made, harness.client(made, 1, 100), {
+      assert(members_harness.set(cluster, harness.client(cluster, 1, 100), {
         voters = { 1 }, learners = members_harness.members({ id }, 1),
       }).result)
       assert.is_nil(greet(id, 7))
@@ -61,19 +61,19 @@ describe("replica: the table of peers", function ()
   end)
 
   it("leaves former members out of new segments", function ()
-    made = members_harness.new(1, 1,
+    cluster = members_harness.new(1, 1,
       { segment_bytes = 8192, batch_bytes = 1024 })
     for id = 2, 18 do
-      assert(members_harness.set(made, harness.client(made, 1, 100), {
+      assert(members_harness.set(cluster, harness.client(cluster, 1, 100), {
         voters = { 1 }, learners = members_harness.members({ id }, 1),
       }).result)
       assert.is_nil(greet(id, id * 0x01010101))
     end
-    harness.fill(made, 1, 20, ("x"):rep(500))
-    harness.fill(made, 1, 1, "newest")
+    harness.fill(cluster, 1, 20, ("x"):rep(500))
+    harness.fill(cluster, 1, 1, "newest")
     local newest
-    for name in made:files(1):gmatch "log%-%d+" do
-      newest = made:read(1, name):match "^.*newest" or newest
+    for name in cluster:files(1):gmatch "log%-%d+" do
+      newest = cluster:read(1, name):match "^.*newest" or newest
     end
     assert.truthy(newest:find "\17\17\17\17") -- of the last but one change
     assert.falsy(newest:find "\3\3\3\3")
@@ -83,7 +83,7 @@ describe("replica: the table of peers", function ()
     for id = 2, 30 do
       greet(id, 7)
     end
-    assert(members_harness.set(made, harness.client(made, 1, 100), {
+    assert(members_harness.set(cluster, harness.client(cluster, 1, 100), {
       voters = { 1 }, learners = members_harness.members({ 30 }, 1),
     }).result)
     assert.equal(1, status().known_peers)

@@ -17,34 +17,34 @@ end
 
 -- Members 1 to 3 are voters. Member 4 runs, but belongs to no configuration.
 -- Member 5 never starts.
-local made, leader, follower, third
+local cluster, leader, follower, third
 
 local function start()
-  made = probe.cluster { members = 5, voters = 3, traces = true }
-  assert(made:init())
+  cluster = probe.cluster { members = 5, voters = 3, traces = true }
+  assert(cluster:init())
   for id = 1, 4 do
-    made:set_source(id, "code")
-    made:start(id)
+    cluster:set_source(id, "code")
+    cluster:start(id)
   end
-  made:run(3 * S)
-  leader = harness.leader(made, 3)
+  cluster:run(3 * S)
+  leader = harness.leader(cluster, 3)
   follower = leader % 3 + 1
   third = follower % 3 + 1
 end
 
 local function report(from, to, subject, number, text)
-  made:report(from, to, made:status(to).term, subject, number, 0, text)
-  made:run(0.1 * S)
+  cluster:report(from, to, cluster:status(to).term, subject, number, 0, text)
+  cluster:run(0.1 * S)
 end
 
 -- Sends an admin request to the follower. Returns a function that runs the
 -- cluster for at most some seconds, and returns the answer if there is one.
 local function order(connection, method, params)
-  local operator = harness.client(made, follower, connection)
+  local operator = harness.client(cluster, follower, connection)
   local request = operator:administer(method, params)
-  made:settle()
+  cluster:settle()
   return function (seconds)
-    return members.await(made, operator, request, (seconds or 0.5) * S)
+    return members.await(cluster, operator, request, (seconds or 0.5) * S)
   end
 end
 
@@ -59,9 +59,9 @@ local UPGRADE = { code = encode { name = "next.lua" }, forward = true,
 
 -- Like order, but the network loses the forwarded request.
 local function lost(method, params)
-  made:cut(follower, leader, true, true)
+  cluster:cut(follower, leader, true, true)
   local answer = order(1, method, params)
-  made:cut(follower, leader, false, true)
+  cluster:cut(follower, leader, false, true)
   return answer
 end
 
@@ -75,12 +75,12 @@ describe("a leader", function ()
   it("serves the forwarded requests of members only", function ()
     local transfer = encode { "transfer", { third } }
     report(4, leader, REQUEST, 1, transfer)
-    assert.equal(leader, harness.leader(made, 3))
-    local last = made:status(leader).last
+    assert.equal(leader, harness.leader(cluster, 3))
+    local last = cluster:status(leader).last
     report(4, leader, REQUEST, 2, encode { UPGRADE })
-    assert.equal(last, made:status(leader).last)
+    assert.equal(last, cluster:status(leader).last)
     report(follower, leader, REQUEST, 3, transfer)
-    assert.equal(third, harness.leader(made, 3))
+    assert.equal(third, harness.leader(cluster, 3))
   end)
 
   it("serves a duplicated request once", function ()
@@ -89,7 +89,7 @@ describe("a leader", function ()
     report(follower, third, REQUEST, 2, encode { "transfer", { leader } })
     report(follower, leader, REQUEST, 3, encode { "members", {} })
     report(follower, leader, REQUEST, 1, transfer)
-    assert.equal(leader, harness.leader(made, 3))
+    assert.equal(leader, harness.leader(cluster, 3))
   end)
 
   it("does not go back to the code of a duplicated upgrade", function ()
@@ -97,7 +97,7 @@ describe("a leader", function ()
     report(follower, leader, REQUEST, 1, encode { UPGRADE })
     report(follower, leader, REQUEST, 2, encode { later })
     report(follower, leader, REQUEST, 1, encode { UPGRADE })
-    local status = harness.client(made, leader):ask("status", {}).result
+    local status = harness.client(cluster, leader):ask("status", {}).result
     assert.same({ 3, "later.lua" },
       { status.machine_version, status.machine_name })
   end)
@@ -115,18 +115,18 @@ describe("a forwarded request", function ()
   end)
 
   it("is refused by a member that does not lead any more", function ()
-    made:cut(third, follower, true)
-    made:cut(leader, follower, true, true)
-    harness.client(made, leader, 2):order("step_down", {})
-    made:cut(leader, follower, false, true)
+    cluster:cut(third, follower, true)
+    cluster:cut(leader, follower, true, true)
+    harness.client(cluster, leader, 2):order("step_down", {})
+    cluster:cut(leader, follower, false, true)
     assert.equal("not_leader", order(1, "forward", { "members", {} })().code)
   end)
 
   it("is refused if it is too large, or has no leader to go to", function ()
     local large = { "members", { ("x"):rep(20000) } }
     assert.matches("^forward: ", order(1, "forward", large)().message)
-    made:kill(leader)
-    made:link_down(follower, leader, "silent")
+    cluster:kill(leader)
+    cluster:link_down(follower, leader, "silent")
     assert.equal("not_leader", order(1, "forward", { "members", {} })().code)
   end)
 
@@ -145,13 +145,13 @@ describe("a forwarded request", function ()
   it("keeps others out only while its operator is there", function ()
     assert.is_nil(endless(1)())
     assert.equal("busy", order(2, "forward", { "members", {} })().code)
-    made:hang_up(follower, 1)
+    cluster:hang_up(follower, 1)
     assert.equal(leader, order(2, "forward", { "members", {} })().result.id)
   end)
 
   it("ends as unknown if the leader never comes back", function ()
     local answer = endless(1)
-    made:kill(leader)
+    cluster:kill(leader)
     assert.equal("unknown", answer(10).code)
   end)
 
@@ -161,35 +161,35 @@ describe("a forwarded request", function ()
 
   it("ends at once if the leader of its upgrade is replaced", function ()
     local answer = lost_upgrade()
-    harness.client(made, leader, 2):administer("transfer", { third })
+    harness.client(cluster, leader, 2):administer("transfer", { third })
     assert.equal("unknown", answer(1).code)
   end)
 
   it("ends at once if the link to the leader of its upgrade ends", function ()
     local answer = lost_upgrade()
-    made:cut(follower, leader, true, true)
-    made:link_down(follower, leader, "silent")
+    cluster:cut(follower, leader, true, true)
+    cluster:link_down(follower, leader, "silent")
     assert.equal("unknown", answer(0.1).code)
   end)
 
   it("ends as unknown if it was lost, and another member leads", function ()
     local answer = lost("forward", { "members", {} })
-    harness.client(made, leader, 2):administer("transfer", { third })
+    harness.client(cluster, leader, 2):administer("transfer", { third })
     assert.equal("unknown", answer(10).code)
   end)
 
   it("ends at once if the leader has removed itself", function ()
     local answer = lost("forward", { "members", {} })
-    harness.client(made, leader, 2):administer("set_members",
+    harness.client(cluster, leader, 2):administer("set_members",
       { { voters = { follower, third } } })
     assert.equal("unknown", answer(3).code)
   end)
 
   it("reports an upgrade once this member has applied it", function ()
-    made:hold_machine(follower, true)
+    cluster:hold_machine(follower, true)
     local answer = order(1, "upgrade", { UPGRADE })
     assert.is_nil(answer(1))
-    made:hold_machine(follower, false)
+    cluster:hold_machine(follower, false)
     assert.equal(2, answer(1).result.number)
   end)
 

@@ -20,9 +20,9 @@ local function wide(hex)
 end
 
 -- Encodes the notification [2, "refused", [code, cluster, member, why]].
-local function refusal(code, cluster, member, why)
+local function refusal(code, cluster_id, member, why)
   return "\147\2\167refused\148"
-    .. canonical.encode(core.errors[code].number) .. wide(cluster)
+    .. canonical.encode(core.errors[code].number) .. wide(cluster_id)
     .. canonical.encode(member) .. canonical.encode(why or "because")
 end
 
@@ -42,25 +42,25 @@ end
 
 describe("replica: a refusal", function ()
   -- Only member 1 of three runs, with tracing on.
-  local made, own
+  local cluster, own
 
   before_each(function ()
-    made = probe.cluster { members = 3, traces = true }
-    assert(made:init())
-    made:start(1)
-    made:run(1e5)
-    own = harness.client(made, 1):ask("status", {}).result.cluster
-    made:traces()
+    cluster = probe.cluster { members = 3, traces = true }
+    assert(cluster:init())
+    cluster:start(1)
+    cluster:run(1e5)
+    own = harness.client(cluster, 1):ask("status", {}).result.cluster
+    cluster:traces()
   end)
 
   local function hear(bytes, dialled)
-    local _, _, code = made:hear(1, bytes, dialled)
-    made:settle()
+    local _, _, code = cluster:hear(1, bytes, dialled)
+    cluster:settle()
     return code
   end
 
   local function state()
-    local now, code, text = made:state(1)
+    local now, code, text = cluster:state(1)
     return now, code, text
   end
 
@@ -69,18 +69,19 @@ describe("replica: a refusal", function ()
     assert.equal("wrong_cluster", hear(greeting {}))
     assert.equal(('replica.refused peer=2 code=wrong_cluster why="expected '
       .. 'cluster %s (test) group 0, got %s group 0, of member 2 from the '
-      .. 'cluster"\n'):format(own, OTHER), made:traces())
+      .. 'cluster"\n'):format(own, OTHER), cluster:traces())
     assert.equal("not_found", hear(greeting { cluster = own, member = 2 }, 3))
     assert.equal('replica.refused peer=3 code=not_found why="expected '
-      .. 'member 3, of member 2 at the cluster"\n', made:traces())
+      .. 'member 3, of member 2 at the cluster"\n', cluster:traces())
   end)
 
   it("is the last error of the status page, with its age", function ()
-    assert.is_nil(harness.client(made, 1):ask("status", {}).result.last_error)
+    assert.is_nil(
+      harness.client(cluster, 1):ask("status", {}).result.last_error)
     hear(greeting {})
-    made:run(3e6)
-    local status = harness.client(made, 1):ask("status", {}).result
-    assert.equal(made:traces():match "^[^\n]*", status.last_error)
+    cluster:run(3e6)
+    local status = harness.client(cluster, 1):ask("status", {}).result
+    assert.equal(cluster:traces():match "^[^\n]*", status.last_error)
     assert.is_true(status.last_error_ms_ago >= 3000)
     assert.is_true(status.last_error_ms_ago < 4000)
   end)
@@ -89,33 +90,33 @@ describe("replica: a refusal", function ()
     assert.equal("unsupported", hear(greeting { cluster = own,
       vm = "Lua 5.1" }))
     assert.matches('why="expected the VM C, got Lua 5.1: run all members on '
-      .. "the same Lua version", made:traces(), 1, true)
+      .. "the same Lua version", cluster:traces(), 1, true)
   end)
 
   it("is logged once and counted each time", function ()
     for _ = 1, 50 do
       hear(greeting {})
-      made:run(1e6)
+      cluster:run(1e6)
     end
-    assert.equal(1, count_of(made:traces(), "replica.refused "))
-    local status = harness.client(made, 1):ask("status", {}).result
+    assert.equal(1, count_of(cluster:traces(), "replica.refused "))
+    local status = harness.client(cluster, 1):ask("status", {}).result
     assert.equal(50, status.greetings_refused)
   end)
 
   it("is logged again when its reason changes", function ()
     hear(greeting {})
-    made:run(6e6)
+    cluster:run(6e6)
     hear(greeting { cluster = own, vm = "Lua 5.1" })
-    made:run(6e6)
+    cluster:run(6e6)
     hear(greeting { cluster = own, vm = "Lua 5.1" })
-    assert.equal(2, count_of(made:traces(), "replica.refused "))
+    assert.equal(2, count_of(cluster:traces(), "replica.refused "))
   end)
 
   it("of unknown peers is logged once for all of them", function ()
     for id = 100, 200 do
       hear(greeting { member = id })
     end
-    assert.equal(1, count_of(made:traces(), "replica.refused "))
+    assert.equal(1, count_of(cluster:traces(), "replica.refused "))
   end)
 
   it("is logged however many former members had one", function ()
@@ -132,10 +133,10 @@ describe("replica: a refusal", function ()
     function ()
       hear(refusal("wrong_cluster", OTHER, 2, "expected another"), 2)
       assert.equal('replica.refused_by peer=2 code=wrong_cluster '
-        .. 'why="expected another"\n', made:traces())
+        .. 'why="expected another"\n', cluster:traces())
       assert.equal("up", (state()))
       hear(refusal("wrong_cluster", OTHER, 2), 2)
-      assert.equal("", made:traces())
+      assert.equal("", cluster:traces())
       assert.equal("up", (state()))
       hear(refusal("wrong_cluster", OTHER, 3), 3)
       local now, code, text = state()
@@ -167,9 +168,9 @@ describe("replica: a refusal", function ()
 
   it("from a peer that had accepted this process does not stop it",
     function ()
-      made:start(2)
-      made:start(3)
-      made:run(2e6)
+      cluster:start(2)
+      cluster:start(3)
+      cluster:run(2e6)
       for id = 2, 3 do
         hear(refusal("wrong_cluster", OTHER, id), id)
         hear(refusal("wiped", own, id), id)
@@ -192,11 +193,11 @@ describe("replica: a refusal", function ()
 
   describe("as a clone, with the option peers,", function ()
     before_each(function ()
-      made = probe.cluster { members = 3, peers = true }
-      assert(made:init())
-      made:start(1)
-      made:run(1e5)
-      own = harness.client(made, 1):ask("status", {}).result.cluster
+      cluster = probe.cluster { members = 3, peers = true }
+      assert(cluster:init())
+      cluster:start(1)
+      cluster:run(1e5)
+      own = harness.client(cluster, 1):ask("status", {}).result.cluster
     end)
 
     it("stops the member, but only until its next start", function ()
@@ -204,9 +205,9 @@ describe("replica: a refusal", function ()
       local _, code, text = state()
       assert.equal("rolled_back", code)
       assert.matches("is a copy: member 2 reaches the original", text)
-      made:kill(1)
-      made:start(1)
-      made:run(1e5)
+      cluster:kill(1)
+      cluster:start(1)
+      cluster:run(1e5)
       assert.equal("up", (state()))
     end)
 
@@ -219,8 +220,8 @@ describe("replica: a refusal", function ()
       end)
 
     it("stops no member that the peer has reached", function ()
-      made:start(2)
-      made:run(1e5)
+      cluster:start(2)
+      cluster:run(1e5)
       hear(refusal("rolled_back", own, 2), 2)
       assert.equal("up", (state()))
     end)
@@ -229,7 +230,7 @@ describe("replica: a refusal", function ()
   it("with arbitrary text is shown on one line", function ()
     hear(refusal("not_found", own, 2, 'a "line"\n\27[31m\\'), 2)
     assert.equal('replica.refused_by peer=2 code=not_found '
-      .. 'why="a \\"line\\"??[31m\\\\"\n', made:traces())
+      .. 'why="a \\"line\\"??[31m\\\\"\n', cluster:traces())
     assert.equal("malformed", hear("\147\2\167refused\144", 2))
     assert.equal("malformed", hear("\147\2\167refused\148\1\1\1\1", 2))
   end)
@@ -237,17 +238,17 @@ describe("replica: a refusal", function ()
   it("warns of no machine file before a leader has said that files run",
     function ()
       assert.is_nil(hear(greeting { cluster = own, machine_hash = 77 }))
-      assert.equal(0, count_of(made:traces(), "replica.machine "))
+      assert.equal(0, count_of(cluster:traces(), "replica.machine "))
     end)
 
   it("is not caused by a different machine, which is logged once", function ()
-    made:start(3) -- now a leader says that files run
-    made:run(3e6)
-    made:traces()
+    cluster:start(3) -- now a leader says that files run
+    cluster:run(3e6)
+    cluster:traces()
     for _, hash in ipairs { 77, 77, 78, 78 } do
       assert.is_nil(hear(greeting { cluster = own, machine_hash = hash }))
     end
-    local traces = made:traces()
+    local traces = cluster:traces()
     assert.equal(2, count_of(traces, "replica.machine "))
     assert.matches("replica.machine peer=2 expected=%x+ "
       .. "got=000000000000004d\n", traces)

@@ -13,18 +13,18 @@ local await = members_harness.await
 local set = members_harness.set
 
 describe("replica: set_members refuses", function ()
-  local made, leader, operator
+  local cluster, leader, operator
 
   before_each(function ()
-    made, leader, operator = new(5)
+    cluster, leader, operator = new(5)
   end)
 
   local function refused(wanted, code, message)
-    local before = configuration(made, leader)
+    local before = configuration(cluster, leader)
     local answer = operator:order("set_members", { wanted })
     assert.same({ code, message }, { answer.code, answer.message })
-    made:run(1e6)
-    assert.same(before, (configuration(made, leader)))
+    cluster:run(1e6)
+    assert.same(before, (configuration(cluster, leader)))
   end
 
   it("to remove the last voter", function ()
@@ -35,7 +35,7 @@ describe("replica: set_members refuses", function ()
   end)
 
   it("an id that was used before", function ()
-    assert.is_table(set(made, operator,
+    assert.is_table(set(cluster, operator,
       { voters = members { 1, 2, 3, 5 } }).result)
     refused({ voters = { 1, 2, 3, { 4, address(4) } } }, "invalid", "ids are "
       .. "never used again: expected one above 5 for a new member, got 4")
@@ -44,7 +44,7 @@ describe("replica: set_members refuses", function ()
     for id = 1, 3 do
       keep[#keep + 1] = id ~= gone and id or nil
     end
-    assert.is_table(set(made, operator, { voters = keep }).result)
+    assert.is_table(set(cluster, operator, { voters = keep }).result)
     keep[#keep + 1] = { gone, "new:1" }
     refused({ voters = keep }, "invalid", ("ids are never used again: "
       .. "expected one above 5 for a new member, got %d"):format(gone))
@@ -82,48 +82,48 @@ describe("replica: set_members refuses", function ()
   end)
 
   it("another configuration than the expected one", function ()
-    local index = (configuration(made, leader)).index
+    local index = (configuration(cluster, leader)).index
     refused({ voters = { 1, 2 }, expected = index + 1 }, "conflict",
       ("expected configuration %d, got %d"):format(index + 1, index))
     local keep = leader == 1 and { 1, 2 } or { 1, leader }
-    assert.is_table(set(made, operator, { voters = keep,
+    assert.is_table(set(cluster, operator, { voters = keep,
       expected = index }).result)
     refused({ voters = { leader }, expected = index }, "conflict",
       ("expected configuration %d, got %d"):format(index,
-        (configuration(made, leader)).index))
+        (configuration(cluster, leader)).index))
   end)
 
   it("another change while one is under way", function ()
-    made:kill(4)
+    cluster:kill(4)
     local request = operator:administer("set_members",
       { { voters = members { 1, 2, 3, 4 } } })
-    made:run(1e5)
-    local second = harness.client(made, leader, 101)
+    cluster:run(1e5)
+    local second = harness.client(cluster, leader, 101)
     assert.equal("busy", second:order("set_members",
       { { voters = { 1, 2 } } }).code)
     assert.equal("busy", second:order("set_members",
       { { voters = members { 1, 2, 3, 4 } } }).code)
-    made:start(4)
-    assert.is_table(await(made, operator, request).result)
+    cluster:start(4)
+    assert.is_table(await(cluster, operator, request).result)
   end)
 
   it("no repeated request after the first caller has disconnected", function ()
-    made:kill(4)
+    cluster:kill(4)
     operator:administer("set_members",
       { { voters = members { 1, 2, 3, 4 } } })
-    made:run(1e5)
-    made:hang_up(leader, operator.connection)
-    local second = harness.client(made, leader, 101)
+    cluster:run(1e5)
+    cluster:hang_up(leader, operator.connection)
+    local second = harness.client(cluster, leader, 101)
     assert.equal("busy", second:order("set_members",
       { { voters = { 1, 2 } } }).code)
     local request = second:administer("set_members",
       { { voters = members { 1, 2, 3, 4 } } })
-    made:start(4)
-    assert.is_table(await(made, second, request).result)
+    cluster:start(4)
+    assert.is_table(await(cluster, second, request).result)
   end)
 
   it("a request to a follower, naming the leader's address", function ()
-    local other = harness.client(made, leader % 3 + 1, 102)
+    local other = harness.client(cluster, leader % 3 + 1, 102)
     other:greet()
     local answer = other:order("set_members", { { voters = { 1 } } })
     assert.equal("not_leader", answer.code)
@@ -132,7 +132,7 @@ describe("replica: set_members refuses", function ()
   end)
 
   it("clients that did not use the local admin socket", function ()
-    local client = harness.client(made, leader, 103)
+    local client = harness.client(cluster, leader, 103)
     for _, method in ipairs { "members", "set_members", "transfer",
       "step_down", "erase_history" } do
       assert.equal("denied", client:ask(method, {}).code)

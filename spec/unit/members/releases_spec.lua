@@ -11,36 +11,36 @@ local SECOND = 1e6
 -- The feature bits that these builds announce.
 local OF_1_9, OF_1_10, OF_2_0 = 0x7fdf, 0x1ffdf, 0x3ffdf
 
-local function state(made, id)
-  return (made:state(id))
+local function state(cluster, id)
+  return (cluster:state(id))
 end
 
 describe("replica: a greeting", function ()
-  local made, cluster
+  local cluster, cluster_id
 
   -- Only member 1 runs.
   local function start(count, features)
-    made = probe.cluster { members = count, traces = true }
-    assert(made:init())
-    harness.start_as(made, 1, features)
-    cluster = harness.status(made, 1).cluster
-    made:traces()
+    cluster = probe.cluster { members = count, traces = true }
+    assert(cluster:init())
+    harness.start_as(cluster, 1, features)
+    cluster_id = harness.status(cluster, 1).cluster
+    cluster:traces()
   end
 
   -- Returns the code of the refusal, if any. With 'is_answer', member 1 has
   -- opened the connection.
   local function greet(id, features, is_answer, release)
-    local _, _, code = made:hear(1, probe.greeting_encode { role = "member",
-      protocol = 1, features = features, cluster = cluster, group = 0,
+    local _, _, code = cluster:hear(1, probe.greeting_encode { role = "member",
+      protocol = 1, features = features, cluster = cluster_id, group = 0,
       member = id, incarnation = 255, machine_hash = 0, vm = "C",
       release = release }, is_answer and id or nil)
-    made:settle()
+    cluster:settle()
     return code
   end
 
   it("names the release", function ()
     start(3)
-    local rpc = probe.rpc_decode(made:greeting(1))
+    local rpc = probe.rpc_decode(cluster:greeting(1))
     assert.equal(core.version, probe.greeting_decode(rpc.params).release)
   end)
 
@@ -54,7 +54,7 @@ describe("replica: a greeting", function ()
       start(3)
       assert.equal("unsupported", greet(2, features))
       assert.matches('why="expected luaraft 2.0 or newer, got 1.10 or older: '
-        .. "update it, of member 2", made:traces(), 1, true)
+        .. "update it, of member 2", cluster:traces(), 1, true)
     end)
   end
 
@@ -69,22 +69,22 @@ describe("replica: a greeting", function ()
 
   it("that lacks a later feature is refused with its release", function ()
     start(3, harness.FEATURES + harness.LATER)
-    harness.start_as(made, 3, harness.FEATURES + harness.LATER)
-    made:run(3 * SECOND)
+    harness.start_as(cluster, 3, harness.FEATURES + harness.LATER)
+    cluster:run(3 * SECOND)
     assert.equal("unsupported", greet(2, OF_2_0, false, "2.0.7"))
-    assert.matches("got 3ffdf (luaraft 2.0.7)", made:traces(), 1, true)
+    assert.matches("got 3ffdf (luaraft 2.0.7)", cluster:traces(), 1, true)
   end)
 
   it("stops the member if the older voters leave no majority", function ()
     for count, fatal in pairs { [2] = 1, [3] = 2, [4] = 2, [5] = 3 } do
       start(count)
       for older = 1, fatal do
-        assert.equal("up", state(made, 1))
+        assert.equal("up", state(cluster, 1))
         greet(1 + older, older == 1 and OF_1_9 or OF_1_10, true)
       end
       assert.same({ "stopped", "unsupported", "too many voters are older than "
         .. "luaraft 2.0: start this member with its earlier release, and "
-        .. "follow the release notes of 2.0 first" }, { made:state(1) })
+        .. "follow the release notes of 2.0 first" }, { cluster:state(1) })
     end
   end)
 
@@ -92,52 +92,52 @@ describe("replica: a greeting", function ()
     start(3)
     greet(2, OF_1_9)
     greet(3, OF_1_9)
-    assert.equal("up", state(made, 1))
+    assert.equal("up", state(cluster, 1))
   end)
 
   it("stops no member that those voters have accepted before", function ()
     start(3)
-    made:start(2)
-    made:run(SECOND)
-    made:kill(2)
+    cluster:start(2)
+    cluster:run(SECOND)
+    cluster:kill(2)
     assert.equal("unsupported", greet(2, OF_1_9, true))
     assert.equal("unsupported", greet(3, OF_1_9, true))
-    assert.equal("up", state(made, 1))
+    assert.equal("up", state(cluster, 1))
   end)
 end)
 
 describe("replica: an older member", function ()
   it("takes no part, and the others serve until it is updated", function ()
-    local made = harness.new { members = 3 }
-    harness.start_as(made, 3, OF_1_10)
-    made:run(3 * SECOND)
-    assert.equal(1, harness.client(made, harness.leader(made, 2)):apply "one"
-      .result)
-    assert.same({}, harness.applied(made, 3))
-    harness.start_as(made, 3)
-    made:run(3 * SECOND)
-    assert.same({ "one" }, harness.applied(made, 3))
+    local cluster = harness.new { members = 3 }
+    harness.start_as(cluster, 3, OF_1_10)
+    cluster:run(3 * SECOND)
+    assert.equal(1,
+      harness.client(cluster, harness.leader(cluster, 2)):apply "one".result)
+    assert.same({}, harness.applied(cluster, 3))
+    harness.start_as(cluster, 3)
+    cluster:run(3 * SECOND)
+    assert.same({ "one" }, harness.applied(cluster, 3))
   end)
 
   local SPARE = 4
-  local made, leader, voter
+  local cluster, leader, voter
 
   -- Starts three voters and a spare.
   local function start(option)
-    made = harness.new { members = 4, voters = 3, [option] = 2 * SECOND }
-    leader = harness.leader(made, 3)
+    cluster = harness.new { members = 4, voters = 3, [option] = 2 * SECOND }
+    leader = harness.leader(cluster, 3)
     voter = leader % 3 + 1
-    harness.client(made, leader):send("set_self",
+    harness.client(cluster, leader):send("set_self",
       { SPARE, "learner", members.address(SPARE) })
-    made:run(SECOND)
-    made:round_trip(SPARE, leader, 100) -- its probes show that it is ready
-    made:run(3 * SECOND)
-    assert.same({ SPARE }, members.configuration(made, leader).learners)
+    cluster:run(SECOND)
+    cluster:round_trip(SPARE, leader, 100) -- its probes show that it is ready
+    cluster:run(3 * SECOND)
+    assert.same({ SPARE }, members.configuration(cluster, leader).learners)
   end
 
   local function roles_later()
-    made:run(30 * SECOND)
-    local sets = members.configuration(made, leader)
+    cluster:run(30 * SECOND)
+    local sets = members.configuration(cluster, leader)
     return { voters = sets.voters, learners = sets.learners }
   end
 
@@ -152,36 +152,36 @@ describe("replica: an older member", function ()
   for _, option in ipairs { "replace_after_us", "swap_after_us" } do
     it("keeps its seat in spite of " .. option, function ()
       start(option)
-      harness.start_as(made, voter, OF_1_10)
+      harness.start_as(cluster, voter, OF_1_10)
       assert.same(UNCHANGED, roles_later())
     end)
 
     it("once updated, is subject to " .. option .. " again", function ()
       start(option)
-      harness.start_as(made, voter, OF_1_10)
-      made:run(SECOND)
-      harness.start_as(made, voter)
-      made:run(SECOND)
-      made:kill(voter)
+      harness.start_as(cluster, voter, OF_1_10)
+      cluster:run(SECOND)
+      harness.start_as(cluster, voter)
+      cluster:run(SECOND)
+      cluster:kill(voter)
       assert.same(without_voter(), roles_later().voters)
     end)
 
     it("differs from one with a wiped disk under " .. option, function ()
       start(option)
-      made:wipe(voter)
-      assert(made:init(voter))
-      made:start(voter)
-      assert.equal("wiped", select(2, made:state(voter)))
+      cluster:wipe(voter)
+      assert(cluster:init(voter))
+      cluster:start(voter)
+      assert.equal("wiped", select(2, cluster:state(voter)))
       assert.same(without_voter(), roles_later().voters)
     end)
   end
 
   it("is not removed as a dead spare, unlike a silent one", function ()
     start "replace_after_us"
-    made:kill(SPARE)
+    cluster:kill(SPARE)
     assert.same({}, roles_later().learners)
     start "replace_after_us"
-    harness.start_as(made, SPARE, OF_1_10)
+    harness.start_as(cluster, SPARE, OF_1_10)
     assert.same(UNCHANGED, roles_later())
   end)
 end)

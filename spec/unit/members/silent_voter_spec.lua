@@ -7,11 +7,11 @@ local harness = require "spec.support.harness"
 
 describe("replica: a voter that was gone before the election", function ()
   it("has a time of silence, and is not said to have answered", function ()
-    local made = harness.new { members = 3 }
-    local gone = harness.leader(made, 3)
-    harness.cut_off(made, gone, true)
-    made:run(5e6)
-    local client = harness.client(made, harness.leader(made, 3))
+    local cluster = harness.new { members = 3 }
+    local gone = harness.leader(cluster, 3)
+    harness.cut_off(cluster, gone, true)
+    cluster:run(5e6)
+    local client = harness.client(cluster, harness.leader(cluster, 3))
     local row = client:ask("status", {}).result
     assert.is_true(row.members[gone].heard_age_us > 1e6)
     local page

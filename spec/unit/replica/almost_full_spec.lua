@@ -5,17 +5,17 @@
 local harness = require "spec.support.harness"
 
 describe("replica: a limit that is near", function ()
-  local made, leader, client
+  local cluster, leader, client
 
   local function start(limits)
-    made = harness.new { members = 3, limits = limits }
-    leader = harness.leader(made, 3)
-    client = harness.client(made, leader)
+    cluster = harness.new { members = 3, limits = limits }
+    leader = harness.leader(cluster, 3)
+    client = harness.client(cluster, leader)
   end
 
   -- Returns the text of a member's trouble, or nil.
   local function trouble(name, id)
-    local status = harness.client(made, id or leader, 9):ask("status", {})
+    local status = harness.client(cluster, id or leader, 9):ask("status", {})
     for _, one in ipairs(status.result.troubles) do
       if one.name == name then
         return one.text
@@ -27,7 +27,7 @@ describe("replica: a limit that is near", function ()
   local function count_until(name, grow)
     for count = 1, 20 do
       grow(count)
-      made:settle()
+      cluster:settle()
       if trouble(name) then
         return count
       end
@@ -54,7 +54,7 @@ describe("replica: a limit that is near", function ()
   it("is a trouble for pending commands, at the leader only", function ()
     start { unapplied_bytes = 10000 }
     for id = 1, 3 do
-      made:hold_machine(id, true)
+      cluster:hold_machine(id, true)
     end
     assert.equal(8, count_until("unapplied_almost_full", function ()
       client:propose(("x"):rep(1000))
@@ -64,7 +64,7 @@ describe("replica: a limit that is near", function ()
 
   it("is a trouble for pending queries", function ()
     start { reads = 10 }
-    harness.cut_off(made, leader, true)
+    harness.cut_off(cluster, leader, true)
     assert.equal(9, count_until("reads_almost_full", function ()
       client:send("query", { "x", "linear" })
     end))

@@ -17,41 +17,41 @@ describe_bugs("replica: a member that has the bug", function ()
 
   it("no_deduplication applies a repeated command again", function ()
     probe.set_bug "no_deduplication"
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     -- Send both attempts in one batch. Otherwise the leader would find the
     -- first in its log and not append the second.
     client:propose("once", session, 1, 1)
     client:propose("once", session, 1, 1)
-    made:settle()
-    assert.same({ "once", "once" }, harness.applied(made, 1))
+    cluster:settle()
+    assert.same({ "once", "once" }, harness.applied(cluster, 1))
   end)
 
   it("apply_proposes applies what nobody proposed", function ()
     probe.set_bug "apply_proposes"
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     client:apply("once", session, 1, 1)
-    made:run(1e5)
-    assert.same({ "once", "once" }, harness.applied(made, 1))
+    cluster:run(1e5)
+    assert.same({ "once", "once" }, harness.applied(cluster, 1))
   end)
 
   it("snapshot_ahead_of_index applies commands twice", function ()
     probe.set_bug "snapshot_ahead_of_index"
-    local made = harness.new { limits = { snapshot_bytes = 2000,
+    local cluster = harness.new { limits = { snapshot_bytes = 2000,
       apply_entries = 4 } }
-    made:bare_machine(1, true)
-    harness.fill(made, 1, 40)
-    made:bare_machine(1, false)
+    cluster:bare_machine(1, true)
+    harness.fill(cluster, 1, 40)
+    cluster:bare_machine(1, false)
     for _, has_database in ipairs { true, false } do
-      made:kill(1)
-      made:keep_machine(1, has_database)
-      made:start(1)
-      made:run(3e6)
+      cluster:kill(1)
+      cluster:keep_machine(1, has_database)
+      cluster:start(1)
+      cluster:run(3e6)
     end
-    assert.is_true(#harness.applied(made, 1) > 40)
+    assert.is_true(#harness.applied(cluster, 1) > 40)
   end)
 
   -- With the bug, the peers accept the wiped member's greeting. The wipe is
@@ -59,14 +59,14 @@ describe_bugs("replica: a member that has the bug", function ()
   -- it made.
   it("wiped_accepted greets a wiped member", function ()
     probe.set_bug "wiped_accepted"
-    local made = harness.new { members = 3 }
-    made:run(3e6)
-    made:wipe(3)
-    assert(made:init(3))
-    made:start(3)
-    made:run(3e6)
-    assert.same({ "stopped", "rolled_back" }, { (select(1, made:state(3))),
-      (select(2, made:state(3))) })
+    local cluster = harness.new { members = 3 }
+    cluster:run(3e6)
+    cluster:wipe(3)
+    assert(cluster:init(3))
+    cluster:start(3)
+    cluster:run(3e6)
+    assert.same({ "stopped", "rolled_back" }, { (select(1, cluster:state(3))),
+      (select(2, cluster:state(3))) })
   end)
 
   it("position_not_stored forgets what it knew of others", function ()

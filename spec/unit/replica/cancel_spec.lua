@@ -8,19 +8,19 @@ local harness = require "spec.support.harness"
 local WAITS = { "q", "stale", { index = 1000, wait_us = 30e6 } }
 
 describe("replica: queries that wait", function()
-  local made, client
+  local cluster, client
 
   before_each(function()
-    made = harness.new { limits = { connection_requests = 2, waits = 3 } }
-    client = harness.client(made, 1)
+    cluster = harness.new { limits = { connection_requests = 2, waits = 3 } }
+    client = harness.client(cluster, 1)
   end)
 
   -- Returns the codes of the answers that follow the notification.
   local function cancel(ids)
-    assert(made:send(1, 1, select(2, core.encode { 2, "cancel", ids })))
-    made:settle()
+    assert(cluster:send(1, 1, select(2, core.encode { 2, "cancel", ids })))
+    cluster:settle()
     local codes = {}
-    for i, answer in ipairs(harness.answers(made)) do
+    for i, answer in ipairs(harness.answers(cluster)) do
       codes[i] = answer.code
     end
     return codes
@@ -44,7 +44,7 @@ describe("replica: queries that wait", function()
   end)
 
   it("are not cancelled by another connection, or by nonsense", function()
-    local id = harness.client(made, 1, 2):send("query", WAITS)
+    local id = harness.client(cluster, 1, 2):send("query", WAITS)
     assert.same({}, cancel { id })
     id = client:send("query", WAITS)
     for _, ids in ipairs { { id + 1 }, { "1" }, { { id } }, { id + 2 ^ 32 } } do

@@ -8,77 +8,77 @@ local probe = require "raft.probe"
 
 -- Starts one member for each source text in the list 'sources'. Returns the
 -- cluster and the id of its leader.
-local function cluster(sources, limits)
-  local made = probe.cluster { members = #sources,
+local function new_cluster(sources, limits)
+  local cluster = probe.cluster { members = #sources,
     hash_interval = 4, limits = limits }
-  assert(made:init())
+  assert(cluster:init())
   for id, source in ipairs(sources) do
-    made:set_source(id, source)
-    made:start(id)
+    cluster:set_source(id, source)
+    cluster:start(id)
   end
-  made:run(3e6)
-  return made, harness.leader(made, #sources)
+  cluster:run(3e6)
+  return cluster, harness.leader(cluster, #sources)
 end
 
-local function restart(made, id)
-  made:kill(id)
-  made:start(id)
-  made:run(3e6)
+local function restart(cluster, id)
+  cluster:kill(id)
+  cluster:start(id)
+  cluster:run(3e6)
 end
 
-local function page(made, id)
-  return harness.client(made, id):ask("status", {}).result
+local function page(cluster, id)
+  return harness.client(cluster, id):ask("status", {}).result
 end
 
 describe("replica: version 1", function ()
   it("is not written while the results of the members differ", function ()
-    local made, leader = cluster { "", "" }
+    local cluster, leader = new_cluster { "", "" }
     local follower = 3 - leader
-    made:skew(follower, 1)
-    harness.fill(made, leader, 12)
+    cluster:skew(follower, 1)
+    harness.fill(cluster, leader, 12)
     for id = 1, 2 do -- only a cluster that has been used serves without version
-      made:kill(id)
-      made:set_source(id, "one")
+      cluster:kill(id)
+      cluster:set_source(id, "one")
     end
-    made:set_source(follower, "two")
-    restart(made, leader)
-    restart(made, follower)
-    assert.equal(leader, harness.leader(made, 2))
-    harness.fill(made, leader, 12)
-    made:set_source(follower, "one")
-    restart(made, follower)
-    local status = page(made, leader)
+    cluster:set_source(follower, "two")
+    restart(cluster, leader)
+    restart(cluster, follower)
+    assert.equal(leader, harness.leader(cluster, 2))
+    harness.fill(cluster, leader, 12)
+    cluster:set_source(follower, "one")
+    restart(cluster, follower)
+    local status = page(cluster, leader)
     assert.is_true(status.diverged)
     assert.equal(0, status.machine_version)
     assert.equal("results of the members differ",
       status.machine_version_pending)
 
-    made:skew(follower, 0) -- 0: the follower stops giving wrong results
-    restart(made, follower)
-    assert.equal(1, page(made, leader).machine_version)
+    cluster:skew(follower, 0) -- 0: the follower stops giving wrong results
+    restart(cluster, follower)
+    assert.equal(1, page(cluster, leader).machine_version)
   end)
 end)
 
 describe("replica: the warning of different machine files", function ()
-  local function warnings(made)
-    return select(2, made:traces():gsub("replica%.machine ", ""))
+  local function warnings(cluster)
+    return select(2, cluster:traces():gsub("replica%.machine ", ""))
   end
 
   local function new(...)
-    local made = probe.cluster { members = 3, traces = true }
-    assert(made:init())
+    local cluster = probe.cluster { members = 3, traces = true }
+    assert(cluster:init())
     for id, source in ipairs { ... } do
-      made:set_source(id, source)
+      cluster:set_source(id, source)
     end
-    return made
+    return cluster
   end
 
   it("comes from each member while the log has no version", function ()
-    local made = new("one", "two", "two")
-    made:start(1)
-    made:start(2)
-    made:run(3e6)
-    assert.equal(2, warnings(made))
+    local cluster = new("one", "two", "two")
+    cluster:start(1)
+    cluster:start(2)
+    cluster:run(3e6)
+    assert.equal(2, warnings(cluster))
   end)
 end)
 
@@ -87,18 +87,18 @@ describe("replica: a state hash that differs from the majority's", function ()
   -- members 1 and 2. Member 3 has the machine code 'source', and the others
   -- have the code "one". Returns the cluster.
   local function outvoted(source)
-    local made, leader = cluster({ "one", "one", source },
+    local cluster, leader = new_cluster({ "one", "one", source },
       { snapshot_bytes = 1000 })
     for id, hash in ipairs { 10, 10, 20 } do
-      made:set_image_hash(id, hash)
+      cluster:set_image_hash(id, hash)
     end
     for _ = 1, 100 do
-      if made:state(3) == "up" then
-        harness.fill(made, leader, 1)
-        made:run(1e5)
+      if cluster:state(3) == "up" then
+        harness.fill(cluster, leader, 1)
+        cluster:run(1e5)
       end
     end
-    return made
+    return cluster
   end
 
   it("stops a member that runs the same code", function ()
@@ -107,9 +107,9 @@ describe("replica: a state hash that differs from the majority's", function ()
   end)
 
   it("is only reported if the member runs other code", function ()
-    local made = outvoted "two"
-    assert.equal("up", (made:state(3)))
-    assert.same({ 1, 2 }, page(made, 3).state_differs_from)
-    assert.same({ 3 }, page(made, 1).state_differs_from)
+    local cluster = outvoted "two"
+    assert.equal("up", (cluster:state(3)))
+    assert.same({ 1, 2 }, page(cluster, 3).state_differs_from)
+    assert.same({ 3 }, page(cluster, 1).state_differs_from)
   end)
 end)

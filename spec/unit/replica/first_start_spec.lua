@@ -10,25 +10,25 @@ local probe = require "raft.probe"
 local SECOND = 1e6
 local BLOCKED = "commands cannot run without a version of the machine: "
 
-local made
+local cluster
 
 local function start(id, source)
-  made:set_source(id, source)
-  harness.start_as(made, id, harness.FEATURES + harness.LATER)
+  cluster:set_source(id, source)
+  harness.start_as(cluster, id, harness.FEATURES + harness.LATER)
 end
 
 -- Starts a member for each text in 'sources', in a cluster of three. A machine
 -- with the text "" has no sources.
 local function begin(sources, limits)
-  made = probe.cluster { members = 3, limits = limits }
-  assert(made:init())
+  cluster = probe.cluster { members = 3, limits = limits }
+  assert(cluster:init())
   for id, source in ipairs(sources) do
     start(id, source)
   end
 end
 
 local function at_leader()
-  return harness.client(made, harness.leader(made, 3))
+  return harness.client(cluster, harness.leader(cluster, 3))
 end
 
 -- Runs until a member leads, and returns a client of it.
@@ -37,7 +37,7 @@ local function await_leader()
     if pcall(at_leader) then
       return at_leader()
     end
-    made:run(1000)
+    cluster:run(1000)
   end
   error "nobody leads"
 end
@@ -46,20 +46,20 @@ end
 -- sources, so its log has no version.
 local function begin_used(sources, limits)
   begin({ "", "" }, limits)
-  made:run(3 * SECOND)
+  cluster:run(3 * SECOND)
   assert.equal(1, at_leader():apply "before".result)
   for id, source in ipairs(sources) do
     start(id, source)
   end
-  made:run(5 * SECOND)
+  cluster:run(5 * SECOND)
 end
 
 describe("replica: a new cluster", function ()
   it("gets every feature and version 1 while a member is absent", function ()
     begin { "one", "one" }
-    made:run(3 * SECOND)
+    cluster:run(3 * SECOND)
     for id = 1, 2 do
-      local status = harness.status(made, id)
+      local status = harness.status(cluster, id)
       assert.same({ harness.AGREED + harness.LATER, 1, "one" },
         { status.features_agreed, status.machine_version, status.machine_name })
     end
@@ -67,12 +67,12 @@ describe("replica: a new cluster", function ()
 
   it("gives that version to a late member with other code", function ()
     begin { "one", "one" }
-    made:run(3 * SECOND)
+    cluster:run(3 * SECOND)
     at_leader():apply "first"
     start(3, "edited")
-    made:run(3 * SECOND)
-    assert.equal("one", harness.status(made, 3).machine_name)
-    assert.same({ "first" }, harness.applied(made, 3))
+    cluster:run(3 * SECOND)
+    assert.equal("one", harness.status(cluster, 3).machine_name)
+    assert.same({ "first" }, harness.applied(cluster, 3))
   end)
 
   it("takes the code of the majority, whoever leads first", function ()
@@ -80,8 +80,8 @@ describe("replica: a new cluster", function ()
       local sources = { "one", "one", "one" }
       sources[odd] = "odd"
       begin(sources)
-      made:run(5 * SECOND)
-      assert.equal("one", harness.status(made, odd).machine_name)
+      cluster:run(5 * SECOND)
+      assert.equal("one", harness.status(cluster, odd).machine_name)
     end
   end)
 
@@ -91,39 +91,39 @@ describe("replica: a new cluster", function ()
     -- The disks store the votes, and no more.
     before_each(function ()
       begin { "one", "one" }
-      made:hold_disk(1, true)
-      made:hold_disk(2, true)
+      cluster:hold_disk(1, true)
+      cluster:hold_disk(2, true)
       for step = 1, 10000 do
         if pcall(at_leader) then
           break
         end
-        made:run(1000)
-        made:finish_disk(step % 2 + 1)
+        cluster:run(1000)
+        cluster:finish_disk(step % 2 + 1)
       end
       client = at_leader()
-      last = made:status(client.id).last
+      last = cluster:status(client.id).last
       client:propose "first"
       client:send("open_session", {})
-      made:run(SECOND / 10)
+      cluster:run(SECOND / 10)
     end)
 
     it("appends a command only after that version", function ()
-      assert.equal(last, made:status(client.id).last)
-      made:hold_disk(1, false)
-      made:hold_disk(2, false)
-      made:run(SECOND)
-      assert.equal(1, harness.answers(made)[1].result)
-      assert.equal(last + 2, made:applied(client.id)[1].index)
+      assert.equal(last, cluster:status(client.id).last)
+      cluster:hold_disk(1, false)
+      cluster:hold_disk(2, false)
+      cluster:run(SECOND)
+      assert.equal(1, harness.answers(cluster)[1].result)
+      assert.equal(last + 2, cluster:applied(client.id)[1].index)
     end)
 
     it("refuses the command after ten seconds", function ()
-      made:run(9 * SECOND)
-      assert.same({}, harness.answers(made))
-      made:run(SECOND)
-      local answer = harness.answers(made)[1]
+      cluster:run(9 * SECOND)
+      assert.same({}, harness.answers(cluster))
+      cluster:run(SECOND)
+      local answer = harness.answers(cluster)[1]
       assert.equal("overloaded", answer.code)
       assert.matches(BLOCKED, answer.message, 1, true)
-      assert.equal(last, made:status(client.id).last)
+      assert.equal(last, cluster:status(client.id).last)
     end)
   end)
 
@@ -135,24 +135,25 @@ describe("replica: a new cluster", function ()
   it("refuses commands while no majority has the same code", function ()
     begin { "one", "two" }
     local client = await_leader()
-    local last = made:status(client.id).last
+    local last = cluster:status(client.id).last
     assert.is_nil(client:apply "waits for a third member")
-    made:run(2 * SECOND)
-    assert_refusal(harness.answers(made)[1], "member . has another file name")
+    cluster:run(2 * SECOND)
+    assert_refusal(harness.answers(cluster)[1],
+      "member . has another file name")
     assert_refusal(client:apply "refused", "member . has another file name")
     assert_refusal(client:ask("open_session", {}), "member .")
-    assert.equal(last, made:status(client.id).last)
-    assert.is_true(harness.status(made, client.id).ticks_blocked)
+    assert.equal(last, cluster:status(client.id).last)
+    assert.is_true(harness.status(cluster, client.id).ticks_blocked)
     start(3, "two")
-    made:run(5 * SECOND)
+    cluster:run(5 * SECOND)
     assert.equal(1, at_leader():apply "served".result)
-    assert.equal("two", harness.status(made, 1).machine_name)
+    assert.equal("two", harness.status(cluster, 1).machine_name)
   end)
 
   it("refuses those that a follower forwards too", function ()
     begin { "one", "two" }
-    made:run(5 * SECOND)
-    local client = harness.client(made, 3 - at_leader().id)
+    cluster:run(5 * SECOND)
+    local client = harness.client(cluster, 3 - at_leader().id)
     client:greet()
     Forwarding.notify(client, "forward", {})
     assert_refusal(client:apply "refused", "member . has another file name")
@@ -160,16 +161,16 @@ describe("replica: a new cluster", function ()
 
   it("refuses them while the session limits differ", function ()
     begin({ "one" }, { sessions = 5 })
-    made:set_limits { sessions = 6 }
+    cluster:set_limits { sessions = 6 }
     start(2, "one")
-    made:run(5 * SECOND)
+    cluster:run(5 * SECOND)
     assert_refusal(at_leader():apply "refused", "member . has other session")
   end)
 
   it("serves without a version if its machine has no sources", function ()
     begin { "", "" }
     assert.equal(1, await_leader():apply "first".result)
-    local status = harness.status(made, at_leader().id)
+    local status = harness.status(cluster, at_leader().id)
     assert.same({ 0, harness.AGREED + harness.LATER },
       { status.machine_version, status.features_agreed })
     assert.is_nil(status.ticks_blocked)
@@ -182,10 +183,10 @@ describe("replica: a used cluster without a version", function ()
       begin_used { "one", "one" }
       assert.equal(2, at_leader():apply "after".result)
       assert.equal("member 3 has not been heard",
-        harness.status(made, at_leader().id).machine_version_pending)
+        harness.status(cluster, at_leader().id).machine_version_pending)
       start(3, "one")
-      made:run(3 * SECOND)
-      assert.equal(1, harness.status(made, 3).machine_version)
+      cluster:run(3 * SECOND)
+      assert.equal(1, harness.status(cluster, 3).machine_version)
     end)
 
   it("serves while the members have different code", function ()
@@ -201,34 +202,34 @@ describe("replica: code that is too large for the log", function ()
 
   it("stops the leader of a new cluster", function ()
     begin({ LARGE, LARGE }, LIMITS)
-    made:run(3 * SECOND)
-    local leader = made:state(1) == "up" and 2 or 1
-    assert.same({ "stopped", "machine", REASON }, { made:state(leader) })
-    made:set_limits { entry_bytes = 2000 }
+    cluster:run(3 * SECOND)
+    local leader = cluster:state(1) == "up" and 2 or 1
+    assert.same({ "stopped", "machine", REASON }, { cluster:state(leader) })
+    cluster:set_limits { entry_bytes = 2000 }
     start(1, LARGE)
     start(2, LARGE)
-    made:run(3 * SECOND)
-    assert.equal(1, harness.status(made, 1).machine_version)
+    cluster:run(3 * SECOND)
+    assert.equal(1, harness.status(cluster, 1).machine_version)
   end)
 
   it("only keeps a used cluster from getting a version", function ()
     begin_used({ LARGE, LARGE, LARGE }, LIMITS)
     assert.equal(2, at_leader():apply "after".result)
     assert.equal(REASON,
-      harness.status(made, at_leader().id).machine_version_pending)
+      harness.status(cluster, at_leader().id).machine_version_pending)
   end)
 
   it("does not stop a leader that has yet to replay a command", function ()
     begin_used({ LARGE, LARGE }, LIMITS)
     for id = 1, 2 do
-      made:kill(id)
-      harness.start_held(made, id)
+      cluster:kill(id)
+      harness.start_held(cluster, id)
     end
-    made:run(3 * SECOND)
+    cluster:run(3 * SECOND)
     for id = 1, 2 do
-      made:hold_machine(id, false)
+      cluster:hold_machine(id, false)
     end
-    made:run(SECOND)
+    cluster:run(SECOND)
     assert.equal(2, at_leader():apply "after".result)
   end)
 end)

@@ -20,13 +20,13 @@ local FLOATS = {
 describe("replica: a float in a request", function ()
   -- Returns the answer of a new member, with FLOAT replaced by 'bytes'.
   local function answer_to(method, params, bytes)
-    local made = harness.new { members = 1 }
-    harness.leader(made, 1)
+    local cluster = harness.new { members = 1 }
+    harness.leader(cluster, 1)
     local _, request = assert(core.encode { 0, 1, method, params })
-    local send = ADMIN[method] and made.administer or made.send
-    assert(send(made, 1, 1, (request:gsub("\203%?\224......", bytes))))
-    made:run(1e6)
-    return assert(harness.answers(made)[1])
+    local send = ADMIN[method] and cluster.administer or cluster.send
+    assert(send(cluster, 1, 1, (request:gsub("\203%?\224......", bytes))))
+    cluster:run(1e6)
+    return assert(harness.answers(cluster)[1])
   end
 
   for _, case in ipairs {

@@ -8,32 +8,32 @@ local harness = require "spec.support.harness"
 local MS, SECOND = 1e3, 1e6
 
 describe("replica: a followed query", function ()
-  local made, leader, follower
+  local cluster, leader, follower
 
   local function open(limits)
-    made = harness.new { members = 3, limits = limits }
-    leader = harness.leader(made, 3)
+    cluster = harness.new { members = 3, limits = limits }
+    leader = harness.leader(cluster, 3)
     follower = leader % 3 + 1
-    made:run(SECOND)
+    cluster:run(SECOND)
   end
 
   before_each(open)
 
   local function send(id, cursor, wait_us, question)
-    harness.client(made, id, 7):send("query", { question or "count", "follower",
-      { follow = cursor, wait_us = wait_us or 30 * SECOND } })
-    made:settle()
+    harness.client(cluster, id, 7):send("query", { question or "count",
+      "follower", { follow = cursor, wait_us = wait_us or 30 * SECOND } })
+    cluster:settle()
   end
 
   local function propose()
-    harness.client(made, leader, 1):propose "command"
-    made:settle()
+    harness.client(cluster, leader, 1):propose "command"
+    cluster:settle()
   end
 
   -- Returns the results or error codes of the queries that have ended.
   local function ended()
     local list = {}
-    for _, answer in ipairs(harness.answers(made)) do
+    for _, answer in ipairs(harness.answers(cluster)) do
       if answer.connection == 7 then
         list[#list + 1] = answer.code or answer.result
       end
@@ -49,9 +49,9 @@ describe("replica: a followed query", function ()
   it("never runs again in an idle cluster, at any member", function ()
     local cursor = first_cursor()
     send(follower, cursor, SECOND)
-    made:run(2 * SECOND)
+    cluster:run(2 * SECOND)
     assert.same({ { changed = false, cursor = cursor } }, ended())
-    assert.equal(0, made:status(follower).queries_run)
+    assert.equal(0, cluster:status(follower).queries_run)
   end)
 
   it("runs if the cursor is that of another query", function ()
@@ -61,12 +61,12 @@ describe("replica: a followed query", function ()
 
   it("sends only a changed answer, and before the next heartbeat", function ()
     send(follower, first_cursor())
-    harness.client(made, leader, 1):send("open_session", {})
-    made:run(SECOND)
-    assert.equal(1, made:status(follower).queries_run)
+    harness.client(cluster, leader, 1):send("open_session", {})
+    cluster:run(SECOND)
+    assert.equal(1, cluster:status(follower).queries_run)
     assert.same({}, ended())
     propose()
-    made:run(2 * MS)
+    cluster:run(2 * MS)
     assert.equal(1, ended()[1].answer)
   end)
 
@@ -75,13 +75,13 @@ describe("replica: a followed query", function ()
     local function is_prompt(idle_us)
       open()
       send(leader, first_cursor())
-      made:set_query_us(leader, 4 * SECOND, idle_us)
+      cluster:set_query_us(leader, 4 * SECOND, idle_us)
       propose()
-      made:run(2 * MS)
-      made:set_query_us(leader, 0)
+      cluster:run(2 * MS)
+      cluster:set_query_us(leader, 0)
       send(leader, ended()[1].cursor)
       propose()
-      made:run(SECOND)
+      cluster:run(SECOND)
       return #ended() == 1
     end
     assert.is_false(is_prompt(0))
@@ -90,7 +90,7 @@ describe("replica: a followed query", function ()
 
   it("takes turns in a quarter of the time, if all answers change", function ()
     local cursor, count = first_cursor(), 0
-    made:set_query_us(leader, MS)
+    cluster:set_query_us(leader, MS)
     for _ = 1, 10 do
       send(leader, cursor)
     end
@@ -100,45 +100,45 @@ describe("replica: a followed query", function ()
         count = count + 1
         send(leader, result.cursor)
       end
-      made:run(2 * MS)
+      cluster:run(2 * MS)
     end
     assert.is_true(count > 150 and count <= 250, count)
   end)
 
   it("runs at its turn, or at the end of a shorter wait", function ()
     local cursor = first_cursor()
-    made:set_query_us(leader, 10 * MS)
+    cluster:set_query_us(leader, 10 * MS)
     propose()
     send(leader, cursor) -- the next turn is in 30 ms
     ended()
     send(leader, cursor)
     send(leader, cursor, 15 * MS)
     for _, count in ipairs { 0, 1, 1 } do
-      made:run(11 * MS)
+      cluster:run(11 * MS)
       assert.equal(count, #ended())
     end
   end)
 
   it("leaves a member that is cut off, and never goes back there", function ()
     send(follower, first_cursor())
-    harness.cut_off(made, follower, true)
+    harness.cut_off(cluster, follower, true)
     propose()
     send(follower, first_cursor())
-    made:run(5 * SECOND)
+    cluster:run(5 * SECOND)
     assert.same({ "not_leader", "not_leader" }, ended())
   end)
 
   it("leaves a member whose disk hangs, also before its turn", function ()
     local outdated = first_cursor()
     propose()
-    made:set_query_us(follower, 2 * SECOND)
+    cluster:set_query_us(follower, 2 * SECOND)
     send(follower, outdated) -- the next turn is in 8 s
     local current = ended()[1].cursor
     send(follower, current)
     send(follower, outdated)
-    made:hold_disk(follower, true)
+    cluster:hold_disk(follower, true)
     propose()
-    made:run(3 * SECOND)
+    cluster:run(3 * SECOND)
     assert.same({ "not_leader", "not_leader" }, ended())
   end)
 

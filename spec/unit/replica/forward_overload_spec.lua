@@ -8,11 +8,11 @@ local Forwarding = require "spec.support.forwarding"
 local harness = require "spec.support.harness"
 
 describe("replica: too many commands through a follower", function ()
-  local callers, made
+  local callers, cluster
 
   before_each(function ()
     callers = Callers.through_follower()
-    made = callers.made
+    cluster = callers.made
   end)
 
   local function overload()
@@ -22,8 +22,8 @@ describe("replica: too many commands through a follower", function ()
 
   local function answers_of(client)
     local found = {}
-    made:settle()
-    for _, answer in ipairs(harness.answers(made)) do
+    cluster:settle()
+    for _, answer in ipairs(harness.answers(cluster)) do
       if answer.connection == client.connection then
         found[#found + 1] = answer.method or answer.code
       end
@@ -58,14 +58,14 @@ describe("replica: too many commands through a follower", function ()
       local client = callers:connect()
       client:send("propose", { command })
       if command == "work dropped" then
-        made:cancel_after(callers.id, client.connection, 0)
+        cluster:cancel_after(callers.id, client.connection, 0)
       end
-      made:hang_up(callers.id, client.connection)
+      cluster:hang_up(callers.id, client.connection)
     end
-    made:settle()
-    made:hold_machine(callers.busy, false)
-    made:run(1e6)
-    local applied = table.concat(harness.applied(made, callers.busy))
+    cluster:settle()
+    cluster:hold_machine(callers.busy, false)
+    cluster:run(1e6)
+    local applied = table.concat(harness.applied(cluster, callers.busy))
     assert.matches("kept", applied)
     assert.not_matches("dropped", applied)
   end)

@@ -9,14 +9,14 @@ local probe = require "raft.probe"
 local NEVER = 1000 -- a hash_interval that these specs do not reach
 
 describe("replica: the standing of a member", function ()
-  local made, leader, second, third, last, count
+  local cluster, leader, second, third, last, count
 
   before_each(function ()
     count = 3
   end)
 
   local function page(id)
-    return harness.client(made, id):ask("status", {}).result
+    return harness.client(cluster, id):ask("status", {}).result
   end
 
   local function critical(id)
@@ -30,48 +30,48 @@ describe("replica: the standing of a member", function ()
   end
 
   local function start(hash_interval, limits, source)
-    made = probe.cluster { members = count, hash_interval = hash_interval,
+    cluster = probe.cluster { members = count, hash_interval = hash_interval,
       limits = limits, traces = true }
-    assert(made:init())
+    assert(cluster:init())
     for id = 1, count do
-      made:set_source(id, source or "one")
-      made:start(id)
+      cluster:set_source(id, source or "one")
+      cluster:start(id)
     end
-    made:run(3e6)
-    leader = harness.leader(made, count)
+    cluster:run(3e6)
+    leader = harness.leader(cluster, count)
     second, third = leader % 3 + 1, (leader + 1) % 3 + 1
-    harness.fill(made, leader, 10)
-    made:run(1e6)
+    harness.fill(cluster, leader, 10)
+    cluster:run(1e6)
     last = page(leader).applied
   end
 
   -- The harness does not measure new links, with which probes begin.
   local function run(us)
-    made:run(1e4)
+    cluster:run(1e4)
     for id = 1, count do
       for other = 1, count do
-        if other ~= id and made:state(id) == "up" then
-          made:round_trip(id, other, 100)
+        if other ~= id and cluster:state(id) == "up" then
+          cluster:round_trip(id, other, 100)
         end
       end
     end
-    made:run(us or 3e6)
+    cluster:run(us or 3e6)
   end
 
   -- Restarts members, which give other results from entry 'skew' on; 0: never.
   local function restart(skew, ...)
     for _, id in ipairs { ... } do
-      made:kill(id)
-      made:skew(id, skew)
-      made:start(id)
+      cluster:kill(id)
+      cluster:skew(id, skew)
+      cluster:start(id)
     end
     run()
   end
 
   local function replace(id)
-    made:replace_state(id, true)
+    cluster:replace_state(id, true)
     restart(0, id)
-    made:replace_state(id, false)
+    cluster:replace_state(id, false)
     assert.equal(1, page(id).snapshots_installed)
   end
 
@@ -83,14 +83,14 @@ describe("replica: the standing of a member", function ()
       assert.same({ 1, last },
         { page(id).replay_differs_from, page(id).replay_differs_to })
     end
-    assert.truthy(harness.client(made, harness.leader(made, 3)):apply "x"
+    assert.truthy(harness.client(cluster, harness.leader(cluster, 3)):apply "x"
       .result)
   end)
 
   it("outlasts restarts, until a replay gives the first results", function ()
     start(NEVER)
     restart(last, 1, 2, 3)
-    assert(made:snapshot(1))
+    assert(cluster:snapshot(1))
     run()
     restart(0, 1, 2, 3)
     assert.equal("replay_differs", critical(1))
@@ -99,23 +99,23 @@ describe("replica: the standing of a member", function ()
 
   it("puts a requested snapshot off until the check", function ()
     start(NEVER, { apply_entries = 1 })
-    made:kill(second)
-    harness.start_held(made, second)
-    assert(made:snapshot(second))
-    made:hold_machine(second, false)
+    cluster:kill(second)
+    harness.start_held(cluster, second)
+    assert(cluster:snapshot(second))
+    cluster:hold_machine(second, false)
     run()
     assert.equal(last, page(second).snapshot_index)
   end)
 
   it("puts the snapshot of a mark off until the check", function ()
     start(NEVER, { snapshot_bytes = 4000 })
-    harness.fill(made, leader, 40)
+    harness.fill(cluster, leader, 40)
     run()
     local before = page(second)
     assert.is_true(before.snapshot_index < before.applied)
-    made:kill(second)
-    made:remove(second, ("snapshot-%016d"):format(before.snapshot_index))
-    made:start(second)
+    cluster:kill(second)
+    cluster:remove(second, ("snapshot-%016d"):format(before.snapshot_index))
+    cluster:start(second)
     run()
     assert.equal(before.applied, page(second).snapshot_index)
   end)
@@ -128,12 +128,12 @@ describe("replica: the standing of a member", function ()
 
   it("raises no alarm if a database makes it skip entries", function ()
     start(4)
-    made:keep_machine(second, true)
+    cluster:keep_machine(second, true)
     restart(0, second)
     assert.equal("", critical(second))
-    harness.fill(made, leader, 2)
+    harness.fill(cluster, leader, 2)
     run()
-    made:keep_machine(second, false)
+    cluster:keep_machine(second, false)
     restart(0, second)
     assert.equal("", critical(second))
   end)
@@ -141,8 +141,8 @@ describe("replica: the standing of a member", function ()
   it("never outvotes the results of a member whose past agrees", function ()
     start(4)
     restart(1, leader, second)
-    assert.equal(third, harness.leader(made, 3))
-    harness.fill(made, third, 12)
+    assert.equal(third, harness.leader(cluster, 3))
+    harness.fill(cluster, third, 12)
     run()
     assert.equal("peer_differs peer_differs", critical(third))
     replace(leader)
@@ -154,17 +154,17 @@ describe("replica: the standing of a member", function ()
     start(4)
     restart(1, third)
     restart(1, second, third)
-    assert.equal("up", (made:state(second)))
-    assert.truthy(harness.client(made, leader):apply "x".result)
+    assert.equal("up", (cluster:state(second)))
+    assert.truthy(harness.client(cluster, leader):apply "x".result)
   end)
 
   it("never outvotes the state of such a member", function ()
     start(NEVER, { snapshot_bytes = 4000 })
     restart(1, second, third)
     for id = 1, 3 do
-      made:set_image_hash(id, id == leader and 10 or 20)
+      cluster:set_image_hash(id, id == leader and 10 or 20)
     end
-    harness.fill(made, leader, 150)
+    harness.fill(cluster, leader, 150)
     run()
     assert.equal(2, #page(leader).state_differs_from)
   end)
@@ -173,53 +173,53 @@ describe("replica: the standing of a member", function ()
     start(NEVER)
     restart(1, second, third)
     local term = page(leader).term
-    harness.client(made, leader, 2):order("transfer", { second })
+    harness.client(cluster, leader, 2):order("transfer", { second })
     run()
     assert.matches("member " .. second .. " does not lead while its replay",
-      harness.answers(made)[1].message)
+      harness.answers(cluster)[1].message)
     assert.equal(term, page(leader).term)
-    made:kill(leader)
+    cluster:kill(leader)
     run()
-    harness.fill(made, harness.leader(made, 3), 3)
+    harness.fill(cluster, harness.leader(cluster, 3), 3)
     restart(0, leader)
-    assert.equal(leader, harness.leader(made, 3))
+    assert.equal(leader, harness.leader(cluster, 3))
   end)
 
   it("gives no answer and no snapshot as the leader that must go", function ()
     start(NEVER)
-    made:kill(third)
-    harness.fill(made, leader, 2)
-    made:kill(second)
-    made:kill(leader)
-    made:skew(leader, 1)
-    harness.start_held(made, leader)
-    made:start(third)
+    cluster:kill(third)
+    harness.fill(cluster, leader, 2)
+    cluster:kill(second)
+    cluster:kill(leader)
+    cluster:skew(leader, 1)
+    harness.start_held(cluster, leader)
+    cluster:start(third)
     for _ = 1, 1000 do
-      if made:status(leader).role ~= "leader" then -- it has the longer log
-        made:run(1e4)
+      if cluster:status(leader).role ~= "leader" then -- it has the longer log
+        cluster:run(1e4)
       end
     end
-    made:replace_state(second, true)
-    made:start(second)
+    cluster:replace_state(second, true)
+    cluster:start(second)
     run(1e5)
-    made:hold_disk(third, true) -- so that the transfer takes a while
-    local client = harness.client(made, leader, 2)
+    cluster:hold_disk(third, true) -- so that the transfer takes a while
+    local client = harness.client(cluster, leader, 2)
     for _ = 1, 2 do -- before the replay, and after it
       client:propose "x"
       client:send("query", { "x", "linear" })
-      made:run(1e4)
-      made:hold_machine(leader, false)
-      made:run(3e5)
+      cluster:run(1e4)
+      cluster:hold_machine(leader, false)
+      cluster:run(3e5)
     end
     local codes = {}
-    for _, answer in ipairs(harness.answers(made)) do
+    for _, answer in ipairs(harness.answers(cluster)) do
       codes[answer.id] = answer.code
     end
     assert.same({ "unknown", "busy", "overloaded", "overloaded" }, codes)
     assert.equal(0, page(second).snapshots_installed)
-    made:hold_disk(third, false)
+    cluster:hold_disk(third, false)
     run()
-    assert.equal(third, harness.leader(made, 3))
+    assert.equal(third, harness.leader(cluster, 3))
   end)
 
   describe("with a sound voter that cannot win", function ()
@@ -227,13 +227,13 @@ describe("replica: the standing of a member", function ()
     local function cut(member, is_cut)
       for id = 1, 5 do
         if id ~= member and id ~= leader and member ~= leader then
-          made:cut(member, id, is_cut)
+          cluster:cut(member, id, is_cut)
         end
       end
     end
 
     local function serves()
-      local answer = harness.client(made, leader):apply "x"
+      local answer = harness.client(cluster, leader):apply "x"
       return answer ~= nil and answer.result ~= nil
     end
 
@@ -242,10 +242,10 @@ describe("replica: the standing of a member", function ()
       count = 5
       start(NEVER)
       restart(1, 3, 4, 5)
-      made:kill(1)
-      made:kill(2)
+      cluster:kill(1)
+      cluster:kill(2)
       run(5e6)
-      leader = harness.leader(made, 5)
+      leader = harness.leader(cluster, 5)
       for id = 1, 5 do
         cut(id, true)
       end
@@ -254,12 +254,12 @@ describe("replica: the standing of a member", function ()
 
     it("serves, and tries again later", function ()
       assert.is_false(serves())
-      made:run(15e6)
+      cluster:run(15e6)
       assert.is_true(serves())
       cut(1, false)
-      made:run(35e6)
-      assert.equal(1, harness.leader(made, 5))
-      made:kill(1)
+      cluster:run(35e6)
+      assert.equal(1, harness.leader(cluster, 5))
+      cluster:kill(1)
       cut(1, true)
       run(5e6)
       restart(0, 1)
@@ -268,19 +268,19 @@ describe("replica: the standing of a member", function ()
   end)
 
   local function rebuild_differently(id)
-    made:skew(id, last)
-    harness.client(made, id, 2):query("runaway", "stale")
+    cluster:skew(id, last)
+    harness.client(cluster, id, 2):query("runaway", "stale")
   end
 
   describe("for readers", function ()
     -- Returns the error code of each request, or "ok".
     local function outcomes(id, requests)
-      local client, codes = harness.client(made, id, 3), {}
+      local client, codes = harness.client(cluster, id, 3), {}
       for _, request in ipairs(requests) do
         client:send(request[1], request[2])
       end
-      made:run(1e5)
-      for _, answer in ipairs(harness.answers(made)) do
+      cluster:run(1e5)
+      for _, answer in ipairs(harness.answers(cluster)) do
         codes[answer.id] = answer.code or "ok"
       end
       return table.concat(codes, " ")
@@ -295,10 +295,10 @@ describe("replica: the standing of a member", function ()
     }
 
     local function backup(id, params)
-      local client = harness.client(made, id, 4)
+      local client = harness.client(cluster, id, 4)
       client:send("backup", params)
-      made:run(1e5)
-      return harness.answers(made)[1].result
+      cluster:run(1e5)
+      return harness.answers(cluster)[1].result
     end
 
     it("is not_leader, while the leader is sound", function ()
@@ -326,29 +326,29 @@ describe("replica: the standing of a member", function ()
     it("allows stale reads without a leader", function ()
       start(NEVER)
       restart(1, third)
-      made:kill(leader)
-      made:kill(second)
+      cluster:kill(leader)
+      cluster:kill(second)
       run()
       assert.equal("ok", outcomes(third, { READS[2] }))
     end)
 
     it("ends the queries that wait", function ()
       start(NEVER)
-      local client = harness.client(made, third, 3)
+      local client = harness.client(cluster, third, 3)
       client:send("query", { "x", "follower", { follow = "", wait_us = 1 } })
-      made:run(1e5)
-      local cursor = harness.answers(made)[1].result.cursor
+      cluster:run(1e5)
+      local cursor = harness.answers(cluster)[1].result.cursor
       client:send("query", { "x", "follower",
         { follow = cursor, wait_us = 30e6 } })
       client:send("query", { "x", "stale",
         { index = 999, wait_us = 30e6 } })
-      made:run(1e5)
+      cluster:run(1e5)
       assert.equal(2, page(third).waiting_reads)
-      made:skew(third, last)
-      harness.client(made, third, 2):send("query", { "runaway", "stale" })
-      made:run(1e5)
+      cluster:skew(third, last)
+      harness.client(cluster, third, 2):send("query", { "runaway", "stale" })
+      cluster:run(1e5)
       local refused = 0
-      for _, answer in ipairs(harness.answers(made)) do
+      for _, answer in ipairs(harness.answers(cluster)) do
         if answer.connection == 3 then
           assert.equal("not_leader", answer.code)
           refused = refused + 1
@@ -359,16 +359,16 @@ describe("replica: the standing of a member", function ()
 
     it("ends a query that arrived during the replay", function ()
       start(NEVER)
-      made:kill(third)
-      made:skew(third, 1)
-      harness.start_held(made, third)
+      cluster:kill(third)
+      cluster:skew(third, 1)
+      harness.start_held(cluster, third)
       run(5e5)
-      harness.client(made, third, 3):send("query", { "x", "stale" })
-      made:run(1e4)
+      harness.client(cluster, third, 3):send("query", { "x", "stale" })
+      cluster:run(1e4)
       assert.is_nil(page(third).replay_differs_from)
-      made:hold_machine(third, false)
-      made:run(1e4)
-      assert.equal("not_leader", harness.answers(made)[1].code)
+      cluster:hold_machine(third, false)
+      cluster:run(1e4)
+      assert.equal("not_leader", harness.answers(cluster)[1].code)
     end)
   end)
 
@@ -377,18 +377,18 @@ describe("replica: the standing of a member", function ()
     start(NEVER, { segment_bytes = 8192, batch_bytes = 2048, entry_bytes = 1500,
       snapshot_bytes = 4000, retained_entries = 1 })
     restart(1, 1)
-    local client = harness.client(made, 1, 2)
+    local client = harness.client(cluster, 1, 2)
     local function write(times)
       for _ = 1, times do
         client:apply(("x"):rep(1000))
-        made:run(1e5)
+        cluster:run(1e5)
       end
     end
     write(60)
     assert.truthy(client:order("read_log", { 1 }).result)
-    made:set_capacity(1, 250000) -- enough for three snapshots
+    cluster:set_capacity(1, 250000) -- enough for three snapshots
     write(10)
-    made:run(5e6)
+    cluster:run(5e6)
     assert.equal("not_found", client:order("read_log", { 1 }).code)
     assert.truthy(client:apply "x".result)
   end)
@@ -398,12 +398,12 @@ describe("replica: the standing of a member", function ()
     start(NEVER, { segment_bytes = 8192, batch_bytes = 2048,
       entry_bytes = 1500 })
     restart(1, 1)
-    made:set_capacity(1, 20000)
+    cluster:set_capacity(1, 20000)
     for _ = 1, 30 do
-      harness.client(made, 1, 2):apply(("x"):rep(1000))
-      made:run(1e5)
+      harness.client(cluster, 1, 2):apply(("x"):rep(1000))
+      cluster:run(1e5)
     end
-    assert.equal(1, select(2, made:traces():gsub("disk space is short", "")))
+    assert.equal(1, select(2, cluster:traces():gsub("disk space is short", "")))
   end)
 
   it("is found by a rebuild", function ()
@@ -411,34 +411,34 @@ describe("replica: the standing of a member", function ()
     rebuild_differently(leader)
     run()
     assert.equal("replay_differs", critical(leader))
-    assert.not_equal(leader, harness.leader(made, 3))
+    assert.not_equal(leader, harness.leader(cluster, 3))
   end)
 
   it("tries the next sound voter if one does not catch up", function ()
     start(NEVER, { sync_stall_us = 60e6 })
-    made:hold_disk(math.min(second, third), true)
-    harness.fill(made, leader, 1)
+    cluster:hold_disk(math.min(second, third), true)
+    harness.fill(cluster, leader, 1)
     rebuild_differently(leader)
     run()
-    assert.equal(math.max(second, third), harness.leader(made, 3))
+    assert.equal(math.max(second, third), harness.leader(cluster, 3))
   end)
 
   it("serves at once if the only sound voter has stalled", function ()
     start(NEVER)
     restart(1, second)
-    made:hold_disk(third, true)
-    harness.fill(made, leader, 1)
+    cluster:hold_disk(third, true)
+    harness.fill(cluster, leader, 1)
     run(20e6)
     rebuild_differently(leader)
-    assert.truthy(harness.client(made, leader):apply "x".result)
+    assert.truthy(harness.client(cluster, leader):apply "x".result)
   end)
 
   it("is no longer reported once the member is removed", function ()
     start(4)
     restart(1, third)
-    made:kill(third)
+    cluster:kill(third)
     assert.equal("peer_differs", critical(second))
-    harness.client(made, leader, 2):order("set_members",
+    harness.client(cluster, leader, 2):order("set_members",
       { { voters = { leader, second } } })
     run()
     assert.equal("", critical(leader) .. critical(second))
@@ -456,37 +456,37 @@ describe("replica: the standing of a member", function ()
   it("is reported after it has stopped, until it is fixed", function ()
     start(4)
     restart(1, third)
-    assert.equal("diverged", (select(2, made:state(third))))
-    made:kill(third)
+    assert.equal("diverged", (select(2, cluster:state(third))))
+    cluster:kill(third)
     assert.equal("peer_differs", critical(leader))
     restart(0, leader, second)
-    assert.equal("peer_differs", critical(harness.leader(made, 3)))
+    assert.equal("peer_differs", critical(harness.leader(cluster, 3)))
     replace(third)
     assert.equal("", critical(1) .. critical(2) .. critical(3))
   end)
 
   it("reaches a member that did not see it stop", function ()
     start(4)
-    made:cut(second, third, true)
+    cluster:cut(second, third, true)
     restart(1, third)
     assert.equal("peer_differs", critical(second))
   end)
 
   it("forgets a past that a majority has refuted", function ()
     start(4)
-    made:skew(third, 1)
-    harness.fill(made, leader, 8)
+    cluster:skew(third, 1)
+    harness.fill(cluster, leader, 8)
     run()
-    assert.equal("stopped", (made:state(third)))
+    assert.equal("stopped", (cluster:state(third)))
     restart(0, third)
     assert.equal("", critical(third))
   end)
 
   it("stays diverged if another member's state is replaced", function ()
     start(4)
-    made:skew(second, last + 1)
-    made:skew(third, last + 2)
-    harness.fill(made, leader, 8)
+    cluster:skew(second, last + 1)
+    cluster:skew(third, last + 2)
+    harness.fill(cluster, leader, 8)
     run()
     replace(second)
     assert.equal("diverged", critical(leader))

@@ -6,37 +6,37 @@ local probe = require "raft.probe"
 
 describe("replica: memory", function ()
   it("takes no allocation per entry, session 0", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local function burst(batches)
       for _ = 1, batches do
         for i = 1, 100 do
           client:propose("command " .. i)
         end
-        made:settle()
-        assert.equal(100, #made:answers())
+        cluster:settle()
+        assert.equal(100, #cluster:answers())
       end
     end
     burst(20) -- warm up, so that tables reach their final size
-    local before = made:memory(1)
+    local before = cluster:memory(1)
     burst(100)
-    local calls = made:memory(1) - before
+    local calls = cluster:memory(1) - before
     print(("10000 entries: %d allocations"):format(calls))
     assert.is_true(calls < 10000 / 10)
-    assert.equal(12000, #made:applied(1))
+    assert.equal(12000, #cluster:applied(1))
   end)
 
   it("releases the result buffer after a large result", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local function kept_after(command)
       client:propose(command)
-      made:settle()
-      assert.equal(1, #made:answers())
+      cluster:settle()
+      assert.equal(1, #cluster:answers())
       client:propose "small"
-      made:settle()
-      made:answers()
-      return (select(4, made:memory(1)))
+      cluster:settle()
+      cluster:answers()
+      return (select(4, cluster:memory(1)))
     end
     assert.equal(0, kept_after("big" .. ("x"):rep(500)))
     local kept = kept_after("big" .. ("x"):rep(100))
@@ -44,8 +44,8 @@ describe("replica: memory", function ()
   end)
 
   it("takes no allocation per entry in sessions and for reads", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     local sequence = 0
     local function burst(batches)
@@ -56,14 +56,14 @@ describe("replica: memory", function ()
           client:propose("command", session, sequence, first)
           client:send("query", { "question", "linear" })
         end
-        made:settle()
-        assert.equal(100, #made:answers())
+        cluster:settle()
+        assert.equal(100, #cluster:answers())
       end
     end
     burst(20)
-    local before = made:memory(1)
+    local before = cluster:memory(1)
     burst(100)
-    assert.is_true(made:memory(1) - before < 10000 / 10)
+    assert.is_true(cluster:memory(1) - before < 10000 / 10)
   end)
 end)
 
@@ -101,14 +101,14 @@ end
 -- allocations of member 1 fail, starting with the nth. Returns the number of
 -- allocations that member 1 made.
 function Life:play(to, nth, count)
-  local made = self.cluster
-  made:fail_memory(1, nth, count)
-  local before = made:memory(1)
+  local cluster = self.cluster
+  cluster:fail_memory(1, nth, count)
+  local before = cluster:memory(1)
   for id = 1, self.members do
-    made:start(id)
+    cluster:start(id)
   end
-  made:run(2e6)
-  local client = harness.client(made, to)
+  cluster:run(2e6)
+  local client = harness.client(cluster, to)
   client:greet()
   for i = 1, 6 do
     client.request = i - 1
@@ -118,29 +118,29 @@ function Life:play(to, nth, count)
     client.request = 200 + i
     client:send_quietly(i == 2 and "open_session" or "status",
       i == 3 and { "state_hash" } or {})
-    made:run(2e4)
+    cluster:run(2e4)
     self:look()
   end
-  made:run(1e6)
-  local needed = made:memory(1) - before
-  made:fail_memory(1, 0)
-  made:run(2e6)
+  cluster:run(1e6)
+  local needed = cluster:memory(1) - before
+  cluster:fail_memory(1, 0)
+  cluster:run(2e6)
   self:look()
   return needed
 end
 
 -- Checks the cluster after allocations have stopped failing.
 function Life:check()
-  local made = self.cluster
-  local state, code, text = made:state(1)
+  local cluster = self.cluster
+  local state, code, text = cluster:state(1)
   assert.is_true(state == "up" or code == "no_memory",
     state .. " " .. code .. " " .. text)
-  made:crash(1, 0)
-  made:start(1)
-  made:run(3e6)
-  assert.equal("up", (made:state(1)))
+  cluster:crash(1, 0)
+  cluster:start(1)
+  cluster:run(3e6)
+  assert.equal("up", (cluster:state(1)))
   local found = {}
-  for _, command in ipairs(harness.applied(made, 1)) do
+  for _, command in ipairs(harness.applied(cluster, 1)) do
     found[command] = (found[command] or 0) + 1
     assert.equal(1, found[command])
   end
@@ -148,7 +148,7 @@ function Life:check()
     assert.equal(1, found[command])
   end
   for id = 1, self.members do
-    assert.equal(made:status(1).result_hash, made:status(id).result_hash)
+    assert.equal(cluster:status(1).result_hash, cluster:status(id).result_hash)
   end
 end
 
@@ -185,19 +185,19 @@ describe("replica: the Nth allocation fails", function ()
 
   it("for a second: the member waits without spinning, and recovers",
       function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
-    made:hold_disk(1, true)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
+    cluster:hold_disk(1, true)
     client:propose "command"
-    made:settle()
-    made:fail_memory(1, 1, 1e9)
-    made:hold_disk(1, false)
-    local before = made:memory(1)
-    made:run(1e6)
-    assert.is_true(made:memory(1) - before < 2000)
-    made:fail_memory(1, 0)
-    made:run(1e6)
-    assert.equal("up", (made:state(1)))
+    cluster:settle()
+    cluster:fail_memory(1, 1, 1e9)
+    cluster:hold_disk(1, false)
+    local before = cluster:memory(1)
+    cluster:run(1e6)
+    assert.is_true(cluster:memory(1) - before < 2000)
+    cluster:fail_memory(1, 0)
+    cluster:run(1e6)
+    assert.equal("up", (cluster:state(1)))
     assert.is_number(client:apply("another").result)
   end)
 

@@ -114,57 +114,57 @@ describe("replica: large results", function ()
     segment_bytes = 4096, batch_bytes = 1024, snapshot_rate = 2 ^ 30 }
 
   it("of one batch are stored and sent at 1 MiB per loop iteration", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
-    local before = made:status(1).applied
-    made:hold_machine(1, true)
+    local before = cluster:status(1).applied
+    cluster:hold_machine(1, true)
     client:propose "first"
-    made:settle()
+    cluster:settle()
     for i = 1, 4 do
       client:propose(BIG, session, i, 1)
     end
-    made:settle()
-    made:hold_machine(1, false)
-    made:settle()
+    cluster:settle()
+    cluster:hold_machine(1, false)
+    cluster:settle()
     -- Only the small first result and one large result fit in this iteration.
-    assert.equal(before + 2, made:status(1).applied)
-    made:run(1)
-    assert.equal(before + 5, made:status(1).applied)
-    assert.equal(5, #harness.answers(made))
+    assert.equal(before + 2, cluster:status(1).applied)
+    cluster:run(1)
+    assert.equal(before + 5, cluster:status(1).applied)
+    assert.equal(5, #harness.answers(cluster))
   end)
 
   it("are expected until the first result is known", function ()
-    local made = harness.new {}
-    local client, counts = harness.client(made, 1), {}
-    made:hold_machine(1, true)
-    made:hold_disk(1, true)
+    local cluster = harness.new {}
+    local client, counts = harness.client(cluster, 1), {}
+    cluster:hold_machine(1, true)
+    cluster:hold_disk(1, true)
     for _ = 1, 20 do
       client:propose "small"
     end
-    made:settle()
-    made:hold_disk(1, false)
-    made:settle()
-    while made:step_machine(1) do
-      counts[#counts + 1] = #harness.applied(made, 1)
+    cluster:settle()
+    cluster:hold_disk(1, false)
+    cluster:settle()
+    while cluster:step_machine(1) do
+      counts[#counts + 1] = #harness.applied(cluster, 1)
     end
     assert.same({ 16, 20 }, counts)
   end)
 
   it("are sent as they are kept, not copied", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
-    local before = select(2, made:memory(1))
+    local before = select(2, cluster:memory(1))
     local result = client:apply(BIG, session, 1, 1).result
     assert.equal(1000000, #result)
-    assert.is_true(select(2, made:memory(1)) < before + 1.1e6)
+    assert.is_true(select(2, cluster:memory(1)) < before + 1.1e6)
     assert.equal(result, client:apply(BIG, session, 1, 1).result)
-    assert.is_true(select(2, made:memory(1)) < before + 1.1e6)
+    assert.is_true(select(2, cluster:memory(1)) < before + 1.1e6)
   end)
 
-  local function keep_results(made, leader, count)
-    local client = harness.client(made, leader, 5)
+  local function keep_results(cluster, leader, count)
+    local client = harness.client(cluster, leader, 5)
     local session = client:open_session()
     for i = 1, count do
       assert.is_nil(client:apply(BIG, session, i, 1).code)
@@ -172,42 +172,43 @@ describe("replica: large results", function ()
   end
 
   it("are shared with a snapshot that is written, not copied", function ()
-    local made = harness.new { limits = LIMITS }
-    keep_results(made, 1, 12)
-    assert.is_true(made:status(1).session_bytes > 12e6)
-    local before = select(2, made:memory(1))
-    made:hold_disk(1, true)
-    assert.is_true(made:snapshot(1))
-    made:run(1e5)
-    assert.is_true(select(2, made:memory(1)) < before + 1e6)
-    made:hold_disk(1, false)
-    made:run(1e6)
-    assert.is_true(made:status(1).snapshot > 12)
+    local cluster = harness.new { limits = LIMITS }
+    keep_results(cluster, 1, 12)
+    assert.is_true(cluster:status(1).session_bytes > 12e6)
+    local before = select(2, cluster:memory(1))
+    cluster:hold_disk(1, true)
+    assert.is_true(cluster:snapshot(1))
+    cluster:run(1e5)
+    assert.is_true(select(2, cluster:memory(1)) < before + 1e6)
+    cluster:hold_disk(1, false)
+    cluster:run(1e6)
+    assert.is_true(cluster:status(1).snapshot > 12)
   end)
 
   it("are decoded on arrival, while old results are freed gradually",
     function ()
-      local made = harness.new { members = 3, limits = LIMITS }
-      local leader = harness.leader(made, 3)
+      local cluster = harness.new { members = 3, limits = LIMITS }
+      local leader = harness.leader(cluster, 3)
       local away = leader % 3 + 1
-      keep_results(made, leader, 12)
-      made:run(1e6)
-      harness.cut_off(made, away, true)
-      harness.fill(made, leader, 20)
-      assert.is_true(made:snapshot(leader))
-      made:run(1e6)
-      local before = select(2, made:memory(away))
-      harness.cut_off(made, away, false)
+      keep_results(cluster, leader, 12)
+      cluster:run(1e6)
+      harness.cut_off(cluster, away, true)
+      harness.fill(cluster, leader, 20)
+      assert.is_true(cluster:snapshot(leader))
+      cluster:run(1e6)
+      local before = select(2, cluster:memory(away))
+      harness.cut_off(cluster, away, false)
       local most = 0
       for _ = 1, 200 do
-        made:run(1e4)
-        most = math.max(most, (select(2, made:memory(away))))
+        cluster:run(1e4)
+        most = math.max(most, (select(2, cluster:memory(away))))
       end
-      assert.equal(made:status(leader).snapshot, made:status(away).snapshot)
-      assert.is_true(made:status(away).session_bytes > 12e6)
+      assert.equal(cluster:status(leader).snapshot,
+        cluster:status(away).snapshot)
+      assert.is_true(cluster:status(away).session_bytes > 12e6)
       -- Memory holds the old sessions and the received sessions, but no third
       -- copy.
       assert.is_true(most < before + 12e6 + 6e6, most)
-      assert.is_true(select(2, made:memory(away)) < before + 1e6)
+      assert.is_true(select(2, cluster:memory(away)) < before + 1e6)
     end)
 end)

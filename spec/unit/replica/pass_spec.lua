@@ -6,21 +6,21 @@ local core = require "raft.core"
 local harness = require "spec.support.harness"
 
 describe("replica: a connection whose commands wait for the machine", function()
-  local made, client
+  local cluster, client
 
   local function notify(method, params)
     local _, bytes = core.encode { 2, method, params }
-    assert(made:send(1, client.connection, bytes))
+    assert(cluster:send(1, client.connection, bytes))
   end
 
   before_each(function()
-    made = harness.new {}
-    client = harness.client(made, harness.leader(made), 1)
-    made:set_command_us(1, 1e6) -- the log takes one command at a time
+    cluster = harness.new {}
+    client = harness.client(cluster, harness.leader(cluster), 1)
+    cluster:set_command_us(1, 1e6) -- the log takes one command at a time
     client:apply "0"
-    made:hold_machine(1, true)
+    cluster:hold_machine(1, true)
     client:propose "1"
-    made:settle()
+    cluster:settle()
   end)
 
   it("lets only the command pass that it has named", function()
@@ -30,8 +30,9 @@ describe("replica: a connection whose commands wait for the machine", function()
     client:propose "b"
     client:propose "renew"
     client:propose "c"
-    made:hold_machine(1, false)
-    made:run(1e6)
-    assert.equal("0 1 renew a b c", table.concat(harness.applied(made, 1), " "))
+    cluster:hold_machine(1, false)
+    cluster:run(1e6)
+    assert.equal("0 1 renew a b c",
+      table.concat(harness.applied(cluster, 1), " "))
   end)
 end)

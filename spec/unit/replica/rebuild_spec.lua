@@ -10,61 +10,62 @@ local random = require "raft.internal.support.random"
 
 local MS, SECOND = 1e3, 1e6
 
-local made, leader, follower, client
+local cluster, leader, follower, client
 
 local function open(limits)
   limits = limits or {}
   limits.retained_entries = 2
   limits.segment_bytes, limits.batch_bytes = 4096, 1024
-  made = probe.cluster { members = 3, limits = limits }
-  assert(made:init())
+  cluster = probe.cluster { members = 3, limits = limits }
+  assert(cluster:init())
   for id = 1, 3 do
-    made:set_source(id, "one")
-    made:start(id)
+    cluster:set_source(id, "one")
+    cluster:start(id)
   end
-  made:run(3 * SECOND)
-  leader = harness.leader(made, 3)
+  cluster:run(3 * SECOND)
+  leader = harness.leader(cluster, 3)
   follower = leader % 3 + 1
-  client = harness.client(made, leader, 1, "ann")
-  harness.fill(made, leader, 3)
-  made:run(SECOND)
+  client = harness.client(cluster, leader, 1, "ann")
+  harness.fill(cluster, leader, 3)
+  cluster:run(SECOND)
 end
 
 local function status(id)
-  return harness.client(made, id, 9):ask("status", {}).result
+  return harness.client(cluster, id, 9):ask("status", {}).result
 end
 
 local function run_away(id, name)
-  made:performed(id)
-  return harness.client(made, id, 5):query(name or "runaway", "stale")
+  cluster:performed(id)
+  return harness.client(cluster, id, 5):query(name or "runaway", "stale")
 end
 
 -- Leaves the query in a machine that is held.
 local function begin_runaway(id)
-  made:hold_machine(id, true)
+  cluster:hold_machine(id, true)
   run_away(id)
 end
 
 local function assert_agreement()
-  made:run(3 * SECOND)
+  cluster:run(3 * SECOND)
   for id = 1, 3 do
-    assert.same({ "up", "ok", "" }, { made:state(id) })
-    assert.same(made:applied(id % 3 + 1), made:applied(id))
-    assert.equal(made:status(leader).result_hash, made:status(id).result_hash)
-    assert.equal(made:status(leader).last, made:status(id).applied)
+    assert.same({ "up", "ok", "" }, { cluster:state(id) })
+    assert.same(cluster:applied(id % 3 + 1), cluster:applied(id))
+    assert.equal(cluster:status(leader).result_hash,
+      cluster:status(id).result_hash)
+    assert.equal(cluster:status(leader).last, cluster:status(id).applied)
   end
 end
 
 -- Lets a held machine go on. Returns what it has done.
 local function release(id)
-  made:hold_machine(id, false)
+  cluster:hold_machine(id, false)
   assert_agreement()
-  return made:performed(id)
+  return cluster:performed(id)
 end
 
 local function outcomes()
   local list = {}
-  for i, answer in ipairs(harness.answers(made)) do
+  for i, answer in ipairs(harness.answers(cluster)) do
     list[i] = answer.code or answer.result
   end
   return list
@@ -73,42 +74,42 @@ end
 local function upgrade(request)
   request = request or {}
   request.code = select(2, assert(core.encode { name = "next" }))
-  harness.client(made, leader, 2):administer("upgrade", { request })
-  made:settle()
+  harness.client(cluster, leader, 2):administer("upgrade", { request })
+  cluster:settle()
 end
 
 local function force_transfer(id)
-  harness.cut_off(made, id, true)
+  harness.cut_off(cluster, id, true)
   for _ = 1, 2 do
-    harness.fill(made, leader, 20)
-    made:snapshot(leader)
-    made:run(SECOND)
+    harness.fill(cluster, leader, 20)
+    cluster:snapshot(leader)
+    cluster:run(SECOND)
   end
-  harness.cut_off(made, id, false)
-  made:run(SECOND)
+  harness.cut_off(cluster, id, false)
+  cluster:run(SECOND)
 end
 
 describe("replica: a runaway query", function ()
   it("fails alone, and what follows it gets the true state", function ()
     open()
-    local term = made:status(leader).term
+    local term = cluster:status(leader).term
     begin_runaway(leader)
     client:query("q", "stale")
     client:apply "fourth"
     assert.equal("query apply open apply query", release(leader))
     assert.same({ "apply_failed", 4, 4 }, outcomes())
-    assert.equal(term, made:status(leader).term)
+    assert.equal(term, cluster:status(leader).term)
   end)
 
   it("shows nobody an older state during the rebuild", function ()
     open()
     local applied = status(leader).applied
     begin_runaway(leader)
-    made:step_machine(leader)
-    made:step_machine(leader)
-    assert.equal("query open", made:performed(leader))
+    cluster:step_machine(leader)
+    cluster:step_machine(leader)
+    assert.equal("query open", cluster:performed(leader))
     assert.equal(applied, status(leader).applied)
-    made:run(11 * SECOND)
+    cluster:run(11 * SECOND)
     assert.is_true(status(leader).query_stalled)
     assert.equal("too_stale", client:query("q", "stale").code)
     release(leader)
@@ -120,8 +121,8 @@ describe("replica: a runaway query", function ()
       open { cached_bytes = cached, session_bytes = 10000 }
       local session = client:open_session()
       client:ask("propose", { "keyed", { key = "k" } })
-      made:snapshot(leader)
-      made:run(SECOND)
+      cluster:snapshot(leader)
+      cluster:run(SECOND)
       client:ask("propose", { "keyed", { key = "k" } })
       local last
       for sequence = 1, 300 do -- their records make the session expire
@@ -137,21 +138,21 @@ describe("replica: a runaway query", function ()
 
   it("leaves a replay with other results to the majority", function ()
     open()
-    made:skew(follower, 1)
+    cluster:skew(follower, 1)
     assert.equal("apply_failed", run_away(follower).code)
-    assert.equal("up", (made:state(follower)))
-    made:skew(follower, 0)
+    assert.equal("up", (cluster:state(follower)))
+    cluster:skew(follower, 0)
     for id = 1, 3 do -- probes tell the members which of them are sound
-      made:round_trip(id, id % 3 + 1, 100)
+      cluster:round_trip(id, id % 3 + 1, 100)
     end
-    harness.fill(made, leader, 256)
-    made:run(SECOND)
-    assert.equal("diverged", (select(2, made:state(follower))))
+    harness.fill(cluster, leader, 256)
+    cluster:run(SECOND)
+    assert.equal("diverged", (select(2, cluster:state(follower))))
   end)
 
   it("does not read the member's file again", function ()
     open()
-    made:lose_file(leader)
+    cluster:lose_file(leader)
     run_away(leader)
     assert_agreement()
   end)
@@ -159,46 +160,46 @@ describe("replica: a runaway query", function ()
   it("lets a member close at every step of the rebuild", function ()
     for steps = 0, 8 do
       open { cached_bytes = 1 }
-      made:snapshot(leader)
-      harness.fill(made, leader, 3)
+      cluster:snapshot(leader)
+      harness.fill(cluster, leader, 3)
       begin_runaway(leader)
       client:apply "waits"
       for _ = 1, steps do
-        made:step_machine(leader)
+        cluster:step_machine(leader)
       end
-      made:close(leader)
-      made:hold_machine(leader, false)
-      made:settle()
-      assert.equal("closed", (made:state(leader)))
+      cluster:close(leader)
+      cluster:hold_machine(leader, false)
+      cluster:settle()
+      assert.equal("closed", (cluster:state(leader)))
     end
   end)
 
   it("is cut off only if it is slow and has lost its client", function ()
     open()
     begin_runaway(leader)
-    assert.is_false(made:should_cancel(leader, 3600 * SECOND))
-    made:hang_up(leader, 5)
-    assert.is_false(made:should_cancel(leader, SECOND))
-    assert.is_true(made:should_cancel(leader, 1100 * MS))
+    assert.is_false(cluster:should_cancel(leader, 3600 * SECOND))
+    cluster:hang_up(leader, 5)
+    assert.is_false(cluster:should_cancel(leader, SECOND))
+    assert.is_true(cluster:should_cancel(leader, 1100 * MS))
   end)
 
   local function assert_grace(seconds)
     begin_runaway(leader)
-    made:hang_up(leader, 5)
-    assert.is_false(made:should_cancel(leader, seconds * SECOND))
-    assert.is_true(made:should_cancel(leader, seconds * SECOND + 100 * MS))
+    cluster:hang_up(leader, 5)
+    assert.is_false(cluster:should_cancel(leader, seconds * SECOND))
+    assert.is_true(cluster:should_cancel(leader, seconds * SECOND + 100 * MS))
     release(leader)
   end
 
   it("may run as long as the commands since the last good snapshot", function ()
     open()
-    made:set_command_us(leader, SECOND)
-    harness.fill(made, leader, 2)
-    made:snapshot(leader)
-    harness.fill(made, leader, 3)
-    made:set_capacity(leader, 1)
-    made:snapshot(leader)
-    made:set_capacity(leader, 2 ^ 40)
+    cluster:set_command_us(leader, SECOND)
+    harness.fill(cluster, leader, 2)
+    cluster:snapshot(leader)
+    harness.fill(cluster, leader, 3)
+    cluster:set_capacity(leader, 1)
+    cluster:snapshot(leader)
+    cluster:set_capacity(leader, 2 ^ 40)
     assert.equal(1, status(leader).snapshots_failed)
     assert_grace(1 + 3)
   end)
@@ -208,42 +209,42 @@ describe("replica: a runaway query", function ()
     for _, seconds in ipairs { 1, 8, 16, 32, 32 } do
       assert_grace(seconds)
     end
-    made:flush_late(leader, 3600 * SECOND)
-    made:run(3 * SECOND)
+    cluster:flush_late(leader, 3600 * SECOND)
+    cluster:run(3 * SECOND)
     assert_grace(1)
   end)
 
   it("does not stop a member whose newest snapshot is lost", function ()
     open()
     for _ = 1, 2 do
-      harness.fill(made, leader, 1)
-      made:snapshot(leader)
+      harness.fill(cluster, leader, 1)
+      cluster:snapshot(leader)
     end
-    made:remove(leader, harness.snapshots(made, leader)[2])
+    cluster:remove(leader, harness.snapshots(cluster, leader)[2])
     run_away(leader)
     assert_agreement()
   end)
 
   it("is not run again for a while", function ()
     open()
-    made:set_query_us(leader, 100 * MS)
+    cluster:set_query_us(leader, 100 * MS)
     run_away(leader)
     assert.equal("apply_failed", run_away(leader).code)
-    assert.equal("", made:performed(leader))
+    assert.equal("", cluster:performed(leader))
     assert.equal(3, client:query("q").result)
-    made:run(2 * SECOND)
+    cluster:run(2 * SECOND)
     run_away(leader)
-    assert.equal("query open apply", made:performed(leader))
+    assert.equal("query open apply", cluster:performed(leader))
   end)
 
   it("that follows another leaves the machine to commands", function ()
     open()
-    made:set_query_us(leader, 100 * MS)
+    cluster:set_query_us(leader, 100 * MS)
     run_away(leader, "runaway 1")
     run_away(leader, "runaway 2")
     assert.is_nil(run_away(leader, "runaway 3"))
     assert.equal(4, client:apply("goes first").result)
-    made:run(101 * MS)
+    cluster:run(101 * MS)
     assert.same({ "apply_failed" }, outcomes())
   end)
 
@@ -251,7 +252,7 @@ describe("replica: a runaway query", function ()
     open()
     begin_runaway(leader)
     local id = client:send("query", { "runaway 2", "stale" })
-    made:send(leader, 1, select(2, core.encode { 2, "cancel", { id } }))
+    cluster:send(leader, 1, select(2, core.encode { 2, "cancel", { id } }))
     assert.equal("query open apply", release(leader))
     assert.same({ "apply_failed", "cancelled" }, outcomes())
   end)
@@ -263,8 +264,8 @@ describe("replica: a rebuild", function ()
   end)
 
   it("starts from a snapshot that was under way", function ()
-    made:hold_machine(leader, true)
-    made:snapshot(leader)
+    cluster:hold_machine(leader, true)
+    cluster:snapshot(leader)
     run_away(leader)
     assert.equal("snapshot query pull open restore push restored",
       release(leader))
@@ -272,21 +273,21 @@ describe("replica: a rebuild", function ()
 
   it("precedes a snapshot that had not begun", function ()
     begin_runaway(leader)
-    made:snapshot(leader)
+    cluster:snapshot(leader)
     assert.equal("query snapshot open apply snapshot pull", release(leader))
   end)
 
   it("is needless when a snapshot is being installed", function ()
     begin_runaway(follower)
     client:apply "waits for the machine"
-    made:run(SECOND)
+    cluster:run(SECOND)
     force_transfer(follower)
     assert.equal("query apply restore push restored", release(follower))
   end)
 
   it("ends before a snapshot is installed", function ()
     begin_runaway(follower)
-    made:step_machine(follower)
+    cluster:step_machine(follower)
     force_transfer(follower)
     assert.equal("query open apply restore push restored", release(follower))
   end)
@@ -299,31 +300,32 @@ describe("replica: a rebuild", function ()
   end)
 
   it("repeats a conversion that awaits its verdict", function ()
-    made:hold_machine(leader, true)
+    cluster:hold_machine(leader, true)
     upgrade()
-    made:run(500 * MS)
-    assert.matches("prepare$", made:performed(follower))
+    cluster:run(500 * MS)
+    assert.matches("prepare$", cluster:performed(follower))
     run_away(follower)
     release(leader)
-    assert.matches("^query open apply prepare switch", made:performed(follower))
+    assert.matches("^query open apply prepare switch",
+      cluster:performed(follower))
   end)
 
   it("is needless when the converted state takes over", function ()
-    made:hold_machine(leader, true)
+    cluster:hold_machine(leader, true)
     upgrade()
-    made:run(500 * MS)
-    assert.matches("prepare$", made:performed(follower))
+    cluster:run(500 * MS)
+    assert.matches("prepare$", cluster:performed(follower))
     begin_runaway(follower)
-    made:hold_machine(leader, false)
-    made:run(SECOND)
+    cluster:hold_machine(leader, false)
+    cluster:run(SECOND)
     assert.equal("query switch snapshot pull", release(follower))
   end)
 
   it("skips an upgrade that was rejected", function ()
     local last = status(follower).applied
-    made:hold_machine(leader, true)
+    cluster:hold_machine(leader, true)
     upgrade { timeout_us = 300 * MS }
-    made:run(SECOND)
+    cluster:run(SECOND)
     release(leader)
     assert.equal(last + 2, status(follower).applied)
     run_away(follower)
@@ -333,21 +335,21 @@ describe("replica: a rebuild", function ()
   it("expires the sessions that an upgrade has expired", function ()
     local session = client:open_session()
     client:open_session()
-    made:fail_pull(follower, 1)
+    cluster:fail_pull(follower, 1)
     upgrade { limits = { sessions = 1 } }
-    made:run(500 * MS)
+    cluster:run(500 * MS)
     assert.equal("session_expired",
       client:ask("propose", { "late", session, 1, 1 }).code)
-    made:run(200 * MS)
+    cluster:run(200 * MS)
     run_away(follower)
     assert.matches("prepare switch apply", release(follower))
   end)
 
   it("repeats an upgrade after the snapshot of its proposal", function ()
-    made:hold_machine(leader, true)
+    cluster:hold_machine(leader, true)
     upgrade { close_first = true }
-    made:run(500 * MS)
-    made:fail_pull(follower, 1)
+    cluster:run(500 * MS)
+    cluster:fail_pull(follower, 1)
     release(leader)
     run_away(follower)
     assert.equal("query open restore push restored apply prepare switch",
@@ -383,31 +385,31 @@ describe("replica: runaway queries at random", function ()
       for step = 1, 150 do
         local id, action = chance:number(3), chance:number(12)
         if action <= 2 then
-          harness.client(made, id, 5):send("query",
+          harness.client(cluster, id, 5):send("query",
             { "runaway " .. step, "stale" })
         elseif action == 3 then
-          made:hold_machine(id, step % 2 == 0)
+          cluster:hold_machine(id, step % 2 == 0)
         elseif action == 4 then
-          harness.cut_off(made, follower, step % 2 == 0)
+          harness.cut_off(cluster, follower, step % 2 == 0)
         elseif action == 5 and step % 4 == 0 then
           upgrade { close_first = step % 8 == 0, timeout_us = 300 * MS }
         elseif action == 6 then
-          made:fail_pull(id, 1)
+          cluster:fail_pull(id, 1)
         elseif action <= 8 then
-          made:step_machine(id)
+          cluster:step_machine(id)
         else
           client:send("propose", { "keyed", { key = "k" .. step % 40 } })
           client:send("propose", { "who", session, step - step % 3 + 1, 1 })
         end
-        made:run(20 * MS)
+        cluster:run(20 * MS)
       end
-      harness.cut_off(made, follower, false)
+      harness.cut_off(cluster, follower, false)
       for id = 1, 3 do
-        made:hold_machine(id, false)
+        cluster:hold_machine(id, false)
       end
-      made:run(15 * SECOND)
+      cluster:run(15 * SECOND)
       assert_agreement()
-      assert.equal(0, made:status(leader).pending_proposals)
+      assert.equal(0, cluster:status(leader).pending_proposals)
     end
   end)
 end)

@@ -13,22 +13,22 @@ local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
 
 -- Creates a cluster, by default of three members, and applies 'count' commands.
 local function new(count, given)
-  local made = harness.new { members = given and given.members or 3,
+  local cluster = harness.new { members = given and given.members or 3,
     voters = given and given.voters, limits = SMALL, hash_interval = 4,
     traces = true }
-  local client = harness.client(made, harness.leader(made, 3), 77)
+  local client = harness.client(cluster, harness.leader(cluster, 3), 77)
   for i = 1, count do
     client:propose("command" .. i)
-    made:settle()
+    cluster:settle()
   end
-  made:run(1e6)
-  harness.answers(made)
-  return made, client
+  cluster:run(1e6)
+  harness.answers(cluster)
+  return cluster, client
 end
 
-local function crash(made, ...)
+local function crash(cluster, ...)
   for _, id in ipairs { ... } do
-    made:crash(id)
+    cluster:crash(id)
   end
 end
 
@@ -44,8 +44,8 @@ local function configuration(found)
   return select(2, assert(core.decode(found.survivor.configuration)))
 end
 
-local function recover(made, id, given)
-  local found = probe.recover(made, id, given or {})
+local function recover(cluster, id, given)
+  local found = probe.recover(cluster, id, given or {})
   assert.equal("ok", found.status, found.text)
   assert.is_true(found.same)
   assert.equal(0, found.leaked)
@@ -54,10 +54,10 @@ end
 
 describe("replica: a survivor", function ()
   it("can be inspected without changing its disk", function ()
-    local made = new(20)
-    local before = made:status(2)
-    crash(made, 1, 2, 3)
-    local found, value = recover(made, 2, { look = true })
+    local cluster = new(20)
+    local before = cluster:status(2)
+    crash(cluster, 1, 2, 3)
+    local found, value = recover(cluster, 2, { look = true })
     assert.equal(2, found.member)
     assert.equal(before.term, found.term)
     assert.equal(before.last, found.last)
@@ -66,35 +66,35 @@ describe("replica: a survivor", function ()
     assert.equal(1, found.configuration_index)
     assert.equal(3, #value.members)
     assert.is_nil(value.recovered)
-    made:start(2) -- the inspection has not affected the member
-    assert.equal("up", (made:state(2)))
+    cluster:start(2) -- the inspection has not affected the member
+    assert.equal("up", (cluster:state(2)))
   end)
 
   it("without its state can be inspected, but not recovered",
     function ()
-      local made = new(40)
-      made:snapshot(2)
-      made:run(1e6)
-      local last = made:status(2).last
-      crash(made, 1, 2, 3)
-      local name = made:files(2):match "snapshot%-%d+"
-      assert(made:flip(2, name, 520))
-      local found, value = recover(made, 2, { look = true })
+      local cluster = new(40)
+      cluster:snapshot(2)
+      cluster:run(1e6)
+      local last = cluster:status(2).last
+      crash(cluster, 1, 2, 3)
+      local name = cluster:files(2):match "snapshot%-%d+"
+      assert(cluster:flip(2, name, 520))
+      local found, value = recover(cluster, 2, { look = true })
       assert.same({ last, 3 }, { found.last, #value.members })
       assert.equal(name .. ": the block at offset 512 is damaged",
         found.damage)
-      local refused = probe.recover(made, 2, {})
+      local refused = probe.recover(cluster, 2, {})
       assert.same({ "corrupt", found.damage },
         { refused.status, refused.text })
     end)
 
   it("goes on as the only voter, with all that it had", function ()
-    local made = new(40)
-    local before = made:status(2)
-    local commands = harness.applied(made, 2)
-    crash(made, 1, 2, 3)
-    local old = recover(made, 2, { look = true })
-    local found, value = recover(made, 2)
+    local cluster = new(40)
+    local before = cluster:status(2)
+    local commands = harness.applied(cluster, 2)
+    crash(cluster, 1, 2, 3)
+    local old = recover(cluster, 2, { look = true })
+    local found, value = recover(cluster, 2)
     assert.equal(old.last + 1, found.last)
     assert.equal(old.term + 1, found.term)
     assert.equal(found.term, found.last_term)
@@ -106,45 +106,45 @@ describe("replica: a survivor", function ()
     assert.equal(3, value.used)
     assert.same({ 2, 1 }, { value.members[1][1], value.members[1][3] })
     assert.equal(1, #value.members)
-    made:start(2)
-    made:run(3e6)
-    assert.equal("leader", made:status(2).role)
-    assert.same(commands, harness.applied(made, 2))
-    assert.equal(before.result_hash, made:status(2).result_hash)
-    assert.equal(41, harness.client(made, 2):apply("more").result)
+    cluster:start(2)
+    cluster:run(3e6)
+    assert.equal("leader", cluster:status(2).role)
+    assert.same(commands, harness.applied(cluster, 2))
+    assert.equal(before.result_hash, cluster:status(2).result_hash)
+    assert.equal(41, harness.client(cluster, 2):apply("more").result)
   end)
 
   it("keeps only the part of a batch that follows the snapshot", function ()
-    local made = harness.new { members = 3, limits = { retained_entries = 1,
+    local cluster = harness.new { members = 3, limits = { retained_entries = 1,
       apply_entries = 2, apply_bytes = 2 ^ 20 } }
-    local client = harness.client(made, harness.leader(made, 3))
-    made:hold_machine(2, true)
+    local client = harness.client(cluster, harness.leader(cluster, 3))
+    cluster:hold_machine(2, true)
     for i = 1, 9 do -- proposed together, so they form one batch
       client:propose("command" .. i)
     end
-    made:run(1e6)
-    assert(made:snapshot(2))
-    made:hold_machine(2, false)
-    made:run(1e6)
-    local before = made:status(2)
-    local commands = harness.applied(made, 2)
+    cluster:run(1e6)
+    assert(cluster:snapshot(2))
+    cluster:hold_machine(2, false)
+    cluster:run(1e6)
+    local before = cluster:status(2)
+    local commands = harness.applied(cluster, 2)
     assert.is_true(before.snapshot > 3 and before.snapshot < before.last,
       before.snapshot)
-    crash(made, 1, 2, 3)
-    local found = recover(made, 2)
+    crash(cluster, 1, 2, 3)
+    local found = recover(cluster, 2)
     assert.equal(before.last + 1, found.last)
-    made:start(2)
-    made:run(3e6)
-    assert.same(commands, harness.applied(made, 2))
+    cluster:start(2)
+    cluster:run(3e6)
+    assert.same(commands, harness.applied(cluster, 2))
   end)
 
   it("becomes a new cluster each time, with the newest last entry",
     function ()
-      local made = new(5)
-      crash(made, 1, 2, 3)
-      local old = recover(made, 2, { look = true })
-      local first, value = recover(made, 2)
-      local second, again = recover(made, 2)
+      local cluster = new(5)
+      crash(cluster, 1, 2, 3)
+      local old = recover(cluster, 2, { look = true })
+      local first, value = recover(cluster, 2)
+      local second, again = recover(cluster, 2)
       assert.not_equal(first.cluster, second.cluster)
       assert.equal(tonumber(old.incarnation, 16), value.recovered)
       assert.equal(tonumber(first.incarnation, 16), again.recovered)
@@ -154,84 +154,84 @@ describe("replica: a survivor", function ()
 
   it("commits its own unreplicated entries, but none of other members",
       function ()
-    local made, client = new(10)
-    local leader = harness.leader(made, 3)
+    local cluster, client = new(10)
+    local leader = harness.leader(cluster, 3)
     local other = leader % 3 + 1
-    harness.cut_off(made, leader, true)
+    harness.cut_off(cluster, leader, true)
     client:propose "only here"
-    made:settle()
-    assert.equal(10, #harness.applied(made, leader))
-    crash(made, 1, 2, 3)
-    recover(made, leader)
-    made:start(leader)
-    made:run(3e6)
-    assert.equal("only here", harness.applied(made, leader)[11])
-    recover(made, other)
-    made:start(other)
-    made:run(3e6)
-    assert.equal(10, #harness.applied(made, other))
+    cluster:settle()
+    assert.equal(10, #harness.applied(cluster, leader))
+    crash(cluster, 1, 2, 3)
+    recover(cluster, leader)
+    cluster:start(leader)
+    cluster:run(3e6)
+    assert.equal("only here", harness.applied(cluster, leader)[11])
+    recover(cluster, other)
+    cluster:start(other)
+    cluster:run(3e6)
+    assert.equal(10, #harness.applied(cluster, other))
   end)
 
   it("§6.3 keeps its sessions", function ()
-    local made = new(3)
-    local leader = harness.leader(made, 3)
-    local client = harness.client(made, leader)
+    local cluster = new(3)
+    local leader = harness.leader(cluster, 3)
+    local client = harness.client(cluster, leader)
     local session = client:open_session()
     local first = client:apply("once", session, 1, 1).result
-    made:run(1e6)
-    crash(made, 1, 2, 3)
-    recover(made, leader)
-    made:start(leader)
-    made:run(3e6)
-    client = harness.client(made, leader, 2)
+    cluster:run(1e6)
+    crash(cluster, 1, 2, 3)
+    recover(cluster, leader)
+    cluster:start(leader)
+    cluster:run(3e6)
+    client = harness.client(cluster, leader, 2)
     assert.equal(first, client:apply("once", session, 1, 1).result)
     assert.equal(first + 1, client:apply("next", session, 2, 1).result)
   end)
 
   it("keeps its snapshot and the entries after it", function ()
-    local made, client = new(30)
-    local leader = harness.leader(made, 3)
-    local session = harness.client(made, leader):open_session()
-    assert.equal(31, harness.client(made, leader):apply("once", session, 1, 1)
-      .result)
-    assert.is_true(made:snapshot(leader))
-    assert.is_true(made:status(leader).base > 20)
+    local cluster, client = new(30)
+    local leader = harness.leader(cluster, 3)
+    local session = harness.client(cluster, leader):open_session()
+    assert.equal(31,
+      harness.client(cluster, leader):apply("once", session, 1, 1).result)
+    assert.is_true(cluster:snapshot(leader))
+    assert.is_true(cluster:status(leader).base > 20)
     for i = 1, 5 do
       client:propose("later" .. i)
-      made:settle()
+      cluster:settle()
     end
-    local commands = harness.applied(made, leader)
-    local snapshot = made:status(leader).snapshot
-    crash(made, 1, 2, 3)
-    local found = recover(made, leader)
+    local commands = harness.applied(cluster, leader)
+    local snapshot = cluster:status(leader).snapshot
+    crash(cluster, 1, 2, 3)
+    local found = recover(cluster, leader)
     assert.equal(snapshot, found.snapshot)
-    made:start(leader)
-    made:run(3e6)
-    assert.equal(snapshot, made:status(leader).snapshot)
-    assert.equal(snapshot, made:status(leader).base)
-    assert.same(commands, harness.applied(made, leader))
-    assert.equal(31, harness.client(made, leader, 2):apply("once", session, 1,
-      1).result)
-    assert.equal(37, harness.client(made, leader, 2):apply "new".result)
+    cluster:start(leader)
+    cluster:run(3e6)
+    assert.equal(snapshot, cluster:status(leader).snapshot)
+    assert.equal(snapshot, cluster:status(leader).base)
+    assert.same(commands, harness.applied(cluster, leader))
+    assert.equal(31,
+      harness.client(cluster, leader, 2):apply("once", session, 1, 1).result)
+    assert.equal(37, harness.client(cluster, leader, 2):apply "new".result)
   end)
 
   -- Returns a crashed cluster in which the snapshot of member 1 has the term
   -- with these eight bytes, at offset 48 (wal/snapshot/format.h).
   local function with_snapshot_term(term)
-    local made = new(5)
-    assert.is_true(made:snapshot(1))
-    crash(made, 1, 2, 3)
-    local name = made:files(1):match "snapshot%-%d+"
-    local bytes = made:read(1, name)
-    made:write(1, name,
+    local cluster = new(5)
+    assert.is_true(cluster:snapshot(1))
+    crash(cluster, 1, 2, 3)
+    local name = cluster:files(1):match "snapshot%-%d+"
+    local bytes = cluster:read(1, name)
+    cluster:write(1, name,
       probe.wal_seal_head(bytes:sub(1, 48) .. term .. bytes:sub(57), true))
-    return made
+    return cluster
   end
 
   it("continues after the term of a snapshot that is ahead of its log",
     function ()
-      local made = with_snapshot_term "\9\0\0\0\0\0\0\0"
-      assert.equal(10, recover(made, 1).term)
+      local cluster = with_snapshot_term "\9\0\0\0\0\0\0\0"
+      assert.equal(10, recover(cluster, 1).term)
     end)
 
   it("is refused if no term can follow its own", function ()
@@ -245,66 +245,68 @@ end)
 
 describe("replica: a survivor whose configuration is", function ()
   it("joint replaces both voter sets", function ()
-    local made, leader, operator = members_harness.new(6)
+    local cluster, leader, operator = members_harness.new(6)
     local learners = members_harness.members { 4, 5, 6 }
-    assert.is_table(members_harness.set(made, operator, { voters = { 1, 2, 3 },
-      learners = learners }).result)
-    made:run(1e6)
+    assert.is_table(members_harness.set(cluster, operator,
+      { voters = { 1, 2, 3 }, learners = learners }).result)
+    cluster:run(1e6)
     for id = 1, 3 do -- of the old voters, only the leader stores the change
-      made:hold_disk(id, id ~= leader)
+      cluster:hold_disk(id, id ~= leader)
     end
     operator:administer("set_members", { { voters = { 4, 5, 6 } } })
-    made:run(1e5)
-    crash(made, 1, 2, 3, 4, 5, 6)
-    local _, before = recover(made, leader, { look = true })
+    cluster:run(1e5)
+    crash(cluster, 1, 2, 3, 4, 5, 6)
+    local _, before = recover(cluster, leader, { look = true })
     assert.same({ 4, 4, 4, 1, 1, 1 }, roles_of(before))
-    local found, value = recover(made, leader)
+    local found, value = recover(cluster, leader)
     assert.same({ leader, 1 }, { value.members[1][1], value.members[1][3] })
     assert.equal(1, #value.members)
     assert.equal(6, value.used)
-    made:start(leader)
-    made:run(3e6)
-    assert.equal("leader", made:status(leader).role)
-    assert.is_true(made:status(leader).commit > found.last)
-    assert.same({ leader }, members_harness.voters(made, leader))
+    cluster:start(leader)
+    cluster:run(3e6)
+    assert.equal("leader", cluster:status(leader).role)
+    assert.is_true(cluster:status(leader).commit > found.last)
+    assert.same({ leader }, members_harness.voters(cluster, leader))
   end)
 
   it("uncommitted uses that configuration, whose ids stay reserved", function ()
-    local made, leader, operator = members_harness.new(4)
-    assert.is_table(members_harness.set(made, operator, { voters = { 1, 2, 3 },
+    local cluster, leader, operator = members_harness.new(4)
+    assert.is_table(members_harness.set(cluster, operator, {
+      voters = { 1, 2, 3 },
       learners = { { 4, members_harness.address(4) } } }).result)
-    made:run(1e6)
+    cluster:run(1e6)
     for id = 1, 4 do
-      made:cut(leader, id, true)
+      cluster:cut(leader, id, true)
     end
     operator:administer("set_members", { { voters = { 1, 2, 3 } } })
-    made:run(1e5)
-    crash(made, 1, 2, 3, 4)
-    local old, before = recover(made, leader, { look = true })
+    cluster:run(1e5)
+    crash(cluster, 1, 2, 3, 4)
+    local old, before = recover(cluster, leader, { look = true })
     assert.equal(old.last, old.configuration_index)
     assert.equal(3, #before.members)
-    local _, value = recover(made, leader)
+    local _, value = recover(cluster, leader)
     assert.equal(1, #value.members)
     assert.equal(4, value.used)
   end)
 
   it("one in which it is a learner becomes a voter", function ()
-    local made, _, operator = members_harness.new(4)
-    assert.is_table(members_harness.set(made, operator, { voters = { 1, 2, 3 },
+    local cluster, _, operator = members_harness.new(4)
+    assert.is_table(members_harness.set(cluster, operator, {
+      voters = { 1, 2, 3 },
       learners = { { 4, members_harness.address(4) } } }).result)
-    made:run(1e6)
-    crash(made, 1, 2, 3, 4)
-    local _, value = recover(made, 4)
+    cluster:run(1e6)
+    crash(cluster, 1, 2, 3, 4)
+    local _, value = recover(cluster, 4)
     assert.same({ 4, "host:4", 1 }, value.members[1])
-    made:start(4)
-    made:run(3e6)
-    assert.equal("leader", made:status(4).role)
+    cluster:start(4)
+    cluster:run(3e6)
+    assert.equal("leader", cluster:status(4).role)
   end)
 
   it("one that it is not in: it is refused", function ()
-    local made = harness.new { members = 4, voters = 3 }
-    crash(made, 1, 2, 3, 4)
-    local found = probe.recover(made, 4, {})
+    local cluster = harness.new { members = 4, voters = 3 }
+    crash(cluster, 1, 2, 3, 4)
+    local found = probe.recover(cluster, 4, {})
     assert.same({ "not_found", true }, { found.status, found.same })
     assert.equal("expected a member of its own configuration, that of entry "
       .. "1; member 4 is none", found.text)
@@ -313,25 +315,25 @@ end)
 
 describe("replica: members of the old cluster", function ()
   it("are refused by the survivor, and refuse it", function ()
-    local made = new(10)
-    local leader = harness.leader(made, 3)
+    local cluster = new(10)
+    local leader = harness.leader(cluster, 3)
     local other = leader % 3 + 1
-    crash(made, 1, 2, 3)
-    local found = recover(made, leader)
-    made:start(leader)
-    made:run(3e6)
-    made:traces()
-    made:start(other)
-    made:run(3e6)
-    local said = made:traces()
+    crash(cluster, 1, 2, 3)
+    local found = recover(cluster, leader)
+    cluster:start(leader)
+    cluster:run(3e6)
+    cluster:traces()
+    cluster:start(other)
+    cluster:run(3e6)
+    local said = cluster:traces()
     assert.matches("replica.refused peer=" .. other .. " code=wrong_cluster",
       said, 1, true)
-    assert.equal("leader", made:status(leader).role)
-    assert.equal(0, made:status(other).leader)
-    assert.is_true(made:status(leader).last > found.last)
+    assert.equal("leader", cluster:status(leader).role)
+    assert.equal(0, cluster:status(other).leader)
+    assert.is_true(cluster:status(leader).last > found.last)
     -- The survivor still applies commands after the refusal.
-    assert.equal(11, harness.client(made, leader):apply("more").result)
+    assert.equal(11, harness.client(cluster, leader):apply("more").result)
     -- The member of the old cluster has no leader, so it applies nothing.
-    assert.same({}, harness.applied(made, other))
+    assert.same({}, harness.applied(cluster, other))
   end)
 end)

@@ -11,24 +11,24 @@ local old_log = require "spec.support.old_log"
 
 local A, B = "luaraft-series-a.", "luaraft-series-b."
 
-local function status(made, id)
-  return harness.client(made, id or 1, 99):ask("status", {}).result
+local function status(cluster, id)
+  return harness.client(cluster, id or 1, 99):ask("status", {}).result
 end
 
-local function restart(made, from_snapshot)
+local function restart(cluster, from_snapshot)
   if from_snapshot then
-    made:snapshot(1)
-    made:run(1e6)
-    assert.equal(made:status(1).applied, status(made).snapshot_index)
+    cluster:snapshot(1)
+    cluster:run(1e6)
+    assert.equal(cluster:status(1).applied, status(cluster).snapshot_index)
   end
-  made:crash(1)
-  made:start(1)
-  made:run(3e6)
+  cluster:crash(1)
+  cluster:start(1)
+  cluster:run(3e6)
 end
 
 local function new(limits)
-  local made = harness.new { limits = limits }
-  return made, harness.client(made, 1, 1, "ann")
+  local cluster = harness.new { limits = limits }
+  return cluster, harness.client(cluster, 1, 1, "ann")
 end
 
 local function outcome(client, key, command)
@@ -38,7 +38,7 @@ end
 
 describe("replica: a key of a series", function ()
   it("replaces its predecessor, which is never applied again", function ()
-    local made, ann = new()
+    local cluster, ann = new()
     assert.equal(3000, #outcome(ann, A .. 1, "big"))
     for round = 1, 3 do
       assert.equal(2, outcome(ann, A .. "10.ticket"))
@@ -46,14 +46,15 @@ describe("replica: a key of a series", function ()
       assert.equal("result_lost", outcome(ann, A .. 9))
       assert.equal("conflict", outcome(ann, A .. 10))
       assert.equal("conflict", outcome(ann, A .. "10.ticket", "y"))
-      assert.same({ 1, 190 }, { status(made).keys, status(made).key_bytes })
-      restart(made, round == 2)
+      assert.same({ 1, 190 },
+        { status(cluster).keys, status(cluster).key_bytes })
+      restart(cluster, round == 2)
     end
-    assert.equal(2, #made:applied(1))
+    assert.equal(2, #cluster:applied(1))
   end)
 
   it("must have exactly the form of one", function ()
-    local made, ann = new()
+    local cluster, ann = new()
     local keys = { A .. 5, "order.2", "order.1", A .. 0, A, A .. "1x", A .. -1,
       A .. ("9"):rep(16), "luaraft-series-a", "luaraft-series", A .. "x.9",
       "Luaraft-series-a.2", "Luaraft-series-a.1" }
@@ -61,7 +62,7 @@ describe("replica: a key of a series", function ()
       for i, key in ipairs(keys) do
         assert.equal(i, outcome(ann, key), key)
       end
-      restart(made, true)
+      restart(cluster, true)
     end
     outcome(ann, A .. ("9"):rep(15))
     assert.matches("at most once",
@@ -78,63 +79,63 @@ describe("replica: a key of a series", function ()
   end)
 
   it("lasts from its last command on, and then frees all", function ()
-    local made, ann = new { key_expire_us = 10e6 }
+    local cluster, ann = new { key_expire_us = 10e6 }
     outcome(ann, A .. 1)
     outcome(ann, "own")
-    made:run(6e6)
+    cluster:run(6e6)
     outcome(ann, A .. 2)
-    made:run(6e6)
+    cluster:run(6e6)
     assert.equal("result_lost", outcome(ann, A .. 1))
-    assert.equal(1, status(made).keys)
-    made:run(6e6)
+    assert.equal(1, status(cluster).keys)
+    cluster:run(6e6)
     ann:ask("propose", { "x" })
-    assert.same({ 0, 0 }, { status(made).keys, status(made).key_bytes })
+    assert.same({ 0, 0 }, { status(cluster).keys, status(cluster).key_bytes })
     assert.equal(5, outcome(ann, B .. 1))
-    restart(made, true)
+    restart(cluster, true)
     assert.equal(5, outcome(ann, B .. 1))
   end)
 
   it("is an ordinary key before the agreement on series", function ()
-    local made = old_log.begin(old_log.KEY_SERIES)
+    local cluster = old_log.begin(old_log.KEY_SERIES)
     local function leader()
-      return harness.client(made, harness.leader(made, 3))
+      return harness.client(cluster, harness.leader(cluster, 3))
     end
     assert.same({ 1, 2, 1 }, { outcome(leader(), A .. 1),
       outcome(leader(), A .. 2), outcome(leader(), A .. 1) })
     assert.equal("unsupported", leader():ask("forget", { A .. 2 }).code)
-    old_log.update(made)
-    restart(made, true)
+    old_log.update(cluster)
+    restart(cluster, true)
     assert.same({ 2, 3, 4, 2, "result_lost" }, { outcome(leader(), A .. 2),
       outcome(leader(), A .. 3), outcome(leader(), A .. 4),
       outcome(leader(), A .. 2), outcome(leader(), A .. 3) })
-    made:run(1e6)
+    cluster:run(1e6)
     for id = 1, 3 do
-      assert.same({ 3, 4 }, { status(made, id).keys, #made:applied(id) })
+      assert.same({ 3, 4 }, { status(cluster, id).keys, #cluster:applied(id) })
     end
   end)
 
   it("counts once whichever allocation fails", function ()
     for nth = 1, 25 do
-      local made, ann = new()
+      local cluster, ann = new()
       outcome(ann, A .. 1, "big")
-      made:fail_memory(1, nth)
+      cluster:fail_memory(1, nth)
       ann:send_quietly("forget", { A .. 1 })
       ann:send_quietly("propose", { "big", { key = A .. 2 } })
-      made:run(1e6)
-      made:fail_memory(1, 0)
-      if made:state(1) ~= "up" then
-        restart(made)
+      cluster:run(1e6)
+      cluster:fail_memory(1, 0)
+      if cluster:state(1) ~= "up" then
+        restart(cluster)
       end
       outcome(ann, A .. 2, "big")
       assert.equal("result_lost", outcome(ann, A .. 1, "big"))
-      assert.equal(2, #made:applied(1))
+      assert.equal(2, #cluster:applied(1))
     end
   end)
 
   it("agrees with a table of highest numbers, in any batches", function ()
     helper.check(40, function (random)
-      local made, ann = new()
-      local clients = { ann, harness.client(made, 1, 2, "bob") }
+      local cluster, ann = new()
+      local clients = { ann, harness.client(cluster, 1, 2, "bob") }
       local latest, count, series_count = {}, 0, 0
       local function expect(name, number)
         local known = latest[name]
@@ -157,15 +158,15 @@ describe("replica: a key of a series", function ()
           local id = client:send("propose", { "x", { key = series .. number } })
           expected[id] = expect(client.name .. series, number)
         end
-        made:settle()
-        for _, answer in ipairs(harness.answers(made)) do
+        cluster:settle()
+        for _, answer in ipairs(harness.answers(cluster)) do
           got[answer.id] = answer.code or answer.result
         end
         assert.same(expected, got)
         if random:integer(1, 3) == 3 then
-          restart(made, random:integer(1, 2) == 2)
+          restart(cluster, random:integer(1, 2) == 2)
         end
-        assert.equal(series_count, status(made).keys)
+        assert.equal(series_count, status(cluster).keys)
       end
     end)
   end)
@@ -174,55 +175,55 @@ end)
 describe("replica: forget", function ()
   for _, key in ipairs { A .. 1, "own" } do
     it("frees the result of " .. key .. ", and keeps the key", function ()
-      local made, ann = new()
+      local cluster, ann = new()
       outcome(ann, key, "big")
       assert.is_true(ann:ask("forget", { key }).result)
       for round = 1, 3 do
         assert.equal("result_lost", outcome(ann, key, "big"))
-        assert.equal(160 + #"ann" + #key, status(made).key_bytes)
-        restart(made, round == 2)
+        assert.equal(160 + #"ann" + #key, status(cluster).key_bytes)
+        restart(cluster, round == 2)
       end
-      assert.equal(1, #made:applied(1))
+      assert.equal(1, #cluster:applied(1))
     end)
   end
 
   it("frees a result once, and gives its memory back", function ()
-    local made, ann = new()
+    local cluster, ann = new()
     outcome(ann, A .. 2, "big")
-    local _, before = made:memory(1)
+    local _, before = cluster:memory(1)
     ann:ask("forget", { A .. 2 })
-    assert.is_true(select(2, made:memory(1)) < before - 2000)
-    local last = status(made).last
+    assert.is_true(select(2, cluster:memory(1)) < before - 2000)
+    local last = status(cluster).last
     ann:ask("forget", { A .. 2 })
-    assert.equal(last, status(made).last)
+    assert.equal(last, status(cluster).last)
     outcome(ann, A .. 3)
-    assert.equal(160 + #"ann" + #(A .. 3) + 1, status(made).key_bytes)
+    assert.equal(160 + #"ann" + #(A .. 3) + 1, status(cluster).key_bytes)
   end)
 
   it("logs nothing for another client's key, or another number", function ()
-    local made, ann = new()
+    local cluster, ann = new()
     outcome(ann, A .. 2)
-    local last = status(made).last
-    harness.client(made, 1, 2, "bob"):ask("forget", { A .. 2 })
+    local last = status(cluster).last
+    harness.client(cluster, 1, 2, "bob"):ask("forget", { A .. 2 })
     for _, key in ipairs { A .. 1, A .. 3, "none", "" } do
       assert.is_true(ann:ask("forget", { key }).result)
     end
-    assert.equal(last, status(made).last)
+    assert.equal(last, status(cluster).last)
     assert.equal(1, outcome(ann, A .. 2))
   end)
 
   it("spares a successor that reaches the log first", function ()
-    local made, ann = new()
+    local cluster, ann = new()
     outcome(ann, A .. 1)
     ann:send("propose", { "x", { key = A .. 2 } })
     ann:send("forget", { A .. 1 })
-    made:settle()
+    cluster:settle()
     assert.equal(2, outcome(ann, A .. 2))
   end)
 
   it("needs a key, and the leader", function ()
-    local made = harness.new { members = 3 }
-    local follower = harness.client(made, harness.leader(made, 3) % 3 + 1)
+    local cluster = harness.new { members = 3 }
+    local follower = harness.client(cluster, harness.leader(cluster, 3) % 3 + 1)
     assert.equal("not_leader", follower:ask("forget", { "k" }).code)
     for _, params in ipairs { {}, { 7 }, { "a", "b" } } do
       assert.equal("malformed", follower:ask("forget", params).code)

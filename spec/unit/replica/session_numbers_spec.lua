@@ -8,8 +8,8 @@ local harness = require "spec.support.harness"
 local old_log = require "spec.support.old_log"
 local probe = require "raft.probe"
 
-local function at_leader(made)
-  return harness.client(made, harness.leader(made, 3))
+local function at_leader(cluster)
+  return harness.client(cluster, harness.leader(cluster, 3))
 end
 
 local function is_drawn(number)
@@ -18,38 +18,38 @@ end
 
 describe("replica: the number of a session", function ()
   it("has 14 digits, and is the same on all members", function ()
-    local made = harness.new { members = 3 }
-    local client = at_leader(made)
+    local cluster = harness.new { members = 3 }
+    local client = at_leader(cluster)
     local session, other = client:open_session(), client:open_session()
     assert.is_true(is_drawn(session) and is_drawn(other) and session ~= other)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    made:crash(client.id)
-    made:run(3e6)
-    assert.equal(1, at_leader(made):apply("once", session, 1, 1).result)
+    cluster:crash(client.id)
+    cluster:run(3e6)
+    assert.equal(1, at_leader(cluster):apply("once", session, 1, 1).result)
   end)
 
   it("survives in a snapshot", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    assert.is_true(made:snapshot(1))
-    made:crash(1)
-    made:start(1)
-    made:run(2e6)
+    assert.is_true(cluster:snapshot(1))
+    cluster:crash(1)
+    cluster:start(1)
+    cluster:run(2e6)
     assert.equal(1, client:apply("once", session, 1, 1).result)
     assert.is_true(is_drawn(client:open_session()))
   end)
 
   it("stays an index if it is from before the agreement", function ()
-    local made, client = old_log.begin(old_log.RANDOM_SESSIONS)
+    local cluster, client = old_log.begin(old_log.RANDOM_SESSIONS)
     local session = client:open_session()
-    assert.equal(made:status(1).applied, session)
+    assert.equal(cluster:status(1).applied, session)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    old_log.update(made)
-    made:crash(1)
-    made:run(3e6)
-    client = at_leader(made)
+    old_log.update(cluster)
+    cluster:crash(1)
+    cluster:run(3e6)
+    client = at_leader(cluster)
     assert.is_true(is_drawn(client:open_session()))
     assert.equal(1, client:apply("once", session, 1, 1).result)
   end)
@@ -57,40 +57,40 @@ describe("replica: the number of a session", function ()
   -- A leader that has just started has not applied its log yet, so it does not
   -- know what the members have agreed on.
   it("is random also at a leader that knows no features", function ()
-    local made, client = old_log.begin(old_log.RANDOM_SESSIONS)
-    harness.fill(made, 1, 300) -- more than one batch
-    made:kill(1)
-    made:set_version(1, 1, 1, harness.FEATURES)
-    harness.start_held(made, 1)
-    made:run(3e6)
-    assert.not_equal(harness.AGREED, harness.status(made, 1).features_agreed)
+    local cluster, client = old_log.begin(old_log.RANDOM_SESSIONS)
+    harness.fill(cluster, 1, 300) -- more than one batch
+    cluster:kill(1)
+    cluster:set_version(1, 1, 1, harness.FEATURES)
+    harness.start_held(cluster, 1)
+    cluster:run(3e6)
+    assert.not_equal(harness.AGREED, harness.status(cluster, 1).features_agreed)
     client:send("open_session", {})
-    made:run(1000)
-    made:hold_machine(1, false)
-    made:run(1e6)
-    assert.is_true(is_drawn(harness.answers(made)[1].result))
+    cluster:run(1000)
+    cluster:hold_machine(1, false)
+    cluster:run(1e6)
+    assert.is_true(is_drawn(harness.answers(cluster)[1].result))
   end)
 
   for what, lacking in pairs { ["a random one"] = 0,
     ["an index"] = old_log.RANDOM_SESSIONS } do
     it("is not reused after a recovery, if it is " .. what, function ()
-      local made, client = old_log.begin(lacking)
+      local cluster, client = old_log.begin(lacking)
       local kept, lost = client:open_session(), {}
-      made:crash(1)
-      made:wipe(2)
-      for name in made:files(1):gmatch "[^%z]+" do
-        made:bring(2, 1, name) -- a backup, which lacks the next sessions
+      cluster:crash(1)
+      cluster:wipe(2)
+      for name in cluster:files(1):gmatch "[^%z]+" do
+        cluster:bring(2, 1, name) -- a backup, which lacks the next sessions
       end
-      made:start(1)
-      made:run(2e6)
+      cluster:start(1)
+      cluster:run(2e6)
       for i = 1, 8 do
         lost[i] = client:open_session()
       end
-      made:crash(1)
-      assert.equal("ok", probe.recover(made, 2, {}).status)
-      made:start(2)
-      made:run(3e6)
-      client = harness.client(made, 2)
+      cluster:crash(1)
+      assert.equal("ok", probe.recover(cluster, 2, {}).status)
+      cluster:start(2)
+      cluster:run(3e6)
+      client = harness.client(cluster, 2)
       for _ = 1, 8 do
         client:open_session()
       end

@@ -6,46 +6,46 @@ local probe = require "raft.probe"
 
 describe("replica: sessions", function ()
   it("§6.3 answer a repeated command with its first result", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
     assert.equal(2, client:apply("other", session, 2, 1).result)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    assert.same({ "once", "other" }, harness.applied(made, 1))
+    assert.same({ "once", "other" }, harness.applied(cluster, 1))
   end)
 
   it("recognise a repetition within one batch", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     for _ = 1, 3 do
       client:propose("once", session, 1, 1)
     end
-    made:settle()
-    local answers = harness.answers(made)
+    cluster:settle()
+    local answers = harness.answers(cluster)
     assert.equal(3, #answers)
     for _, answer in ipairs(answers) do
       assert.equal(1, answer.result)
     end
-    assert.same({ "once" }, harness.applied(made, 1))
+    assert.same({ "once" }, harness.applied(cluster, 1))
   end)
 
   it("are found again after a restart", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    made:crash(1)
-    made:start(1)
-    made:run(2e6)
+    cluster:crash(1)
+    cluster:start(1)
+    cluster:run(2e6)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    assert.same({ "once" }, harness.applied(made, 1))
+    assert.same({ "once" }, harness.applied(cluster, 1))
   end)
 
   it("keep failures and large results as well", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     for _ = 1, 2 do
       local failed = client:apply("fails", session, 1, 1)
@@ -53,63 +53,63 @@ describe("replica: sessions", function ()
         failed.message })
       assert.equal(4000, #client:apply("big!", session, 2, 1).result)
     end
-    assert.same({ "fails", "big!" }, harness.applied(made, 1))
+    assert.same({ "fails", "big!" }, harness.applied(cluster, 1))
   end)
 
   it("say result_lost for what the client acknowledged", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     client:apply("one", session, 1, 1)
     client:apply("two", session, 2, 2)
     assert.equal("result_lost", client:apply("one", session, 1, 1).code)
-    assert.same({ "one", "two" }, harness.applied(made, 1))
+    assert.same({ "one", "two" }, harness.applied(cluster, 1))
   end)
 
   it("are unknown before they are opened and after they are closed",
     function ()
-      local made = harness.new {}
-      local client = harness.client(made, 1)
+      local cluster = harness.new {}
+      local client = harness.client(cluster, 1)
       assert.equal("session_expired", client:apply("x", 77, 1, 1).code)
       local session = client:open_session()
       assert.is_nil(client:ask("close_session", { session }).code)
       assert.equal("session_expired", client:apply("x", session, 1, 1).code)
       assert.equal("session_expired",
         client:ask("close_session", { session }).code)
-      assert.same({}, harness.applied(made, 1))
+      assert.same({}, harness.applied(cluster, 1))
     end)
 
   it("expire least recently used first when there are too many",
     function ()
-      local made = harness.new { limits = { sessions = 2 } }
-      local client = harness.client(made, 1)
+      local cluster = harness.new { limits = { sessions = 2 } }
+      local client = harness.client(cluster, 1)
       local first, second = client:open_session(), client:open_session()
       client:apply("x", first, 1, 1)
       local third = client:open_session()
       assert.equal("session_expired", client:apply("y", second, 1, 1).code)
       assert.equal(2, client:apply("y", first, 2, 1).result)
       assert.equal(3, client:apply("y", third, 1, 1).result)
-      assert.equal(2, made:status(1).sessions)
+      assert.equal(2, cluster:status(1).sessions)
     end)
 
   it("expire when idle, according to the times in the log", function ()
-    local made = harness.new { members = 3,
+    local cluster = harness.new { members = 3,
       limits = { session_expire_us = 1000000 } }
-    local client = harness.client(made, harness.leader(made, 3))
+    local client = harness.client(cluster, harness.leader(cluster, 3))
     local idle, busy = client:open_session(), client:open_session()
     for round = 1, 4 do
-      made:run(4e5)
+      cluster:run(4e5)
       assert.equal(round, client:apply("x", busy, round, round).result)
     end
-    made:run(1e5)
+    cluster:run(1e5)
     for id = 1, 3 do
-      assert.equal(1, made:status(id).sessions)
+      assert.equal(1, cluster:status(id).sessions)
     end
     assert.equal("session_expired", client:apply("x", idle, 1, 1).code)
-    made:run(2e6) -- sessions expire only when an entry is appended
-    assert.equal(1, made:status(1).sessions)
+    cluster:run(2e6) -- sessions expire only when an entry is appended
+    assert.equal(1, cluster:status(1).sessions)
     assert.equal("session_expired", client:apply("x", busy, 9, 9).code)
-    assert.equal(4, #harness.applied(made, 1))
+    assert.equal(4, #harness.applied(cluster, 1))
   end)
 
   it("free their slots when closed", function ()
@@ -129,9 +129,9 @@ describe("replica: sessions", function ()
 
   it("expire at the byte limit, at the same index on all members",
     function ()
-      local made = harness.new { members = 3,
+      local cluster = harness.new { members = 3,
         limits = { session_bytes = 5000 } }
-      local client = harness.client(made, harness.leader(made, 3))
+      local client = harness.client(cluster, harness.leader(cluster, 3))
       local session = client:open_session()
       for i = 1, 80 do -- each record has 64 bytes, even without its result
         assert.equal(3000, #client:apply("big", session, i, 1).result)
@@ -139,41 +139,41 @@ describe("replica: sessions", function ()
       for _ = 1, 260 do
         client:propose "filler"
       end
-      made:run(1e6)
+      cluster:run(1e6)
       for id = 1, 3 do
-        assert.equal(0, made:status(id).sessions)
-        assert.equal(0, made:status(id).session_bytes)
+        assert.equal(0, cluster:status(id).sessions)
+        assert.equal(0, cluster:status(id).session_bytes)
       end
     end)
 
   it("a result too large to keep is given once", function ()
-    local made = harness.new { limits = { entry_bytes = 2000 } }
-    local client = harness.client(made, 1)
+    local cluster = harness.new { limits = { entry_bytes = 2000 } }
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     assert.equal(5000, #client:apply("big!!", session, 1, 1).result)
     assert.equal("result_lost", client:apply("big!!", session, 1, 1).code)
-    assert.equal(1, #harness.applied(made, 1))
+    assert.equal(1, #harness.applied(cluster, 1))
   end)
 
   it("have no earlier results if the machine kept its own state", function ()
-    local made = harness.new {}
-    made:keep_machine(1, true)
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    cluster:keep_machine(1, true)
+    local client = harness.client(cluster, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    made:crash(1)
-    made:start(1)
-    made:run(2e6)
+    cluster:crash(1)
+    cluster:start(1)
+    cluster:run(2e6)
     assert.equal("result_lost", client:apply("once", session, 1, 1).code)
-    assert.same({ "once" }, harness.applied(made, 1))
+    assert.same({ "once" }, harness.applied(cluster, 1))
   end)
 
   it("session 0 is applied as often as it is proposed", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     client:apply "again"
     client:apply "again"
-    assert.same({ "again", "again" }, harness.applied(made, 1))
+    assert.same({ "again", "again" }, harness.applied(cluster, 1))
   end)
 end)
 

@@ -5,31 +5,31 @@
 local harness = require "spec.support.harness"
 
 describe("replica: a flood of queries", function ()
-  local made
+  local cluster
 
   before_each(function ()
-    made = harness.new {}
-    made:hold_machine(1, true)
+    cluster = harness.new {}
+    cluster:hold_machine(1, true)
   end)
 
   -- Sends 'count' queries on a connection. Their ids begin after 'base'.
   local function flood(connection, count, base)
-    local client = harness.client(made, 1, connection)
+    local client = harness.client(cluster, 1, connection)
     client.request = base or 0
     for _ = 1, count do
       client:send("query", { "q", "linear" })
     end
-    made:settle()
+    cluster:settle()
   end
 
   -- Lets the machine perform 'count' requests, and returns the answers' ids.
   local function answered(count)
     local ids = {}
     for _ = 1, count do
-      made:step_machine(1)
-      made:settle()
+      cluster:step_machine(1)
+      cluster:settle()
     end
-    for i, answer in ipairs(harness.answers(made)) do
+    for i, answer in ipairs(harness.answers(cluster)) do
       ids[i] = answer.id
     end
     return ids
@@ -37,10 +37,10 @@ describe("replica: a flood of queries", function ()
 
   -- Returns how many queries are answered before a command that comes now.
   local function delay_of_command()
-    local writer = harness.client(made, 1, 2)
+    local writer = harness.client(cluster, 1, 2)
     writer.request = 9000
     writer:propose "command"
-    made:settle()
+    cluster:settle()
     for count = 0, 100 do
       if answered(1)[1] == 9001 then
         return count
@@ -59,8 +59,8 @@ describe("replica: a flood of queries", function ()
   it("takes turns with a connection in the same lane", function ()
     flood(1, 200)
     for _ = 1, 255 do
-      harness.client(made, 1, 2):ask("status", {})
-      made:hang_up(1, 2)
+      harness.client(cluster, 1, 2):ask("status", {})
+      cluster:hang_up(1, 2)
     end
     flood(2, 2, 1000)
     answered(32)
@@ -69,17 +69,17 @@ describe("replica: a flood of queries", function ()
 
   it("is dropped when its client leaves", function ()
     flood(1, 200)
-    made:hang_up(1, 1)
+    cluster:hang_up(1, 1)
     flood(2, 3, 1000)
     assert.same({ 1001, 1002, 1003 }, answered(35))
   end)
 
   it("delays a command by one query while they are slow", function ()
-    made:set_query_us(1, 30000)
+    cluster:set_query_us(1, 30000)
     flood(1, 500)
     answered(32)
     assert.equal(1, delay_of_command())
-    made:set_query_us(1, 10)
+    cluster:set_query_us(1, 10)
     answered(100)
     assert.equal(32, delay_of_command())
   end)

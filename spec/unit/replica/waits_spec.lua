@@ -9,11 +9,11 @@ local harness = require "spec.support.harness"
 local MS, SECOND = 1e3, 1e6
 
 describe("replica: a waiting query", function ()
-  local made, leader, follower
+  local cluster, leader, follower
 
   local function open(limits)
-    made = harness.new { members = 3, limits = limits }
-    leader = harness.leader(made, 3)
+    cluster = harness.new { members = 3, limits = limits }
+    leader = harness.leader(cluster, 3)
     follower = leader % 3 + 1
   end
 
@@ -21,19 +21,20 @@ describe("replica: a waiting query", function ()
 
   local function send(id, question, read, bounds, name)
     bounds = bounds or { wait_us = 30 * SECOND }
-    harness.client(made, id, 7, name):send("query", { question, read, bounds })
-    made:settle()
+    harness.client(cluster, id, 7, name):send("query",
+      { question, read, bounds })
+    cluster:settle()
   end
 
   local function propose(command)
-    harness.client(made, leader, 1):propose(command)
-    made:settle()
+    harness.client(cluster, leader, 1):propose(command)
+    cluster:settle()
   end
 
   -- Returns the results or error codes of the queries that have ended.
   local function ended()
     local list = {}
-    for _, answer in ipairs(harness.answers(made)) do
+    for _, answer in ipairs(harness.answers(cluster)) do
       if answer.connection == 7 then
         list[#list + 1] = answer.code or answer.result
       end
@@ -42,11 +43,11 @@ describe("replica: a waiting query", function ()
   end
 
   local function status(id)
-    return harness.client(made, id, 9):ask("status", {}).result
+    return harness.client(cluster, id, 9):ask("status", {}).result
   end
 
   local function runs()
-    return made:status(leader).queries_run
+    return cluster:status(leader).queries_run
   end
 
   it("runs again only for later wakes of its own topic", function ()
@@ -73,57 +74,57 @@ describe("replica: a waiting query", function ()
 
   it("ends on time, and its wait is no latency", function ()
     send(leader, "wait2", "linear", { wait_us = 1020 * MS })
-    made:run(1019 * MS)
+    cluster:run(1019 * MS)
     assert.same({}, ended())
-    made:run(2 * MS)
+    cluster:run(2 * MS)
     assert.same({ 0 }, ended())
     assert.is_true(status(leader).query_total_us < 10 * MS)
   end)
 
   it("needs no further event if its wait ends in a long turn", function ()
-    made = harness.new { members = 1 }
+    cluster = harness.new { members = 1 }
     send(1, "wait2", "linear", { wait_us = 20 * MS })
-    made:flush_late(1, 20 * MS)
-    made:step_machine(1)
+    cluster:flush_late(1, 20 * MS)
+    cluster:step_machine(1)
     assert.same({ 0 }, ended())
   end)
 
   it("at a leader ends when that hears of its successor", function ()
     send(leader, "wait2", "linear")
-    made:cut(follower, leader, true, true) -- so it misses the election
-    harness.client(made, leader, 2):order("transfer", { follower })
-    assert.equal("leader", made:status(leader).role)
-    made:cut(follower, leader, false)
-    harness.client(made, follower, 1):propose "command"
-    made:run(200 * MS)
+    cluster:cut(follower, leader, true, true) -- so it misses the election
+    harness.client(cluster, leader, 2):order("transfer", { follower })
+    assert.equal("leader", cluster:status(leader).role)
+    cluster:cut(follower, leader, false)
+    harness.client(cluster, follower, 1):propose "command"
+    cluster:run(200 * MS)
     assert.same({ "not_leader" }, ended())
   end)
 
   it("ends with a new read index", function ()
     send(follower, "wait2", "follower", { wait_us = 50 * MS })
-    harness.cut_off(made, follower, true)
+    harness.cut_off(cluster, follower, true)
     propose "done2"
-    made:run(2 * SECOND)
+    cluster:run(2 * SECOND)
     assert.same({ "not_leader" }, ended())
   end)
 
   it("is dropped when its connection closes", function ()
     send(leader, "wait2", "linear")
     assert.equal(1, status(leader).waiting_reads)
-    made:hang_up(leader, 7)
-    made:run(200 * MS)
+    cluster:hang_up(leader, 7)
+    cluster:run(200 * MS)
     assert.equal(0, status(leader).waiting_reads)
   end)
 
   it("at a follower does not wait for the next heartbeat", function ()
     send(follower, "wait2", "follower")
     propose "done2"
-    made:run(2 * MS)
+    cluster:run(2 * MS)
     assert.same({ 1 }, ended())
   end)
 
   it("shares a run only with equal queries of the same client", function ()
-    made:set_query_us(leader, SECOND) -- so the machine gets one at a time
+    cluster:set_query_us(leader, SECOND) -- so the machine gets one at a time
     send(leader, "first", "linear")
     for _, one in ipairs { { "wait2", "ann" }, { "wait1", "ann" },
                            { "wait2", "bob" }, { "wait2", "ann" } } do
@@ -137,9 +138,9 @@ describe("replica: a waiting query", function ()
 
   -- The machine tells an admin more, for example in timers.failed.
   it("shares no run of an admin with another role of that name", function ()
-    made:set_query_us(leader, SECOND)
+    cluster:set_query_us(leader, SECOND)
     send(leader, "first", "linear")
-    local admin = harness.client(made, leader, 7, "ann")
+    local admin = harness.client(cluster, leader, 7, "ann")
     for _ = 1, 2 do
       admin:administer("query", { "wait2", "linear", { wait_us = SECOND } })
       send(leader, "wait2", "linear", nil, "ann")
@@ -153,21 +154,21 @@ describe("replica: a waiting query", function ()
   -- Such an entry does not reach the machine, but it advances the time, by
   -- which a key may have expired.
   it("shares no run that has missed an entry before it", function ()
-    made:set_query_us(leader, SECOND)
+    cluster:set_query_us(leader, SECOND)
     send(leader, "first", "linear")
-    made:hold_machine(leader, true)
+    cluster:hold_machine(leader, true)
     send(leader, "q", "linear")
-    harness.client(made, leader, 2):open_session()
+    harness.client(cluster, leader, 2):open_session()
     send(leader, "q", "linear")
     local before = runs()
-    made:hold_machine(leader, false)
-    made:settle()
+    cluster:hold_machine(leader, false)
+    cluster:settle()
     assert.equal(2, runs() - before)
   end)
 
   describe("for an index", function ()
     local function next_index(more)
-      more.index, more.wait_us = made:status(leader).last + 1, SECOND
+      more.index, more.wait_us = cluster:status(leader).last + 1, SECOND
       return more
     end
 
@@ -179,18 +180,18 @@ describe("replica: a waiting query", function ()
 
     it("fails at the end of its wait", function ()
       send(leader, "q", "stale", next_index {})
-      made:run(SECOND + 20 * MS)
+      cluster:run(SECOND + 20 * MS)
       assert.same({ "too_stale" }, ended())
     end)
 
     it("must then still meet its maximum age", function ()
       send(follower, "q", "stale", next_index { max_age_us = 1 })
-      made:hold_machine(follower, true)
+      cluster:hold_machine(follower, true)
       propose "command"
-      made:run(100 * MS)
-      harness.cut_off(made, follower, true)
-      made:hold_machine(follower, false)
-      made:run(2 * SECOND)
+      cluster:run(100 * MS)
+      harness.cut_off(cluster, follower, true)
+      cluster:hold_machine(follower, false)
+      cluster:run(2 * SECOND)
       assert.same({ "too_stale" }, ended())
     end)
   end)

@@ -5,25 +5,25 @@
 local harness = require "spec.support.harness"
 
 -- Returns the index of a backup whose snapshot takes some time.
-local function begin(made, client)
+local function begin(cluster, client)
   client:send("backup", {})
-  made:run(1e6)
-  return harness.answers(made)[1].result.index
+  cluster:run(1e6)
+  return harness.answers(cluster)[1].result.index
 end
 
 describe("replica: a backup", function ()
   it("is read to its end after newer snapshots have replaced it", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     client:apply "saved"
     local index = client:ask("backup", {}).result.index
-    assert.equal(made:status(1).applied, index)
+    assert.equal(cluster:status(1).applied, index)
     for _ = 1, 3 do
       client:apply "later"
-      made:snapshot(1)
-      made:run(1e6)
+      cluster:snapshot(1)
+      cluster:run(1e6)
     end
-    assert.is_nil(made:files(1):find(("snapshot%%-%016d"):format(index)))
+    assert.is_nil(cluster:files(1):find(("snapshot%%-%016d"):format(index)))
     local bytes = client:ask("backup_read", { index, 0 }).result
     assert.truthy(bytes:find "saved" and not bytes:find "later")
     assert.equal("", client:ask("backup_read", { index, #bytes }).result)
@@ -31,141 +31,142 @@ describe("replica: a backup", function ()
   end)
 
   it("of a member that is cut off has to be asked for as stale", function ()
-    local made = harness.new { members = 3 }
-    local leader = harness.leader(made, 3)
-    local client = harness.client(made, leader % 3 + 1)
-    harness.cut_off(made, client.id, true)
-    harness.fill(made, leader, 3)
+    local cluster = harness.new { members = 3 }
+    local leader = harness.leader(cluster, 3)
+    local client = harness.client(cluster, leader % 3 + 1)
+    harness.cut_off(cluster, client.id, true)
+    harness.fill(cluster, leader, 3)
     client:send("backup", {})
-    made:run(5e6)
-    assert.equal("not_leader", harness.answers(made)[1].code)
-    assert.equal(made:status(leader).applied - 3,
+    cluster:run(5e6)
+    assert.equal("not_leader", harness.answers(cluster)[1].code)
+    assert.equal(cluster:status(leader).applied - 3,
       client:ask("backup", { "stale" }).result.index)
   end)
 
   it("occupies one of four slots until it has been idle for 30 s", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
-    made:run(1234) -- so that no other timer expires when the backups do
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
+    cluster:run(1234) -- so that no other timer expires when the backups do
     for _ = 1, 4 do
       assert.truthy(client:ask("backup", {}).result)
     end
     assert.equal("overloaded", client:ask("backup", {}).code)
-    made:run(30e6 - 1)
+    cluster:run(30e6 - 1)
     assert.equal("overloaded", client:ask("backup", {}).code)
-    made:run(1)
+    cluster:run(1)
     assert.truthy(client:ask("backup", {}).result)
-    made:close(1)
-    made:settle()
-    assert.equal("closed", (made:state(1)))
+    cluster:close(1)
+    cluster:settle()
+    assert.equal("closed", (cluster:state(1)))
   end)
 
   for _, way in ipairs { "keeps its connection", "reconnects" } do
     it("has its own slot if its client " .. way, function ()
-      local made = harness.new {}
+      local cluster = harness.new {}
       local connections = 2
       local function read(client, index, offset)
         if way == "reconnects" then
           connections = connections + 1
-          client = harness.client(made, 1, connections)
+          client = harness.client(cluster, 1, connections)
         end
         return assert(client:ask("backup_read", { index, offset }).result)
       end
-      local first, second = harness.client(made, 1), harness.client(made, 1, 2)
+      local first, second = harness.client(cluster, 1),
+        harness.client(cluster, 1, 2)
       for _ = 1, 3 do
         first:apply(("x"):rep(800000))
       end
-      local index = begin(made, first)
-      assert.equal(index, begin(made, second))
+      local index = begin(cluster, first)
+      assert.equal(index, begin(cluster, second))
       local offset, bytes = 0
       repeat
         bytes = read(first, index, offset)
         assert.is_true(bytes == read(second, index, offset))
         offset = offset + #bytes
-        made:run(20e6)
+        cluster:run(20e6)
       until bytes == ""
     end)
   end
 
   describe("makes the member replace a snapshot", function ()
-    local made, client, name
+    local cluster, client, name
 
     local function fetch()
-      local index, bytes = begin(made, client), ""
+      local index, bytes = begin(cluster, client), ""
       repeat
         local part = client:ask("backup_read", { index, #bytes }).result
         bytes = bytes .. part
       until part == ""
-      made:run(1e6)
+      cluster:run(1e6)
       return bytes
     end
 
     before_each(function ()
-      made = harness.new {}
-      client = harness.client(made, 1)
+      cluster = harness.new {}
+      client = harness.client(cluster, 1)
       for _ = 1, 2 do
         client:apply(("x"):rep(800000))
       end
-      name = ("snapshot-%016d"):format(made:status(1).applied)
-      assert.is_true(fetch() == made:read(1, name))
+      name = ("snapshot-%016d"):format(cluster:status(1).applied)
+      assert.is_true(fetch() == cluster:read(1, name))
     end)
 
     it("only if it is damaged", function ()
       assert.is_true(fetch() == fetch())
-      assert.equal(1, made:status(1).snapshots_taken)
+      assert.equal(1, cluster:status(1).snapshots_taken)
     end)
 
     it("on request, if the first attempt has failed", function ()
-      made:flip(1, name, 600)
-      made:fail_disk(1, "write", 0)
+      cluster:flip(1, name, 600)
+      cluster:fail_disk(1, "write", 0)
       fetch()
-      assert.equal(1, made:status(1).snapshots_taken)
+      assert.equal(1, cluster:status(1).snapshots_taken)
       client:administer("snapshot", {})
-      made:run(1e6)
-      assert.is_nil(harness.answers(made)[1].message)
-      assert.equal(2, made:status(1).snapshots_taken)
+      cluster:run(1e6)
+      assert.is_nil(harness.answers(cluster)[1].message)
+      assert.equal(2, cluster:status(1).snapshots_taken)
     end)
 
     it("that another client still has open", function ()
-      made:flip(1, name, 600)
-      local other = harness.client(made, 1, 2)
-      local index, damaged = begin(made, other), fetch()
-      assert.equal(index, begin(made, client))
+      cluster:flip(1, name, 600)
+      local other = harness.client(cluster, 1, 2)
+      local index, damaged = begin(cluster, other), fetch()
+      assert.equal(index, begin(cluster, client))
       local part = other:ask("backup_read", { index, 0 }).result
       assert.is_true(part == damaged:sub(1, #part))
     end)
 
     for damage, inflict in pairs {
-      ["a damaged header"] = function () made:flip(1, name, 99) end,
-      ["a damaged block"] = function () made:flip(1, name, 600) end,
-      ["damage between parts"] = function () made:flip(1, name, 1048570) end,
+      ["a damaged header"] = function () cluster:flip(1, name, 99) end,
+      ["a damaged block"] = function () cluster:flip(1, name, 600) end,
+      ["damage between parts"] = function () cluster:flip(1, name, 1048570) end,
       ["a damaged end"] = function ()
-        made:flip(1, name, #made:read(1, name) - 1)
+        cluster:flip(1, name, #cluster:read(1, name) - 1)
       end,
       ["a missing end"] = function ()
-        made:write(1, name, made:read(1, name):sub(1, -2))
+        cluster:write(1, name, cluster:read(1, name):sub(1, -2))
       end,
     } do
       it("with " .. damage, function ()
         inflict()
-        local damaged = made:read(1, name)
+        local damaged = cluster:read(1, name)
         assert.is_true(fetch() == damaged)
-        assert.equal(2, made:status(1).snapshots_taken)
+        assert.equal(2, cluster:status(1).snapshots_taken)
         assert.is_true(fetch() ~= damaged)
-        assert.equal(2, made:status(1).snapshots_taken)
+        assert.equal(2, cluster:status(1).snapshots_taken)
       end)
     end
   end)
 
   it("is refused without snapshots, the role, or right params", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
-    local writer = harness.client(made, 1, 2, "ann")
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
+    local writer = harness.client(cluster, 1, 2, "ann")
     assert.equal("denied", writer:ask("backup", {}).code)
     assert.equal("denied", writer:ask("backup_read", { 2, 0 }).code)
     assert.equal("malformed", client:ask("backup", { 1 }).code)
     assert.equal("malformed", client:ask("backup_read", { 0, 0 }).code)
-    made:bare_machine(1, true)
+    cluster:bare_machine(1, true)
     for _ = 1, 2 do
       assert.matches("takes no snapshots", client:ask("backup", {}).message)
     end

@@ -9,193 +9,194 @@ local probe = require "raft.probe"
 local SECOND = 1e6
 
 local function with_databases(count, limits, source)
-  local made = probe.cluster { members = count, limits = limits }
-  assert(made:init())
+  local cluster = probe.cluster { members = count, limits = limits }
+  assert(cluster:init())
   for id = 1, count do
-    made:set_source(id, source or "one")
-    made:keep_machine(id, true)
-    made:start(id)
+    cluster:set_source(id, source or "one")
+    cluster:keep_machine(id, true)
+    cluster:start(id)
   end
-  made:run(2 * SECOND)
-  return made
+  cluster:run(2 * SECOND)
+  return cluster
 end
 
 -- Returns a cluster of three with databases, its leader and its followers.
 local function three(limits, source)
-  local made = with_databases(3, limits, source)
-  local leader = harness.leader(made, 3)
-  return made, leader, leader % 3 + 1, (leader + 1) % 3 + 1
+  local cluster = with_databases(3, limits, source)
+  local leader = harness.leader(cluster, 3)
+  return cluster, leader, leader % 3 + 1, (leader + 1) % 3 + 1
 end
 
 -- Checks a member's newest snapshot by starting the member without its
 -- database.
-local function assert_restores(made, id, commands)
-  made:kill(id)
-  made:keep_machine(id, false)
-  made:start(id)
-  made:run(3 * SECOND)
-  assert.same(commands, harness.applied(made, id))
+local function assert_restores(cluster, id, commands)
+  cluster:kill(id)
+  cluster:keep_machine(id, false)
+  cluster:start(id)
+  cluster:run(3 * SECOND)
+  assert.same(commands, harness.applied(cluster, id))
 end
 
 -- The first restart replays up to the record of results, and then drops it.
-local function restart_without_record(made, id)
+local function restart_without_record(cluster, id)
   for _ = 1, 2 do
-    made:kill(id)
-    made:start(id)
-    made:run(SECOND)
+    cluster:kill(id)
+    cluster:start(id)
+    cluster:run(SECOND)
   end
 end
 
 describe("replica: a database that is ahead", function ()
   it("puts off the snapshot of a mark until it is reached", function ()
-    local made, leader, follower = three { snapshot_bytes = 2000 }
-    harness.fill(made, leader, 2)
-    made:run(SECOND)
-    made:bare_machine(follower, true) -- so that it misses the marks
-    while made:status(leader).snapshot == 0 do
-      harness.fill(made, leader, 1)
+    local cluster, leader, follower = three { snapshot_bytes = 2000 }
+    harness.fill(cluster, leader, 2)
+    cluster:run(SECOND)
+    cluster:bare_machine(follower, true) -- so that it misses the marks
+    while cluster:status(leader).snapshot == 0 do
+      harness.fill(cluster, leader, 1)
     end
-    harness.fill(made, leader, 3)
-    made:run(SECOND)
-    made:kill(follower)
-    made:bare_machine(follower, false)
-    made:start(follower)
-    made:run(3 * SECOND)
-    assert.equal(1, made:status(follower).snapshots_taken)
-    assert_restores(made, follower, harness.applied(made, leader))
+    harness.fill(cluster, leader, 3)
+    cluster:run(SECOND)
+    cluster:kill(follower)
+    cluster:bare_machine(follower, false)
+    cluster:start(follower)
+    cluster:run(3 * SECOND)
+    assert.equal(1, cluster:status(follower).snapshots_taken)
+    assert_restores(cluster, follower, harness.applied(cluster, leader))
   end)
 
   it("puts off a snapshot that is due by the size of the log", function ()
-    local made = harness.new { limits = { snapshot_bytes = 2000,
+    local cluster = harness.new { limits = { snapshot_bytes = 2000,
       apply_entries = 4 } }
-    made:keep_machine(1, true)
-    made:bare_machine(1, true)
-    harness.fill(made, 1, 60)
-    local commands = harness.applied(made, 1)
-    made:kill(1)
-    made:bare_machine(1, false)
-    made:start(1)
-    made:run(3 * SECOND)
-    assert.equal(1, made:status(1).snapshots_taken)
-    assert_restores(made, 1, commands)
+    cluster:keep_machine(1, true)
+    cluster:bare_machine(1, true)
+    harness.fill(cluster, 1, 60)
+    local commands = harness.applied(cluster, 1)
+    cluster:kill(1)
+    cluster:bare_machine(1, false)
+    cluster:start(1)
+    cluster:run(3 * SECOND)
+    assert.equal(1, cluster:status(1).snapshots_taken)
+    assert_restores(cluster, 1, commands)
   end)
 
   it("proves no entry of a follower's log to be committed", function ()
-    local made, deposed, follower, other = three()
-    harness.fill(made, deposed, 1)
-    made:run(SECOND)
-    harness.cut_off(made, deposed, true)
+    local cluster, deposed, follower, other = three()
+    harness.fill(cluster, deposed, 1)
+    cluster:run(SECOND)
+    harness.cut_off(cluster, deposed, true)
     for _ = 1, 5 do
-      harness.client(made, deposed):propose "uncommitted"
+      harness.client(cluster, deposed):propose "uncommitted"
     end
-    made:run(SECOND / 10)
-    made:kill(deposed)
-    harness.cut_off(made, deposed, false)
-    made:run(5 * SECOND)
-    local leader = made:status(follower).leader
-    harness.fill(made, leader, 2)
+    cluster:run(SECOND / 10)
+    cluster:kill(deposed)
+    harness.cut_off(cluster, deposed, false)
+    cluster:run(5 * SECOND)
+    local leader = cluster:status(follower).leader
+    harness.fill(cluster, leader, 2)
     -- The operator gives the deposed leader a copy of another database.
-    local held = made:status(leader).applied
-    made:set_held(deposed, held, 1)
-    made:keep_machine(deposed, false)
-    harness.cut_off(made, deposed, true)
-    made:start(deposed)
-    made:run(SECOND)
-    assert.is_true(made:status(deposed).last >= held)
-    assert.is_true(made:status(deposed).commit < held - 2)
-    local refusal = harness.client(made, deposed):order("snapshot", {})
+    local held = cluster:status(leader).applied
+    cluster:set_held(deposed, held, 1)
+    cluster:keep_machine(deposed, false)
+    harness.cut_off(cluster, deposed, true)
+    cluster:start(deposed)
+    cluster:run(SECOND)
+    assert.is_true(cluster:status(deposed).last >= held)
+    assert.is_true(cluster:status(deposed).commit < held - 2)
+    local refusal = harness.client(cluster, deposed):order("snapshot", {})
     assert.equal("busy", refusal.code)
     assert.matches("database is at entry " .. held, refusal.message)
-    harness.cut_off(made, deposed, false)
-    harness.fill(made, leader, 1, "later")
-    made:run(5 * SECOND)
-    assert.same({ "later1" }, harness.applied(made, deposed))
-    assert.equal(made:status(other).commit, made:status(deposed).commit)
+    harness.cut_off(cluster, deposed, false)
+    harness.fill(cluster, leader, 1, "later")
+    cluster:run(5 * SECOND)
+    assert.same({ "later1" }, harness.applied(cluster, deposed))
+    assert.equal(cluster:status(other).commit, cluster:status(deposed).commit)
   end)
 
   it("lets no follower commit, not even to replace a snapshot", function ()
-    local made, leader, follower, other = three()
-    harness.fill(made, leader, 2)
-    made:run(SECOND)
-    assert(made:snapshot(follower))
-    harness.fill(made, leader, 2)
-    made:run(SECOND)
-    made:kill(leader)
-    made:run(5 * SECOND) -- the next term
-    made:kill(other)
-    restart_without_record(made, follower)
-    assert(made:flip(follower, harness.snapshots(made, follower)[1], 520))
-    local client = harness.client(made, follower)
+    local cluster, leader, follower, other = three()
+    harness.fill(cluster, leader, 2)
+    cluster:run(SECOND)
+    assert(cluster:snapshot(follower))
+    harness.fill(cluster, leader, 2)
+    cluster:run(SECOND)
+    cluster:kill(leader)
+    cluster:run(5 * SECOND) -- the next term
+    cluster:kill(other)
+    restart_without_record(cluster, follower)
+    assert(cluster:flip(follower, harness.snapshots(cluster, follower)[1], 520))
+    local client = harness.client(cluster, follower)
     local index = client:ask("backup", { "stale" }).result.index
     client:ask("backup_read", { index, 0 })
-    made:run(SECOND)
+    cluster:run(SECOND)
     assert.matches("until a leader", client:ask("backup", { "stale" }).message)
-    assert.equal(index, made:status(follower).commit)
+    assert.equal(index, cluster:status(follower).commit)
   end)
 
   it("lets a leader replace a snapshot that its majority needs", function ()
-    local made, leader, follower, behind = three { retained_entries = 1,
+    local cluster, leader, follower, behind = three { retained_entries = 1,
       segment_bytes = 4096 }
-    made:kill(behind)
-    harness.fill(made, leader, 100)
-    assert(made:snapshot(leader))
-    harness.fill(made, leader, 5)
-    made:kill(follower)
-    restart_without_record(made, leader)
-    assert(made:flip(leader, harness.snapshots(made, leader)[1], 520))
-    made:start(behind)
-    made:run(30 * SECOND)
-    assert.equal(105, #harness.applied(made, behind))
+    cluster:kill(behind)
+    harness.fill(cluster, leader, 100)
+    assert(cluster:snapshot(leader))
+    harness.fill(cluster, leader, 5)
+    cluster:kill(follower)
+    restart_without_record(cluster, leader)
+    assert(cluster:flip(leader, harness.snapshots(cluster, leader)[1], 520))
+    cluster:start(behind)
+    cluster:run(30 * SECOND)
+    assert.equal(105, #harness.applied(cluster, behind))
   end)
 
   it("makes a leader step down if it includes its demotion", function ()
-    local made = with_databases(4, { retained_entries = 1,
+    local cluster = with_databases(4, { retained_entries = 1,
       segment_bytes = 4096 })
-    local demoted = harness.leader(made, 4)
+    local demoted = harness.leader(cluster, 4)
     local one, two, behind = demoted % 4 + 1, (demoted + 1) % 4 + 1,
       (demoted + 2) % 4 + 1
-    made:kill(behind)
-    harness.fill(made, demoted, 100)
-    assert(made:snapshot(demoted))
-    harness.client(made, demoted):order("set_members",
+    cluster:kill(behind)
+    harness.fill(cluster, demoted, 100)
+    assert(cluster:snapshot(demoted))
+    harness.client(cluster, demoted):order("set_members",
       { { voters = { one, two, behind }, learners = { demoted } } })
-    made:run(5 * SECOND)
-    harness.fill(made, made:status(one).leader, 5)
-    made:run(SECOND)
-    made:kill(one)
-    made:kill(two)
-    restart_without_record(made, demoted)
-    assert(made:flip(demoted, harness.snapshots(made, demoted)[1], 520))
+    cluster:run(5 * SECOND)
+    harness.fill(cluster, cluster:status(one).leader, 5)
+    cluster:run(SECOND)
+    cluster:kill(one)
+    cluster:kill(two)
+    restart_without_record(cluster, demoted)
+    assert(cluster:flip(demoted, harness.snapshots(cluster, demoted)[1], 520))
     -- Only the demoted member reaches a majority, so it is elected again.
-    made:cut(one, behind, true)
-    made:start(one)
-    made:start(behind)
-    made:run(30 * SECOND)
-    assert.is_true(made:status(demoted).commit > 105)
-    made:cut(one, behind, false)
-    made:run(10 * SECOND)
-    assert.equal(one, made:status(demoted).leader)
-    assert.equal(105, #harness.applied(made, behind))
+    cluster:cut(one, behind, true)
+    cluster:start(one)
+    cluster:start(behind)
+    cluster:run(30 * SECOND)
+    assert.is_true(cluster:status(demoted).commit > 105)
+    cluster:cut(one, behind, false)
+    cluster:run(10 * SECOND)
+    assert.equal(one, cluster:status(demoted).leader)
+    assert.equal(105, #harness.applied(cluster, behind))
   end)
 
   it("names itself if a stale backup has to wait for a leader", function ()
-    local made, leader, follower, other = three(nil, "") -- no version of code
-    harness.fill(made, leader, 5)
-    made:run(SECOND)
-    local held = made:status(follower).applied
+    -- There is no version of code.
+    local cluster, leader, follower, other = three(nil, "")
+    harness.fill(cluster, leader, 5)
+    cluster:run(SECOND)
+    local held = cluster:status(follower).applied
     for id = 1, 3 do
-      made:kill(id)
+      cluster:kill(id)
     end
-    made:start(follower)
-    made:run(SECOND)
-    local client = harness.client(made, follower)
+    cluster:start(follower)
+    cluster:run(SECOND)
+    local client = harness.client(cluster, follower)
     assert.matches(("database is at entry %d, .* until a leader"):format(held),
       client:ask("backup", { "stale" }).message)
     assert.equal(held,
       client:ask("status", { "state_hash" }).result.state_hash_index)
     assert.truthy(client:query("any", "stale").result)
-    made:start(other)
-    made:run(5 * SECOND)
+    cluster:start(other)
+    cluster:run(5 * SECOND)
     assert.is_true(client:ask("backup", { "stale" }).result.index >= held)
   end)
 end)

@@ -7,16 +7,16 @@ local harness = require "spec.support.harness"
 
 describe("replica: read_log", function ()
   it("sends no entry that may still be replaced", function ()
-    local made = harness.new { members = 3 }
-    local leader = harness.leader(made, 3)
-    local client = harness.client(made, leader)
+    local cluster = harness.new { members = 3 }
+    local leader = harness.leader(cluster, 3)
+    local client = harness.client(cluster, leader)
     client:apply "applied"
-    local applied = made:status(leader).applied
-    harness.cut_off(made, leader, true)
+    local applied = cluster:status(leader).applied
+    harness.cut_off(cluster, leader, true)
     client:propose "open"
     client:propose "open"
-    made:settle()
-    assert.equal(applied + 2, made:status(leader).last)
+    cluster:settle()
+    assert.equal(applied + 2, cluster:status(leader).last)
     local entries = client:order("read_log", { applied }).result
     assert.equal(1, #entries)
     assert.matches("applied$", entries[1])
@@ -24,15 +24,15 @@ describe("replica: read_log", function ()
   end)
 
   it("serves one request at a time, and lets the member close", function ()
-    local made = harness.new {}
-    local client = harness.client(made, 1)
+    local cluster = harness.new {}
+    local client = harness.client(cluster, 1)
     client:apply "applied"
-    made:hold_disk(1, true)
+    cluster:hold_disk(1, true)
     assert.is_nil(client:order("read_log", { 1 }))
     assert.equal("overloaded", client:order("read_log", { 1 }).code)
-    made:close(1)
-    made:hold_disk(1, false)
-    made:settle()
-    assert.equal("closed", (made:state(1)))
+    cluster:close(1)
+    cluster:hold_disk(1, false)
+    cluster:settle()
+    assert.equal("closed", (cluster:state(1)))
   end)
 end)

@@ -8,48 +8,48 @@ local probe = require "raft.probe"
 local SECOND = 1e6
 
 describe("replica: the history", function ()
-  local made, first
+  local cluster, first
 
   local function restart()
-    made:crash(1)
-    made:start(1)
-    made:run(2 * SECOND)
+    cluster:crash(1)
+    cluster:start(1)
+    cluster:run(2 * SECOND)
   end
 
   local function status()
-    return harness.client(made, 1):ask("status", {}).result
+    return harness.client(cluster, 1):ask("status", {}).result
   end
 
   local function kept()
     local list = {}
-    for i, name in ipairs(harness.snapshots(made, 1)) do
+    for i, name in ipairs(harness.snapshots(cluster, 1)) do
       list[i] = tonumber(name:match "%d+")
     end
     return list
   end
 
   local function has_entry(index)
-    return harness.client(made, 1):order("read_log", { index }).code == nil
+    return harness.client(cluster, 1):order("read_log", { index }).code == nil
   end
 
   local function by_operator(commands)
-    harness.fill(made, 1, commands)
-    return harness.client(made, 1):order("snapshot", {}).result.index
+    harness.fill(cluster, 1, commands)
+    return harness.client(cluster, 1):order("snapshot", {}).result.index
   end
 
   -- As a backup or an upgrade asks for it.
   local function by_product(commands)
-    harness.fill(made, 1, commands)
-    made:snapshot(1, true)
-    return made:status(1).snapshot
+    harness.fill(cluster, 1, commands)
+    cluster:snapshot(1, true)
+    return cluster:status(1).snapshot
   end
 
   before_each(function ()
-    made = probe.cluster { members = 1, limits = { snapshot_bytes = 30000,
+    cluster = probe.cluster { members = 1, limits = { snapshot_bytes = 30000,
       retained_entries = 5, segment_bytes = 4096, batch_bytes = 1024 } }
-    assert(made:init())
-    made:start(1)
-    made:run(2 * SECOND)
+    assert(cluster:init())
+    cluster:start(1)
+    cluster:run(2 * SECOND)
     first = by_operator(30)
     by_product(10)
     by_product(10)
@@ -62,7 +62,7 @@ describe("replica: the history", function ()
     local previous, newest = by_product(1), by_product(1)
     assert.same({ first, previous, newest }, kept())
     assert.is_true(has_entry(first + 1))
-    assert.equal(first, harness.client(made, 1):order("open_snapshot",
+    assert.equal(first, harness.client(cluster, 1):order("open_snapshot",
       { previous - 1 }).result.index)
   end)
 
@@ -72,7 +72,7 @@ describe("replica: the history", function ()
   end)
 
   it("is cut by a snapshot that the log's size causes", function ()
-    harness.fill(made, 1, 1, ("x"):rep(31000))
+    harness.fill(cluster, 1, 1, ("x"):rep(31000))
     assert.is_false(has_entry(first + 1))
   end)
 
@@ -86,8 +86,8 @@ describe("replica: the history", function ()
   end)
 
   it("never has a snapshot from before version 1", function ()
-    made:set_source(1, "one")
-    local last = made:status(1).last
+    cluster:set_source(1, "one")
+    local last = cluster:status(1).last
     restart()
     by_product(1)
     by_product(1)
@@ -95,38 +95,38 @@ describe("replica: the history", function ()
   end)
 
   it("serves a start if both newer snapshots are damaged", function ()
-    local names = harness.snapshots(made, 1)
-    made:crash(1)
-    made:write(1, names[2], "rot")
-    made:write(1, names[3], "rot")
-    made:start(1)
-    made:run(2 * SECOND)
-    assert.equal(50, #made:applied(1))
+    local names = harness.snapshots(cluster, 1)
+    cluster:crash(1)
+    cluster:write(1, names[2], "rot")
+    cluster:write(1, names[3], "rot")
+    cluster:start(1)
+    cluster:run(2 * SECOND)
+    assert.equal(50, #cluster:applied(1))
   end)
 
   it("goes when little space is free, and begins anew later", function ()
-    made:report_space(1, 1e6)
-    made:settle()
+    cluster:report_space(1, 1e6)
+    cluster:settle()
     assert.equal(3, #kept())
-    made:report_space(1, 4 * 4096)
-    made:settle()
+    cluster:report_space(1, 4 * 4096)
+    cluster:settle()
     assert.same({ 2, false }, { #kept(), has_entry(first + 1) })
-    made:run(61 * SECOND)
+    cluster:run(61 * SECOND)
     by_product(10)
     by_product(10)
     assert.equal(3, #kept())
   end)
 
   it("goes when the log has no room", function ()
-    made:set_capacity(1, 1)
-    harness.fill(made, 1, 8)
+    cluster:set_capacity(1, 1)
+    harness.fill(cluster, 1, 8)
     assert.equal(2, #kept())
   end)
 
   it("gives its room to a snapshot, which then succeeds", function ()
-    harness.fill(made, 1, 1)
-    made:set_capacity(1, status().log_bytes)
-    assert.equal(made:status(1).applied, by_product(0))
+    harness.fill(cluster, 1, 1)
+    cluster:set_capacity(1, status().log_bytes)
+    assert.equal(cluster:status(1).applied, by_product(0))
     assert.same({ 2, 0 }, { #kept(), status().snapshots_failed })
   end)
 end)

@@ -14,14 +14,14 @@ describe("replica: the interval between snapshots #long", function ()
 
   -- Returns the indexes of each member's snapshots during 400 commands.
   local function indexes(members, percent)
-    local made = harness.new { members = members, limits = {
+    local cluster = harness.new { members = members, limits = {
       snapshot_bytes = 2000, snapshot_percent = percent } }
-    local leader, lists = harness.leader(made, members), {}
+    local leader, lists = harness.leader(cluster, members), {}
     for _ = 1, 400 do
-      harness.fill(made, leader, 1, WORD)
-      made:run(60 * MS)
+      harness.fill(cluster, leader, 1, WORD)
+      cluster:run(60 * MS)
       for id = 1, members do
-        local list, index = lists[id] or {}, made:status(id).snapshot
+        local list, index = lists[id] or {}, cluster:status(id).snapshot
         lists[id] = list
         if index > (list[#list] or 0) then
           list[#list + 1] = index
@@ -84,14 +84,15 @@ describe("replica: the interval between snapshots #long", function ()
   end)
 
   it("shrinks to snapshot_bytes when the disk is full", function ()
-    local made = harness.new { traces = true, limits = { snapshot_bytes = 2000,
-      snapshot_percent = 100000, segment_bytes = 8192, batch_bytes = 2048 } }
-    harness.fill(made, 1, 100, WORD)
-    assert.equal(1, made:status(1).snapshots_taken)
-    made:set_capacity(1, 1)
-    harness.fill(made, 1, 40, WORD)
-    made:run(100 * MS)
-    assert.matches("snapshot_failed", made:traces())
+    local cluster = harness.new { traces = true, limits = {
+      snapshot_bytes = 2000, snapshot_percent = 100000, segment_bytes = 8192,
+      batch_bytes = 2048 } }
+    harness.fill(cluster, 1, 100, WORD)
+    assert.equal(1, cluster:status(1).snapshots_taken)
+    cluster:set_capacity(1, 1)
+    harness.fill(cluster, 1, 40, WORD)
+    cluster:run(100 * MS)
+    assert.matches("snapshot_failed", cluster:traces())
   end)
 end)
 
@@ -106,13 +107,13 @@ describe("replica: writing a snapshot of 4 MiB #long", function ()
   --   ask            a function that is called with a client after FAST_ROUNDS
   --   is_requested   an operator has asked for the snapshot
   local function rounds(given)
-    local made = harness.new { limits = { segment_bytes = 2 ^ 24,
+    local cluster = harness.new { limits = { segment_bytes = 2 ^ 24,
       snapshot_bytes = 4350000, sync_stall_us = 3600e6 } }
-    local client = harness.client(made, 1)
-    harness.fill(made, 1, 43, LARGE)
-    made:hold_disk(1, true)
+    local client = harness.client(cluster, 1)
+    harness.fill(cluster, 1, 43, LARGE)
+    cluster:hold_disk(1, true)
     if given.is_requested then
-      assert(made:snapshot(1))
+      assert(cluster:snapshot(1))
     else
       client:propose(LARGE)
     end
@@ -123,9 +124,9 @@ describe("replica: writing a snapshot of 4 MiB #long", function ()
       if round == FAST_ROUNDS and given.ask then
         given.ask(client)
       end
-      made:run(round <= FAST_ROUNDS and (given.first or MS) or given.later)
-      made:finish_disk(1)
-      if made:status(1).snapshots_taken == 1 then
+      cluster:run(round <= FAST_ROUNDS and (given.first or MS) or given.later)
+      cluster:finish_disk(1)
+      if cluster:status(1).snapshots_taken == 1 then
         return round
       end
     end

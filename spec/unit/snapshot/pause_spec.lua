@@ -10,21 +10,21 @@ local MS = 1000
 describe("replica: a snapshot that pauses the machines", function ()
   -- Lets three members take a snapshot. Returns the warnings.
   local function warnings(pause_us, limit_us)
-    local made = harness.new { members = 3, traces = true, limits = {
+    local cluster = harness.new { members = 3, traces = true, limits = {
       snapshot_bytes = 7800, snapshot_pause_us = limit_us } }
-    local leader, found = harness.leader(made, 3), {}
+    local leader, found = harness.leader(cluster, 3), {}
     for id = 1, 3 do
-      made:set_copy_us(id, pause_us)
+      cluster:set_copy_us(id, pause_us)
     end
     for _ = 1, 10 do
-      assert.is_nil(harness.client(made, leader):apply(("x"):rep(900)).code)
-      made:run(60 * MS)
+      assert.is_nil(harness.client(cluster, leader):apply(("x"):rep(900)).code)
+      cluster:run(60 * MS)
     end
-    assert.equal(leader, harness.leader(made, 3))
+    assert.equal(leader, harness.leader(cluster, 3))
     for id = 1, 3 do
-      assert.equal(1, made:status(id).snapshots_taken)
+      assert.equal(1, cluster:status(id).snapshots_taken)
     end
-    for line in made:traces():gmatch "commands waited[^\n]*" do
+    for line in cluster:traces():gmatch "commands waited[^\n]*" do
       found[#found + 1] = line
     end
     return found
