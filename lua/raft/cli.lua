@@ -23,21 +23,21 @@ cli.INTERRUPTED = 130
 ---@return table? given
 ---@return integer? exit_code if the command ends here
 local function parse(raft, console, words)
-  local given, message, shown = arguments.read(raft._VERSION, words)
+  local args, message, shown = arguments.read(raft._VERSION, words)
   if shown then
     console.out(shown .. "\n")
     return nil, cli.OK
-  elseif not given then
+  elseif not args then
     console.err("luaraft: " .. message .. "\n")
     return nil, cli.USAGE
   end
-  return given
+  return args
 end
 
 -- Returns whether a flag sends a file to stdout, which then has nothing else.
-local function is_piped(command, given)
+local function is_piped(command, args)
   for _, flag in ipairs(commands.flags(command)) do
-    if flag.is_output and given[commands.key(flag)] == "-" then
+    if flag.is_output and args[commands.key(flag)] == "-" then
       return true
     end
   end
@@ -45,15 +45,15 @@ local function is_piped(command, given)
 end
 
 ---@param command raft.cli.Command
-local function prepare(command, console, given)
-  local has_file = is_piped(command, given)
+local function prepare(command, console, args)
+  local has_file = is_piped(command, args)
   if has_file then
     console.out = console.err
   end
   if command.runs_user_code then
-    local has_json = given.json
+    local has_json = args.json
     if command.prints_json then
-      has_json = command.prints_json(given)
+      has_json = command.prints_json(args)
     end
     limits.set_time_limit(command.name)
     prints.replace((has_file or has_json) and console.err)
@@ -90,14 +90,14 @@ function cli.run(words, raft, given_console)
     end }
   local command
   local ok, result = xpcall(function()
-    local given, code = parse(raft, console, words)
-    if not given then
+    local args, code = parse(raft, console, words)
+    if not args then
       return code
     end
-    command = assert(commands.load(given.command))
-    prepare(command, console, given)
-    return command.run(console, given, Context.new { command = command,
-      raft = raft, console = console, given = given, words = words })
+    command = assert(commands.load(args.command))
+    prepare(command, console, args)
+    return command.run(console, args, Context.new { command = command,
+      raft = raft, console = console, given = args, words = words })
   end, function(message)
     return limits.is_interrupt(message) and INTERRUPT
       or debug.traceback("luaraft: internal error: " .. tostring(message))

@@ -49,19 +49,19 @@ local function files_of(survey)
   if not names then
     return nil, message, code
   end
-  local found = { segments = {}, snapshots = {}, leftovers = {} }
+  local listing = { segments = {}, snapshots = {}, leftovers = {} }
   for _, name in ipairs(names) do
     local segment = name:match "^log%-(%d%d%d%d%d%d%d%d%d%d)$"
     local snapshot = name:match "^snapshot%-(%d+)$"
     if segment then
-      found.segments[#found.segments + 1] = tonumber(segment)
+      listing.segments[#listing.segments + 1] = tonumber(segment)
     elseif snapshot and #snapshot == 16 then
-      found.snapshots[#found.snapshots + 1] = tonumber(snapshot)
+      listing.snapshots[#listing.snapshots + 1] = tonumber(snapshot)
     elseif name == "log-new" or name == "snapshot-new" then
-      found.leftovers[#found.leftovers + 1] = name
+      listing.leftovers[#listing.leftovers + 1] = name
     end
   end
-  return found
+  return listing
 end
 
 -- Adds the error message of a checked file to the problems, if it has one.
@@ -74,8 +74,9 @@ end
 
 -- Adds the aliases cluster_id and incarnation_id, so that these fields have the
 -- same names as in a member's status.
-local function add_ids(found)
-  found.cluster_id, found.incarnation_id = found.cluster, found.incarnation
+local function add_ids(listing)
+  listing.cluster_id, listing.incarnation_id =
+    listing.cluster, listing.incarnation
 end
 
 -- Reads the snapshots at 'indexes' into self.snapshots, and records any damage
@@ -176,17 +177,17 @@ end
 ---@return raft.inspect.Directory?
 ---@return string? message
 ---@return string? code
-local function read_once(dir, given)
+local function read_once(dir, opts)
   local survey, message, code = core.survey(dir)
   local self = setmetatable({ dir = dir, survey = survey, segments = {},
     snapshots = {}, problems = {} }, Directory)
-  local found
+  local listing
   if survey then
-    found, message, code = files_of(survey)
+    listing, message, code = files_of(survey)
   end
-  if not found then
+  if not listing then
     return nil, ("%s: %s"):format(dir, message), code
-  elseif #found.segments == 0 then
+  elseif #listing.segments == 0 then
     return nil, ("%s: expected a directory made by init, got one without a"
       .. " log"):format(dir), "not_initialised"
   end
@@ -194,21 +195,21 @@ local function read_once(dir, given)
   if self.holder == 2 ^ 32 then -- OS_HOLDER_UNKNOWN of core/os/os.h
     self.holder = 0
   end
-  self.leftovers = found.leftovers
-  local covered = read_snapshots(self, found.snapshots, given.blocks)
-  read_segments(self, found.segments, covered, given.blocks)
+  self.leftovers = listing.leftovers
+  local covered = read_snapshots(self, listing.snapshots, opts.blocks)
+  read_segments(self, listing.segments, covered, opts.blocks)
   check_origin_of_snapshots(self)
   return self
 end
 
 -- Reads the directory, and retries if it is in use and seems damaged.
-local function read(dir, given)
-  local self, message, code = read_once(dir, given)
+local function read(dir, opts)
+  local self, message, code = read_once(dir, opts)
   for _ = 2, READS_MAX do
     if not self or #self.problems == 0 or not self.holder then
       break
     end
-    self, message, code = read_once(dir, given)
+    self, message, code = read_once(dir, opts)
   end
   return self, message, code
 end
@@ -220,17 +221,17 @@ end
 --- raft.inspect: reads the directory of a member, which may be running.
 --
 --   local ok, found = raft.inspect("data/1")
---   print(found.log.term, #found.segments, #found.problems)
+--   print(listing.log.term, #found.segments, #found.problems)
 --
 ---@param dir string the directory that raft.init made
----@param given raft.inspect.Options?
+---@param opts raft.inspect.Options?
 ---@return true?
 ---@return raft.inspect.Directory|string directory on failure: the error message
 ---@return string? code
 ---@return table? detail 'missing_dir' is set if the directory does not exist
-function inspect.open(dir, given)
+function inspect.open(dir, opts)
   local o = options.check("raft.inspect", { dir = dir,
-    blocks = given and given.blocks },
+    blocks = opts and opts.blocks },
     { dir = { "path", required = true }, blocks = { "boolean" } })
   local self, message, code = read(o.dir, o)
   if not self then
@@ -243,21 +244,21 @@ end
 
 -- Converts a raw log record to an entry with a decoded value.
 local function entry_of(record)
-  local one = { index = record.index, term = record.term,
+  local entry = { index = record.index, term = record.term,
     time = record.time, kind = record.kind, session = record.session,
     sequence = record.sequence, stands = record.stands,
     client = record.client, key = record.key, full = record.full }
   if record.payload and record.payload ~= "" then
     local ok, value = core.decode(record.payload)
     if ok then
-      one.value = value
-      one.members = record.kind == "configuration"
+      entry.value = value
+      entry.members = record.kind == "configuration"
         and configuration.members(value) or nil
     else
-      one.bytes = record.payload
+      entry.bytes = record.payload
     end
   end
-  return one
+  return entry
 end
 
 -- Calls fn(record) for each record of the segment that the log reader
@@ -320,13 +321,13 @@ end
 --- Calls fn(entry) for each log entry, in the order of the log, and stops in
 -- the first damaged segment. Entries that a running member deletes meanwhile
 -- are skipped.
----@param given raft.inspect.EachOptions?
+---@param opts raft.inspect.EachOptions?
 ---@param fn fun(entry: raft.inspect.Entry) receives each entry
 ---@return true?
 ---@return string? message
 ---@return string? code
-function Directory:each(given, fn)
-  local o = options.check("inspect:each", given, { from = { "whole", min = 1 },
+function Directory:each(opts, fn)
+  local o = options.check("inspect:each", opts, { from = { "whole", min = 1 },
     to = { "whole", min = 1 }, all = { "boolean" },
     raw = { "boolean", inner = true } })
   local now, last, why = up_to_date(self)

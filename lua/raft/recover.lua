@@ -95,11 +95,11 @@ local IDS = { noun = "ids of members", example = "{ 2, 3 }" }
 -- skipping it could leave out the member with the latest entries.
 local function list_of_dirs(dir)
   local dirs, message = list.read(type(dir) == "table" and dir or { dir },
-    DIRS, function (one)
-      if type(one) ~= "string" or one == "" then
-        return messages.expected("a directory, or a list of them", one)
+    DIRS, function (path)
+      if type(path) ~= "string" or path == "" then
+        return messages.expected("a directory, or a list of them", path)
       end
-      return one
+      return path
     end)
   if dirs and not dirs[1] then
     dirs, message = messages.expected("a directory, or a list of them")
@@ -139,32 +139,32 @@ end
 
 -- Decodes the configuration in a result of core.directory_look.
 ---@return raft.recover.Survivor
-local function read_survivor(dir, found)
-  local _, value = assert(core.decode(found.configuration))
-  found.dir = dir
-  found.name = value.name
-  found.used = value.used
-  found.members = configuration.members(value)
-  apply_moves(found.members, dir)
-  local last = found.members[#found.members]
-  found.used = found.used or last.id
-  found.configuration = nil
+local function read_survivor(dir, survivor)
+  local _, value = assert(core.decode(survivor.configuration))
+  survivor.dir = dir
+  survivor.name = value.name
+  survivor.used = value.used
+  survivor.members = configuration.members(value)
+  apply_moves(survivor.members, dir)
+  local last = survivor.members[#survivor.members]
+  survivor.used = survivor.used or last.id
+  survivor.configuration = nil
   if core.file_look(diverged.path(dir)) then
-    found.wrong_state = "diverged"
+    survivor.wrong_state = "diverged"
   end
-  return found
+  return survivor
 end
 
--- Returns whether the log of 'one' is more up to date than that of 'other', as
--- in an election (Paper 5.4.1).
----@param one raft.recover.Survivor
+-- Returns whether the log of 'survivor' is more up to date than that of
+-- 'other', as in an election (Paper 5.4.1).
+---@param survivor raft.recover.Survivor
 ---@param other raft.recover.Survivor
 ---@return boolean
-local function is_later(one, other)
-  if one.last_term ~= other.last_term then
-    return one.last_term > other.last_term
+local function is_later(survivor, other)
+  if survivor.last_term ~= other.last_term then
+    return survivor.last_term > other.last_term
   end
-  return one.last > other.last
+  return survivor.last > other.last
 end
 
 -- Returns the member with the most up-to-date log. In a tie, a member without
@@ -189,16 +189,16 @@ end
 ---@return string? code
 local function check_same_cluster(survivors)
   local seen = {}
-  for _, one in ipairs(survivors) do
+  for _, survivor in ipairs(survivors) do
     local first = survivors[1]
-    if one.cluster ~= first.cluster then
+    if survivor.cluster ~= first.cluster then
       return nil, ("%s is of cluster %s, %s of cluster %s"):format(first.dir,
-        first.cluster, one.dir, one.cluster), "wrong_cluster"
-    elseif seen[one.member] then
+        first.cluster, survivor.dir, survivor.cluster), "wrong_cluster"
+    elseif seen[survivor.member] then
       return nil, ("%s and %s are both of member %.0f"):format(
-        seen[one.member], one.dir, one.member), "invalid"
+        seen[survivor.member], survivor.dir, survivor.member), "invalid"
     end
-    seen[one.member] = one.dir
+    seen[survivor.member] = survivor.dir
   end
   return seen
 end
@@ -243,22 +243,22 @@ local function look(dirs, limits)
   if not best then
     return nil, ("%s: %s"):format(dirs[1], survivors[1].damage), "corrupt"
   end
-  local found = { best = best, survivors = survivors, missing = {} }
+  local report = { best = best, survivors = survivors, missing = {} }
   local can_start = {}
   for _, one in ipairs(survivors) do
     can_start[one.member] = not one.lost_up_to
-    if is_later(one, found.ahead or best) then
-      found.ahead = one
+    if is_later(one, report.ahead or best) then
+      report.ahead = one
     end
   end
-  found.majority = is_majority(best.members, "voter", can_start)
+  report.majority = is_majority(best.members, "voter", can_start)
     and is_majority(best.members, "outgoing", can_start)
   for _, member in ipairs(best.members) do
     if (member.voter or member.outgoing) and not here[member.id] then
-      found.missing[#found.missing + 1] = member.id
+      report.missing[#report.missing + 1] = member.id
     end
   end
-  return found
+  return report
 end
 
 -- The new log has the survivor's address from the old log. So a move that the
@@ -290,7 +290,7 @@ end
 --   assert(raft.recover { dir = "data/1", into = "data/1.new",
 --     lost = { 2, 3 }, accept_loss = true })
 --
----@param given raft.recover.Options
+---@param opts raft.recover.Options
 ---@return true?
 ---@return raft.recover.Found|string? found on failure: the error message
 ---@return string? code "exists" if 'into' exists, or if a lost member or a
@@ -298,35 +298,35 @@ end
 --- and "not_initialised" if one has no log or an unfinished recovery. Others
 --- include "cancelled" after Ctrl-C, "invalid" and "corrupt".
 ---@return table? detail 'missing_dir' names a directory that does not exist
-function recover.recover(given)
-  local o = options.check("raft.recover", given, RECOVER)
+function recover.recover(opts)
+  local o = options.check("raft.recover", opts, RECOVER)
   local limits = bounds.limits("raft.recover", o.limits, 2)
   local dirs, lost = list_of_dirs(o.dir), set_of_ids(o.lost)
-  local found, message, code, detail = look(dirs, limits)
-  if not found then
+  local report, message, code, detail = look(dirs, limits)
+  if not report then
     return nil, message, code, detail
   elseif not o.into then
-    return true, found
+    return true, report
   end
   local into = o.into:gsub("(.)/+$", "%1")
-  local made
-  made, message, code = checks.check(found, into, lost, o)
-  if made then
-    made, message, code = core.directory_recover { dir = found.best.dir,
+  local survivor
+  survivor, message, code = checks.check(report, into, lost, o)
+  if survivor then
+    survivor, message, code = core.directory_recover { dir = report.best.dir,
       into = into, limits = limits }
   end
-  if not made then
+  if not survivor then
     return nil, message, code
   end
   gitignore.hide_member(into)
   local is_moved
-  is_moved, message, code = continue_move(found.best, into)
+  is_moved, message, code = continue_move(report.best, into)
   if not is_moved then
     return nil, ("%s is complete, but needs luaraft move: %s"):format(into,
       message), code
   end
-  found.made = read_survivor(into, made)
-  return true, found
+  report.made = read_survivor(into, survivor)
+  return true, report
 end
 
 return recover

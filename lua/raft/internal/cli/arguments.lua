@@ -117,12 +117,12 @@ end
 
 -- Builds the command line parser of luaraft.
 ---@param version string?
----@param wanted raft.cli.Command? the only command to add; default: all
+---@param selection raft.cli.Command? the only command to add; default: all
 ---@param shell string?
 ---@return table parser
 ---@return { text: string? } shown the text for --help or --version, after one
 --- of them has ended the parsing
-local function parser_of(version, wanted, shell)
+local function parser_of(version, selection, shell)
   local argparse = require("argparse")
   local shown = {}
   local function show(text)
@@ -138,19 +138,19 @@ local function parser_of(version, wanted, shell)
   parser:require_command(true):command_target("command")
     :help_max_width(WIDTH)
     :epilog(exit_codes_text("Exit codes:", commands.EXIT_CODES))
-  if wanted then
-    add_command(parser, wanted)
+  if selection then
+    add_command(parser, selection)
   else
     add_groups(parser, shell)
   end
-  local function with_help(one)
-    for _, option in ipairs(one._options) do
+  local function with_help(subparser)
+    for _, option in ipairs(subparser._options) do
       option:overwrite(false) -- an option given twice is an error
     end
-    one:add_help { action = function()
-      show(one:get_help())
+    subparser:add_help { action = function()
+      show(subparser:get_help())
     end }
-    for _, inner in ipairs(one._commands or {}) do
+    for _, inner in ipairs(subparser._commands or {}) do
       with_help(inner)
     end
   end
@@ -172,8 +172,8 @@ end
 ---@return string? message the usage error
 ---@return string? shown the text for --help or --version
 function arguments.read(version, words)
-  local wanted = commands.load(words[1])
-  local parser, shown = parser_of(version, wanted)
+  local selection = commands.load(words[1])
+  local parser, shown = parser_of(version, selection)
   local ran, ok, result = pcall(parser.pparse, parser,
     parsers.mark_numbers(words))
   if shown.text then
@@ -181,15 +181,15 @@ function arguments.read(version, words)
   elseif not ran then
     error(ok, 0)
   elseif not ok then
-    return nil, parsers.message(result, wanted and wanted.name)
+    return nil, parsers.message(result, selection and selection.name)
   end
-  local given = parsers.remove_marks(result)
-  local check = assert(commands.load(given.command)).check
-  local mistake = check and check(given)
+  local args = parsers.remove_marks(result)
+  local check = assert(commands.load(args.command)).check
+  local mistake = check and check(args)
   if mistake then
-    return nil, given.command .. ": " .. mistake
+    return nil, args.command .. ": " .. mistake
   end
-  return given
+  return args
 end
 
 return arguments

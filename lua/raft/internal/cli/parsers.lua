@@ -60,16 +60,16 @@ end
 
 --- Removes the byte MARK, which hid negative numbers from argparse, from all
 --- parsed arguments that still have it.
----@param given table the result of argparse, which is changed
+---@param args table the result of argparse, which is changed
 ---@return table given
-function parsers.remove_marks(given)
-  for name, value in pairs(given) do
+function parsers.remove_marks(args)
+  for name, value in pairs(args) do
     for i, word in ipairs(type(value) == "table" and value or {}) do
       value[i] = plain(word)
     end
-    given[name] = plain(value)
+    args[name] = plain(value)
   end
-  return given
+  return args
 end
 
 -- Patterns for the argparse messages that do not say what was expected.
@@ -96,11 +96,11 @@ end
 
 --- Makes a parser whose messages begin with the name of the option.
 ---@param name string "--id"
----@param read fun(text: string): any, string?
+---@param parse fun(text: string): any, string?
 ---@return fun(text: string): any, string?
-function parsers.named(name, read)
+function parsers.named(name, parse)
   return function(text)
-    local value, message = read(plain(text))
+    local value, message = parse(plain(text))
     if value == nil then
       return nil, name .. ": " .. message
     end
@@ -243,11 +243,11 @@ function parsers.findings(text)
 end
 
 --- Joins the values of a repeated --accept.
----@param given string[][]?
+---@param name_lists string[][]?
 ---@return string[]? names nil: there are none
-function parsers.accepted(given)
+function parsers.accepted(name_lists)
   local names = {}
-  for _, list in ipairs(given or {}) do
+  for _, list in ipairs(name_lists or {}) do
     tables.append(names, list)
   end
   return names[1] and names
@@ -267,11 +267,11 @@ function parsers.rename(text)
 end
 
 --- Joins the values of a repeated --rename.
----@param given { old: string, new: string }[]?
+---@param list { old: string, new: string }[]?
 ---@return table<string, string>? renames nil: there are none
-function parsers.renames(given)
+function parsers.renames(list)
   local renames = {}
-  for _, one in ipairs(given or {}) do
+  for _, one in ipairs(list or {}) do
     renames[one.old] = one.new
   end
   return next(renames) and renames

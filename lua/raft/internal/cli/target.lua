@@ -17,13 +17,13 @@ local function variable(name)
 end
 
 --- Takes --to, and --tls unless that is given, from the environment.
----@param given table the options, which are changed
+---@param args table the options, which are changed
 ---@return string? mistake
-function target.read_variables(given)
+function target.read_variables(args)
   local to, message = variable "LUARAFT_TO", nil
   if to then
-    given.to, message = address.list(to)
-    given.tls = given.tls or variable "LUARAFT_TLS"
+    args.to, message = address.list(to)
+    args.tls = args.tls or variable "LUARAFT_TLS"
   end
   return message and "LUARAFT_TO: " .. message
 end
@@ -31,93 +31,93 @@ end
 --- Applies the variables if neither --dir nor --to is given, and checks that
 --- there is exactly one target. A client uses the network also with --dir, so
 --- it may need --tls with it.
----@param given table the options
+---@param args table the options
 ---@return string? mistake
-function target.check_client(given)
-  local mistake = not (given.dir or given.to) and target.read_variables(given)
+function target.check_client(args)
+  local mistake = not (args.dir or args.to) and target.read_variables(args)
   if mistake then
     return mistake
-  elseif (not given.dir) == (not given.to) then
+  elseif (not args.dir) == (not args.to) then
     return "expected --dir DIR or --to ADDRESSES, got "
-      .. (given.dir and "both" or "neither")
+      .. (args.dir and "both" or "neither")
   end
 end
 
 --- Like target.check_client, for a command that uses no network with --dir.
----@param given table the options
+---@param args table the options
 ---@return string? mistake
-function target.check_admin(given)
-  local mistake = target.check_client(given)
-  if not mistake and given.dir and given.tls then
+function target.check_admin(args)
+  local mistake = target.check_client(args)
+  if not mistake and args.dir and args.tls then
     return "--tls needs --to"
   end
   return mistake
 end
 
 --- Like target.check_admin, for a command whose --member chooses the target.
----@param given table the options
+---@param args table the options
 ---@return string? mistake
-function target.check_member(given)
-  local mistake = target.check_admin(given)
-  if not mistake and given.dir and given.member then
+function target.check_member(args)
+  local mistake = target.check_admin(args)
+  if not mistake and args.dir and args.member then
     return "--member needs --to"
   end
   return mistake
 end
 
 --- Converts the options to the argument of raft.admin.
----@param given table the options
+---@param args table the options
 ---@param member integer? the member to ask instead of the leader
 ---@return string|raft.admin.Options
-function target.of(given, member)
-  if given.dir then
-    return given.cluster and { dir = given.dir, cluster = given.cluster }
-      or given.dir
+function target.of(args, member)
+  if args.dir then
+    return args.cluster and { dir = args.dir, cluster = args.cluster }
+      or args.dir
   end
-  return { to = given.to, tls = given.tls, member = member,
-    cluster = given.cluster }
+  return { to = args.to, tls = args.tls, member = member,
+    cluster = args.cluster }
 end
 
 --- Like target.of, for a request that only the leader serves.
----@param given table the options
+---@param args table the options
 ---@return raft.admin.Options
-function target.leader(given)
-  return given.dir
-    and { dir = given.dir, cluster = given.cluster, forward = true }
-    or { to = given.to, tls = given.tls, cluster = given.cluster }
+function target.leader(args)
+  return args.dir
+    and { dir = args.dir, cluster = args.cluster, forward = true }
+    or { to = args.to, tls = args.tls, cluster = args.cluster }
 end
 
 --- Returns the options of raft.client. With --dir, the member there supplies
 --- the addresses.
----@param given table the options
+---@param args table the options
 ---@return raft.client.Options?
 ---@return string? message
 ---@return string? code
-function target.client(given)
-  if not given.dir then
-    return tables.append({ tls = given.tls }, given.to)
+function target.client(args)
+  if not args.dir then
+    return tables.append({ tls = args.tls }, args.to)
   end
-  local ok, status, code = target.status(given)
+  local ok, status, code = target.status(args)
   if not ok then
     return nil, status, code
-  elseif status.certificate_expires and not given.tls then
+  elseif status.certificate_expires and not args.tls then
     return nil, ("the member in %s uses TLS: expected --tls DIR, with the"
-      .. " certificate of a client or of that member"):format(given.dir),
+      .. " certificate of a client or of that member"):format(args.dir),
       "denied"
   end
   return require("raft.internal.member.node.client").options(status, nil,
-    given.tls)
+    args.tls)
 end
 
 --- Asks the member in --dir for its status.
----@param given table the options
+---@param args table the options
 ---@return true?
 ---@return any status on failure: the error message
 ---@return string? code
-function target.status(given)
-  local timeout_us = quantity.duration(given.timeout or "5s") --[[@as integer]]
+function target.status(args)
+  local timeout_us = quantity.duration(args.timeout or "5s") --[[@as integer]]
   return require("raft.internal.member.admin.request").send(
-    require("raft.admin").open(given.dir), "status", {}, timeout_us)
+    require("raft.admin").open(args.dir), "status", {}, timeout_us)
 end
 
 return target

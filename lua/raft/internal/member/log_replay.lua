@@ -308,20 +308,21 @@ end
 function LogReplay:invariants(time_us, on_step)
   local list = version.decode(need(self.machine:look(
     version.encode { invariant = "list" }))).invariants
-  for i, one in ipairs(list) do
+  for i, invariant in ipairs(list) do
     if on_step then
       on_step("checking invariant %d of %d", i, #list)
     end
     local bytes, message = self.machine:look(version.encode { invariant = i,
       time_us = time_us })
     local outcome = version.decode(bytes)
-    one.message, one.is_of_step = outcome.mistake, outcome.is_of_step
-    one.is_unchecked = outcome.is_unchecked
+    invariant.message, invariant.is_of_step =
+      outcome.mistake, outcome.is_of_step
+    invariant.is_unchecked = outcome.is_unchecked
     if not bytes then
-      one.is_unchecked = true
-      one.message = "it could not be checked: " .. bare.reason(message)
+      invariant.is_unchecked = true
+      invariant.message = "it could not be checked: " .. bare.reason(message)
     end
-    one.holds = one.message == nil
+    invariant.holds = invariant.message == nil
   end
   return list
 end

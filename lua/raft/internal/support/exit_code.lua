@@ -8,11 +8,11 @@ local RANK = { [exit_code.OK] = 0, [exit_code.UNKNOWN] = 1,
                [exit_code.FAILED] = 2, [exit_code.USAGE] = 3 }
 
 --- Returns the exit code of a command whose runs have ended with two codes.
----@param one integer
+---@param code integer
 ---@param other integer
 ---@return integer
-function exit_code.worse(one, other)
-  return RANK[other] > RANK[one] and other or one
+function exit_code.worse(code, other)
+  return RANK[other] > RANK[code] and other or code
 end
 
 return exit_code

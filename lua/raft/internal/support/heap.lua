@@ -21,9 +21,9 @@ function heap.new()
   return setmetatable({ added = 0 }, Heap)
 end
 
-local function is_before(one, other)
-  return one.due < other.due
-    or one.due == other.due and one.number < other.number
+local function is_before(item, other)
+  return item.due < other.due
+    or item.due == other.due and item.number < other.number
 end
 
 ---@param item raft.support.Due

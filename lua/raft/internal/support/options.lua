@@ -39,10 +39,10 @@ end
 
 -- Makes a parser for durations or sizes. The parser refuses a value outside the
 -- bounds 'min' and 'max' in the option's schema entry ('row').
-local function within(noun, read, text)
+local function within(noun, parse, text)
   return function (value, row)
     local least, most = row.min or 0, row.max or quantity.MAX
-    local number, message = read(value)
+    local number, message = parse(value)
     if not number or number >= least and number <= most then
       return number, message
     elseif number > most then
@@ -187,24 +187,24 @@ local function read_one(name, value, row)
 end
 
 --- Like options.check, but returns the message of a mistake.
----@param given any the user's options
+---@param values any the user's options
 ---@param schema table<string, table>
 ---@return table? options
 ---@return string? message
-function options.read(given, schema)
-  if given == nil then
-    given = {}
-  elseif type(given) ~= "table" then
-    return nil, "expected a table of options, got " .. messages.describe(given)
+function options.read(values, schema)
+  if values == nil then
+    values = {}
+  elseif type(values) ~= "table" then
+    return nil, "expected a table of options, got " .. messages.describe(values)
   end
-  for key in pairs(given) do
+  for key in pairs(values) do
     if schema[key] == nil then
       return nil, unknown_key(key, schema)
     end
   end
   local result = {}
   for _, name in ipairs(names_of(schema, true)) do
-    local value, message = read_one(name, given[name], schema[name])
+    local value, message = read_one(name, values[name], schema[name])
     if message then
       return nil, message
     end
@@ -230,13 +230,13 @@ end
 -- An entry with inner = true is an option for tests, which error messages and
 -- the manual do not mention.
 ---@param where string name of the public function; each message begins with it
----@param given table? the user's options
+---@param values table? the user's options
 ---@param schema table<string, table>
 ---@param level integer? stack level at which to report an error; the default,
 --- 1, blames the caller of the function that calls options.check
 ---@return table options durations in microseconds, sizes in bytes
-function options.check(where, given, schema, level)
-  local result, message = options.read(given, schema)
+function options.check(where, values, schema, level)
+  local result, message = options.read(values, schema)
   if not result then
     error(where .. ": " .. message, (level or 1) + 2)
   end

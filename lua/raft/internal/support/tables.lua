@@ -70,20 +70,20 @@ function tables.contains(list, value)
 end
 
 --- Compares two values. Tables are compared by content.
----@param one any
+---@param first any
 ---@param other any
 ---@return boolean
-function tables.equal(one, other)
-  if type(one) ~= "table" or type(other) ~= "table" then
-    return one == other
+function tables.equal(first, other)
+  if type(first) ~= "table" or type(other) ~= "table" then
+    return first == other
   end
-  for key, value in pairs(one) do
+  for key, value in pairs(first) do
     if not tables.equal(value, other[key]) then
       return false
     end
   end
   for key in pairs(other) do
-    if one[key] == nil then
+    if first[key] == nil then
       return false
     end
   end

@@ -188,7 +188,8 @@ local function add_function(plan, page, fn, item, group)
       and (param.name == "self" or param.name == "_" or param.name == object)
     if is_public(param.text) and not is_receiver and i <= (item.params or i)
     then
-      local shown = param.name:gsub("^given$", item.given or "options")
+      local shown = param.name:gsub("^opts$", "options")
+        :gsub("^given$", item.given or "options")
       if shown == "id" and param.types[1] == "Targets" then
         shown = "who"
       end

@@ -21,9 +21,9 @@ local command = {
 }
 
 -- The query comes first, since another machine might act on the command.
-local function drop(client, given)
-  local options = { timeout = given.timeout }
-  local ok, kept, code = client:query({ "topics.last", given.topic }, options)
+local function drop(client, args)
+  local options = { timeout = args.timeout }
+  local ok, kept, code = client:query({ "topics.last", args.topic }, options)
   if not ok and code ~= "apply_failed" then
     return nil, kept, code
   elseif not (ok and type(kept) == "table" and kept.can_drop) then
@@ -33,7 +33,7 @@ local function drop(client, given)
   local count = 0
   repeat
     local answer
-    ok, answer, code = client:propose({ "topics.drop", given.topic, kept.last },
+    ok, answer, code = client:propose({ "topics.drop", args.topic, kept.last },
       options)
     if not ok and count > 0 then
       answer = ("%s; earlier commands have dropped %d events"):format(answer,
@@ -48,9 +48,9 @@ local function drop(client, given)
 end
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
+function command.run(_, args, context)
   return context:with_client(function(client)
-    return context:finish(drop(client, given))
+    return context:finish(drop(client, args))
   end)
 end
 

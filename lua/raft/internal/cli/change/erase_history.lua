@@ -43,10 +43,10 @@ local function remains(result)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local operator = context.raft.admin(target.leader(given))
+function command.run(console, args, context)
+  local operator = context.raft.admin(target.leader(args))
   local ok, result, code, detail = operator:erase_history {
-    timeout = given.timeout, tls = given.tls }
+    timeout = args.timeout, tls = args.tls }
   if ok or code == "incomplete" then
     console.err(remains((ok and result or detail) --[[@as raft.admin.Erased]]))
   end

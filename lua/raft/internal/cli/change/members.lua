@@ -73,28 +73,28 @@ local command = {
 command.GRACE_US = 5 * 1000 * 1000
 local PAUSE_US = 50 * 1000
 
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return any
-local function has_change(given)
-  return given.voters or given.add or given.remove or given.lease
-    or given.drift or given.priorities
+local function has_change(args)
+  return args.voters or args.add or args.remove or args.lease
+    or args.drift or args.priorities
 end
 
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return string? mistake
-function command.check(given)
-  local mistake = target.check_admin(given)
-  local needy = given.expected and "--expected" or given.force and "--force"
-    or given.remove_several and "--remove-several"
+function command.check(args)
+  local mistake = target.check_admin(args)
+  local needy = args.expected and "--expected" or args.force and "--force"
+    or args.remove_several and "--remove-several"
   if mistake then
     return mistake
-  elseif (given.add or given.remove) and (given.voters or given.learners) then
+  elseif (args.add or args.remove) and (args.voters or args.learners) then
     return "expected --add and --remove, or --voters and --learners, got both"
-  elseif given.learner and not given.add then
+  elseif args.learner and not args.add then
     return "--learner needs --add"
-  elseif given.learners and not given.voters then
+  elseif args.learners and not args.voters then
     return "--learners needs --voters, the list of all voters"
-  elseif needy and not has_change(given) then
+  elseif needy and not has_change(args) then
     return needy .. " needs a change such as --voters"
   end
 end
@@ -157,17 +157,17 @@ end
 -- id that was removed earlier is no mistake. A voter's id with another address
 -- is one: the leader would lose that voter, and perhaps its majority.
 ---@param now raft.admin.Members
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return { voters: table, learners: table }?
 ---@return string? mistake
-local function edited(now, given)
+local function edited(now, args)
   local sets, named, addresses = { voters = {}, learners = {} }, {}, {}
-  for _, member in ipairs(given.add or {}) do
+  for _, member in ipairs(args.add or {}) do
     local pair = type(member) == "table" and member or { member }
     named[pair[1]], addresses[pair[1]] = true, pair[2]
-    table.insert(given.learner and sets.learners or sets.voters, member)
+    table.insert(args.learner and sets.learners or sets.voters, member)
   end
-  for _, id in ipairs(given.remove or {}) do
+  for _, id in ipairs(args.remove or {}) do
     if id > now.used or named[id] == true then
       return nil, ("--remove: %.0f %s"):format(id,
         named[id] and "is also in --add" or "was never a member")
@@ -204,38 +204,38 @@ end
 
 ---@param operator raft.Admin
 ---@param console raft.cli.Console
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? code
 ---@return table? detail
-local function set(operator, console, given)
-  local wanted = { voters = given.voters, learners = given.learners,
-    lease = given.lease, drift = given.drift, priorities = given.priorities,
-    expected = given.expected, timeout = given.timeout,
-    remove_several = given.remove_several or false,
-    await_majority = not given.force,
+local function set(operator, console, args)
+  local membership = { voters = args.voters, learners = args.learners,
+    lease = args.lease, drift = args.drift, priorities = args.priorities,
+    expected = args.expected, timeout = args.timeout,
+    remove_several = args.remove_several or false,
+    await_majority = not args.force,
     on_wait = function(text)
       console.err(("luaraft members: %s; waiting for them\n"):format(text))
     end }
-  if given.add or given.remove then
+  if args.add or args.remove then
     local ok, now, code = operator:members()
     if not ok then
       return nil, now, code
     end
-    local sets, mistake = edited(now --[[@as raft.admin.Members]], given)
+    local sets, mistake = edited(now --[[@as raft.admin.Members]], args)
     if not sets then
       return nil, mistake, "invalid"
     end
-    wanted.voters, wanted.learners = sets.voters, sets.learners
+    membership.voters, membership.learners = sets.voters, sets.learners
     -- A change that is in progress may be this one, which is then continued.
-    wanted.expected = given.expected or not now.changing and now.index or nil
+    membership.expected = args.expected or not now.changing and now.index or nil
   end
-  local ok, result, code, detail = operator:set(wanted)
+  local ok, result, code, detail = operator:set(membership)
   if type(detail) == "table" and detail.removes then
     announce(console, detail.removes)
-    wanted.remove_several = true
-    ok, result, code, detail = operator:set(wanted)
+    membership.remove_several = true
+    ok, result, code, detail = operator:set(membership)
   end
   if type(detail) == "table" and detail.silent then
     result = result .. "; --force makes the change all the same"
@@ -244,16 +244,16 @@ local function set(operator, console, given)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local timeout_us = given.timeout and quantity.duration(given.timeout)
+function command.run(console, args, context)
+  local timeout_us = args.timeout and quantity.duration(args.timeout)
   local function open(where)
     return request.with_timeout(context.raft.admin(where), timeout_us)
   end
-  if has_change(given) then
-    return context:finish(set(open(target.leader(given)), console, given))
+  if has_change(args) then
+    return context:finish(set(open(target.leader(args)), console, args))
   end
-  local ok, now, code = open(target.of(given)):members()
-  if not ok or given.json then
+  local ok, now, code = open(target.of(args)):members()
+  if not ok or args.json then
     return context:finish(ok, now, code)
   end
   show(console, now)

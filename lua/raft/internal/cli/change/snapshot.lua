@@ -19,8 +19,8 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local operator = context.raft.admin(target.of(given, given.member))
+function command.run(_, args, context)
+  local operator = context.raft.admin(target.of(args, args.member))
   return context:finish(operator:snapshot())
 end
 

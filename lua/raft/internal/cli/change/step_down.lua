@@ -18,9 +18,9 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local operator = context.raft.admin(target.of(given))
-  return context:finish(operator:step_down { with_leader = given.json })
+function command.run(_, args, context)
+  local operator = context.raft.admin(target.of(args))
+  return context:finish(operator:step_down { with_leader = args.json })
 end
 
 return command

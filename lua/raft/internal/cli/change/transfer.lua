@@ -26,9 +26,9 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local operator = context.raft.admin(target.leader(given))
-  return context:finish(operator:transfer(given.member))
+function command.run(_, args, context)
+  local operator = context.raft.admin(target.leader(args))
+  return context:finish(operator:transfer(args.member))
 end
 
 return command

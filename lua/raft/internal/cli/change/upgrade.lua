@@ -69,32 +69,32 @@ local command = {
   exit_on = { cancelled = 3, timeout = 3, unknown = 3 },
 }
 
-function command.check(given)
-  local mistake = target.check_admin(given)
+function command.check(args)
+  local mistake = target.check_admin(args)
   if mistake then
     return mistake
-  elseif (given.commands or given.memory) and not given.dry_run then
+  elseif (args.commands or args.memory) and not args.dry_run then
     return "--commands and --memory need --dry-run"
-  elseif given.force and parsers.accepted(given.accept) then
+  elseif args.force and parsers.accepted(args.accept) then
     return "--force skips the trial, so it takes no --accept"
-  elseif given.limit_time and not given.dry_run then
+  elseif args.limit_time and not args.dry_run then
     return "--limit-time needs --dry-run"
-  elseif given.strict and not given.dry_run then
+  elseif args.strict and not args.dry_run then
     return "--strict needs --dry-run"
-  elseif given.compatible and not given.dry_run then
+  elseif args.compatible and not args.dry_run then
     return "--compatible needs --dry-run"
   end
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local wanted = report.options(given)
+function command.run(console, args, context)
+  local wanted = report.options(args)
   local clear = report.show_progress(wanted, console, "upgrade")
-  local operator = context.raft.admin(target.of(given))
+  local operator = context.raft.admin(target.of(args))
   local ok, result, code, detail = operator:upgrade(wanted)
   clear()
-  if ok and given.dry_run then
-    return report.show(console, result, given)
+  if ok and args.dry_run then
+    return report.show(console, result, args)
   elseif ok then
     report.warn(console, result)
   elseif detail and detail.objections then -- its last words are to be pasted

@@ -66,16 +66,16 @@ local command = {
   },
 }
 
-function command.check(given)
-  if given.skip_code and not given.every then
+function command.check(args)
+  if args.skip_code and not args.every then
     return "--skip-code needs --every"
   end
-  return target.check_client(given)
+  return target.check_client(args)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  return require("raft.internal.cli.client.lock.run").run(console, given,
+function command.run(console, args, context)
+  return require("raft.internal.cli.client.lock.run").run(console, args,
     context)
 end
 

@@ -18,11 +18,11 @@ local command = {
   check = target.check_client,
 }
 
-local function list(console, client, given, context)
+local function list(console, client, args, context)
   local after
   repeat
-    local ok, page, code = client:query({ "locks", given.prefix or "", after },
-      { timeout = given.timeout })
+    local ok, page, code = client:query({ "locks", args.prefix or "", after },
+      { timeout = args.timeout })
     if code == "apply_failed"
        or ok and not (type(page) == "table" and type(page.rows) == "table") then
       return context:fail("expected a service that lists its locks;"
@@ -42,9 +42,9 @@ local function list(console, client, given, context)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   return context:with_client(function(client)
-    return list(console, client, given, context)
+    return list(console, client, args, context)
   end)
 end
 

@@ -39,7 +39,7 @@ local command = {
 }
 
 ---@return integer exit_code
-local function report(console, given, context, ...)
+local function report(console, args, context, ...)
   local ok, result, code, detail = ...
   if detail and detail.refused then
     if detail.retry_ms then
@@ -50,7 +50,7 @@ local function report(console, given, context, ...)
     return REFUSED -- whatever code the service has chosen
   elseif not ok then
     return context:fail(result, code)
-  elseif given.index then
+  elseif args.index then
     result = { result = result, index = code.index }
   end
   console.out(json.encode(result) .. "\n")
@@ -59,47 +59,47 @@ end
 
 -- Says what has become of a command whose wait a signal has ended.
 ---@param call raft.Call
-local function report_interrupted(console, given, context, call)
+local function report_interrupted(console, args, context, call)
   local outcome = command.interrupted
   if call:is_done() then
     local ok, _, code, detail = call:wait()
     local is_undone = code == "cancelled" or detail and detail.refused
     if ok or code ~= "cancelled" then
-      report(console, given, context, call:wait())
+      report(console, args, context, call:wait())
     end
     if ok then
       outcome = "the command had already been applied"
-    elseif is_undone and not given.key then -- an earlier call may have run it
+    elseif is_undone and not args.key then -- an earlier call may have run it
       outcome = "the command was not applied"
     end
   end
   console.err(("luaraft propose: interrupted; %s\n"):format(outcome))
 end
 
-function command.check(given)
-  local mistake = request.read(given) or target.check_client(given)
+function command.check(args)
+  local mistake = request.read(args) or target.check_client(args)
   if mistake then
     return mistake
-  elseif given.key and given.wait and #given.key > 240 then
+  elseif args.key and args.wait and #args.key > 240 then
     return "--key with --wait: expected at most 240 bytes"
   end
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  if given.request.too_large then
-    return context:fail(given.request.too_large, "too_large")
+function command.run(console, args, context)
+  if args.request.too_large then
+    return context:fail(args.request.too_large, "too_large")
   end
-  local options = { timeout = given.timeout, wait = given.wait,
-    key = given.key, index = given.index }
+  local options = { timeout = args.timeout, wait = args.wait,
+    key = args.key, index = args.index }
   local signal
   local code = context:with_client(function(client)
-    if not given.wait then
-      return report(console, given, context,
-        client:propose(given.request.value, options))
+    if not args.wait then
+      return report(console, args, context,
+        client:propose(args.request.value, options))
     end
     local caught = signals.catch(signals.ENDING)
-    local call = client:send_propose(given.request.value, options)
+    local call = client:send_propose(args.request.value, options)
     signal = signals.await(client, call)
     if signal then
       signals.give_up(client, call)
@@ -107,10 +107,10 @@ function command.run(console, given, context)
     signals.restore(caught) -- writing the result may block
     signal = signal or posix.take_signal()
     if signal then
-      report_interrupted(console, given, context, call)
+      report_interrupted(console, args, context, call)
       return INTERRUPTED
     end
-    return report(console, given, context, call:wait())
+    return report(console, args, context, call:wait())
   end)
   if signal and signal ~= posix.INT then
     return signals.raise(signal)

@@ -27,33 +27,33 @@ local command = {
   },
 }
 
-function command.check(given)
-  local mistake = request.read(given) or target.check_client(given)
+function command.check(args)
+  local mistake = request.read(args) or target.check_client(args)
   if mistake then
     return mistake
-  elseif given.read ~= "stale" and (given.max_age or given.index) then
-    return (given.max_age and "--max-age" or "--index") .. " needs --read stale"
-  elseif given.follow and given.wait then
+  elseif args.read ~= "stale" and (args.max_age or args.index) then
+    return (args.max_age and "--max-age" or "--index") .. " needs --read stale"
+  elseif args.follow and args.wait then
     return "expected --follow or --wait, got both"
-  elseif given.follow and given.read == "stale" then
+  elseif args.follow and args.read == "stale" then
     return "expected --follow or --read stale, got both"
   end
 end
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  if given.request.too_large then
-    return context:fail(given.request.too_large, "too_large")
-  elseif given.follow then
+function command.run(_, args, context)
+  if args.request.too_large then
+    return context:fail(args.request.too_large, "too_large")
+  elseif args.follow then
     return context:print_each("query", function(client, on_contact, on_answer)
-      return client:follow(given.request.value,
-        { timeout = given.timeout, on_contact = on_contact }, on_answer)
+      return client:follow(args.request.value,
+        { timeout = args.timeout, on_contact = on_contact }, on_answer)
     end)
   end
   return context:with_client(function(client)
-    local ok, answer, code = client:query(given.request.value,
-      { timeout = given.timeout, read = given.read,
-        max_age = given.max_age, index = given.index, wait = given.wait })
+    local ok, answer, code = client:query(args.request.value,
+      { timeout = args.timeout, read = args.read,
+        max_age = args.max_age, index = args.index, wait = args.wait })
     return context:finish(ok, answer, code)
   end)
 end

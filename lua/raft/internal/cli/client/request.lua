@@ -38,24 +38,24 @@ function request.flags(noun)
   }
 end
 
---- Sets given.request, in the form that parsers.request returns.
----@param given table the parsed command line
+--- Sets args.request, in the form that parsers.request returns.
+---@param args table the parsed command line
 ---@return string? mistake
-function request.read(given)
-  local first, message = given.json.text, nil
+function request.read(args)
+  local first, message = args.json.text, nil
   -- A value that equals its text is no JSON: true and null are not names.
-  local is_name = given.json.value == first and first:find "^[%a_]%S*$"
-  if given.words[1] and (first == "-" or first:find "^%s*[%[{]") then
+  local is_name = args.json.value == first and first:find "^[%a_]%S*$"
+  if args.words[1] and (first == "-" or first:find "^%s*[%[{]") then
     message = ("too many arguments: expected a name before the word %s, got %s")
-      :format(given.words[1].text, first)
-  elseif given.words[1] or is_name then
-    local list = { given.json.value }
-    for i, word in ipairs(given.words) do
+      :format(args.words[1].text, first)
+  elseif args.words[1] or is_name then
+    local list = { args.json.value }
+    for i, word in ipairs(args.words) do
       list[i + 1] = word.value
     end
-    given.request = { value = list }
+    args.request = { value = list }
   else
-    given.request, message = parsers.request(first)
+    args.request, message = parsers.request(first)
   end
   return message
 end

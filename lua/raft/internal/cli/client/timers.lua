@@ -31,48 +31,48 @@ local command = {
   },
 }
 
-function command.check(given)
-  if given.drop and not given.kind then
+function command.check(args)
+  if args.drop and not args.kind then
     return "--drop needs the kind of the timers"
   end
-  return target.check_client(given)
+  return target.check_client(args)
 end
 
 -- Says why tasks are left after --drop, and returns the exit code.
-local function explain_left(console, client, given)
-  local ok, left = client:list_tasks { kind = given.kind, key = given.key,
-    limit = 1, timeout = given.timeout }
+local function explain_left(console, client, args)
+  local ok, left = client:list_tasks { kind = args.kind, key = args.key,
+    limit = 1, timeout = args.timeout }
   if not (ok and left[1]) then
     return 0
-  elseif given.kind == "records.index" then
+  elseif args.kind == "records.index" then
     console.err("luaraft timers: records.index cannot be dropped; to end it,"
       .. " upgrade to a file without the index\n")
-    return given.tasks and 1 or 0
-  elseif not given.tasks then
+    return args.tasks and 1 or 0
+  elseif not args.tasks then
     console.err("luaraft timers: a task of this kind still runs; to end it,"
       .. " use --tasks --drop\n")
   end
   return 0
 end
 
-local function perform(console, client, given, context)
+local function perform(console, client, args, context)
   local method = client.failed_timers
-  if given.retry then
+  if args.retry then
     method = client.retry_timers
-  elseif given.drop then
+  elseif args.drop then
     method = client.drop_timers
-  elseif given.tasks then
+  elseif args.tasks then
     method = client.list_tasks
   end
-  local ok, result, code = method(client, { kind = given.kind, key = given.key,
-    limit = given.limit, timeout = given.timeout,
-    tasks = given.drop and given.tasks or nil })
+  local ok, result, code = method(client, { kind = args.kind, key = args.key,
+    limit = args.limit, timeout = args.timeout,
+    tasks = args.drop and args.tasks or nil })
   if not ok then
     return context:fail(result, code)
-  elseif given.retry or given.drop then
+  elseif args.retry or args.drop then
     console.out(json.encode(result) .. "\n")
-    if given.drop then
-      return explain_left(console, client, given)
+    if args.drop then
+      return explain_left(console, client, args)
     end
     return (result.failed or 0) > 0 and 1 or 0
   end
@@ -83,9 +83,9 @@ local function perform(console, client, given, context)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   return context:with_client(function(client)
-    return perform(console, client, given, context)
+    return perform(console, client, args, context)
   end)
 end
 

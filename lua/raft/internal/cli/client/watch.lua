@@ -20,10 +20,10 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
+function command.run(_, args, context)
   return context:print_each("watch", function(client, on_contact, on_event)
-    return client:watch(given.topic, { after = given.after,
-      prefix = given.prefix, timeout = given.timeout, on_contact = on_contact },
+    return client:watch(args.topic, { after = args.after,
+      prefix = args.prefix, timeout = args.timeout, on_contact = on_contact },
       on_event)
   end)
 end

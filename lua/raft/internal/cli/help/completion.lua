@@ -15,9 +15,9 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  local parser = arguments.parser(given.shell)
-  local script = parser["get_" .. given.shell .. "_complete"](parser)
+function command.run(console, args)
+  local parser = arguments.parser(args.shell)
+  local script = parser["get_" .. args.shell .. "_complete"](parser)
   -- Without a reply, bash completes files itself, with slashes and quoting.
   console.out((script:gsub('%$%(compgen %-f %-%- "%$cur"%)', "")))
   return 0

@@ -22,13 +22,13 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  for _, one in ipairs(given.name and { given } or files.LIST) do
+function command.run(console, args, context)
+  for _, one in ipairs(args.name and { args } or files.LIST) do
     local path, message = files.path(one.name)
     if not path then
       return context:fail(message, "not_found")
     end
-    console.out((given.name and "" or ("%-10s "):format(one.name)) .. path
+    console.out((args.name and "" or ("%-10s "):format(one.name)) .. path
       .. "\n")
   end
   return 0

@@ -42,35 +42,35 @@ local function wait(client, us)
   until core.now() >= ends
 end
 
-local function write(console, client, given, context)
+local function write(console, client, args, context)
   while true do
     local rows = {}
-    local reached, up = report.each(client, given, context, function (row)
+    local reached, up = report.each(client, args, context, function (row)
       rows[#rows + 1] = not row.error and row or nil
     end)
     local text = metrics.text(rows, up)
-    if not given.file then
+    if not args.file then
       console.out(text)
     else
-      local ok, message = output.swap(given.file, "metrics", text)
+      local ok, message = output.swap(args.file, "metrics", text)
       if not ok then
         return context:fail(message)
       end
     end
-    if not given.every then
+    if not args.every then
       return reached > 0 and 0 or 1
     end
-    wait(client, given.every)
+    wait(client, args.every)
   end
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  if given.dir then
-    return write(console, nil, given, context)
+function command.run(console, args, context)
+  if args.dir then
+    return write(console, nil, args, context)
   end
   return context:with_client(function(client)
-    return write(console, client, given, context)
+    return write(console, client, args, context)
   end)
 end
 

@@ -67,42 +67,42 @@ local command = {
   },
 }
 
-local function check_source(given)
-  if not given.backup then
-    return target.check_member(given)
-  elseif given.to or given.dir or given.tls or given.member then
+local function check_source(args)
+  if not args.backup then
+    return target.check_member(args)
+  elseif args.to or args.dir or args.tls or args.member then
     return "expected either --to, --dir or --backup"
   end
 end
 
-function command.check(given)
-  local mistake = check_source(given)
+function command.check(args)
+  local mistake = check_source(args)
   if mistake then
     return mistake
-  elseif given.from and not given.changes then
+  elseif args.from and not args.changes then
     return "--from needs --changes"
-  elseif given.check and (given.path or given.changes or given.fields) then
+  elseif args.check and (args.path or args.changes or args.fields) then
     return "--check takes no PATH, --changes or --fields"
-  elseif given.records and (not given.path or given.changes or given.fields)
+  elseif args.records and (not args.path or args.changes or args.fields)
   then
     return "--records needs a PATH, and takes no --changes or --fields"
-  elseif given.changes and given.backup then
+  elseif args.changes and args.backup then
     return "--changes needs --dir or --to, because a backup has no log"
-  elseif (given.no_sandbox or given.machine_options) and not given.machine then
+  elseif (args.no_sandbox or args.machine_options) and not args.machine then
     return "--no-sandbox and --machine-options need --machine"
   end
-  return select(2, require("raft.internal.member.state.path").parse(given.path))
+  return select(2, require("raft.internal.member.state.path").parse(args.path))
 end
 
 ---@return raft.state.Options
-local function options_of(given)
-  return { dir = given.dir, to = given.to, tls = given.tls,
-    member = given.member, backup = given.backup, path = given.path,
-    at = given.at, from = given.from, fields = given.fields,
-    machine = given.machine, sandbox = not given.no_sandbox,
-    machine_options = given.machine_options and given.machine_options.value,
-    memory = given.memory,
-    shown = given.records and "records" or given.all and "all" or "cut" }
+local function options_of(args)
+  return { dir = args.dir, to = args.to, tls = args.tls,
+    member = args.member, backup = args.backup, path = args.path,
+    at = args.at, from = args.from, fields = args.fields,
+    machine = args.machine, sandbox = not args.no_sandbox,
+    machine_options = args.machine_options and args.machine_options.value,
+    memory = args.memory,
+    shown = args.records and "records" or args.all and "all" or "cut" }
 end
 
 -- Returns the members of a JSON object, in the order of 'keys'.
@@ -146,17 +146,17 @@ end
 
 -- Prints the value or its changes, and returns the results of raft.state.
 ---@param out fun(text: string)
-local function inspect(raft, given, wanted, out)
-  if given.changes then
-    return raft.state.changes(wanted, function(change)
+local function inspect(raft, args, options, out)
+  if args.changes then
+    return raft.state.changes(options, function(change)
       out(change_line(change))
     end)
-  elseif given.check then
-    return raft.state.check(wanted)
+  elseif args.check then
+    return raft.state.check(options)
   end
   local flush
-  wanted.print, flush = buffered(out)
-  local ok, result, code, detail = raft.state.read(wanted)
+  options.print, flush = buffered(out)
+  local ok, result, code, detail = raft.state.read(options)
   flush()
   return ok, result, code, detail
 end
@@ -166,20 +166,20 @@ end
 ---@return any result as raft.state returns it; nil: stdout has failed
 ---@return string? code
 ---@return table? detail
-local function inspect_with_progress(raft, console, given)
-  local wanted = options_of(given)
+local function inspect_with_progress(raft, console, args)
+  local wanted = options_of(args)
   local clear
   wanted.on_progress, clear, wanted.on_step = replaying.new(console, "state",
-    given.changes and ADVICE or nil)
+    args.changes and ADVICE or nil)
   wanted.on_load = progress.announcer(console, "state", "loading")
   local count = progress.counter(wanted.on_step, "printed")
   local caught = signals.catch { core.posix.PIPE }
-  local has_run, ok, result, code, detail = pcall(inspect, raft, given, wanted,
+  local has_run, ok, result, code, detail = pcall(inspect, raft, args, wanted,
     function(text)
       clear()
       if select(2, console.out(text)) then
         error(STOP)
-      elseif #text >= BUFFER_BYTES and not given.changes then
+      elseif #text >= BUFFER_BYTES and not args.changes then
         count(text)
       end
     end)
@@ -196,19 +196,19 @@ local function inspect_with_progress(raft, console, given)
 end
 
 ---@param result raft.state.Result
----@param given table the options
+---@param args table the options
 ---@return string
-local function summary(result, given)
+local function summary(result, args)
   local what = ("entry %.0f"):format(result.index)
   if result.time_us then
     what = ("%s (%s)"):format(what,
       require("raft.internal.member.state.time").text(result.time_us))
   end
-  if given.backup then
+  if args.backup then
     return ("the backup has the state after %s, and no log"):format(what)
   elseif result.from and result.from > result.index then
     what = ("no entries to look at %s %s"):format(
-      given.from and "after" or "before", what)
+      args.from and "after" or "before", what)
   elseif result.from then
     what = ("%d %s from entry %.0f to %s"):format(result.count,
       result.count == 1 and "change" or "changes", result.from, what)
@@ -221,10 +221,10 @@ local function summary(result, given)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local ok, result, code, detail = inspect_with_progress(context.raft, console,
-    given)
-  if ok and given.check then
+    args)
+  if ok and args.check then
     for _, one in ipairs(result.invariants) do
       console.out(("{%s}\n"):format(
         table.concat(parts_of(one, INVARIANT_KEYS), ",")))
@@ -232,12 +232,12 @@ function command.run(console, given, context)
   end
   local known = ok and result or detail
   if known then
-    console.err("luaraft state: " .. summary(known, given) .. "\n")
+    console.err("luaraft state: " .. summary(known, args) .. "\n")
     for _, remark in ipairs(known.remarks) do
       console.err("luaraft state: " .. remark .. "\n")
     end
   end
-  if ok and given.check and result.broken > 0 then
+  if ok and args.check and result.broken > 0 then
     console.err(("luaraft state: broken invariants: %d of %d\n"):format(
       result.broken, #result.invariants))
     return 1

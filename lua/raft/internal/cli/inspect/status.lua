@@ -23,12 +23,12 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  if given.dir then
-    return report.status(console, nil, given, context)
+function command.run(console, args, context)
+  if args.dir then
+    return report.status(console, nil, args, context)
   end
   return context:with_client(function(client)
-    return report.status(console, client, given, context)
+    return report.status(console, client, args, context)
   end)
 end
 

@@ -68,9 +68,9 @@ local function refuse(console, code, format, ...)
 end
 
 -- Returns the language that a flag names, or nil.
-local function language_of(given)
+local function language_of(args)
   for _, language in ipairs(languages.all) do
-    if given[language.name] then
+    if args[language.name] then
       return language
     end
   end
@@ -91,38 +91,38 @@ end
 
 local VERBS = {}
 
-function VERBS.new(console, given)
-  local name = given.what or given.dir
+function VERBS.new(console, args)
+  local name = args.what or args.dir
   if (name or "") == "" then
     return refuse(console, USAGE, "new: expected a directory, got none")
-  elseif given.program and not given.program:find "%S" then
+  elseif args.program and not args.program:find "%S" then
     return refuse(console, USAGE, "--program: expected a command, got none")
   end
-  local dir, language = with_slash(name), language_of(given) or languages.all[1]
+  local dir, language = with_slash(name), language_of(args) or languages.all[1]
   local ok, message = require("raft.lab.directory").create(dir, language,
-    language.name == "program" and given.program or nil)
+    language.name == "program" and args.program or nil)
   if not ok then
     return refuse(console, FAILED, "%s", message)
   end
   console.out(("The course is in %s. Read its README.md, and write your Raft %s"
     .. " %s:\n  cd %s\n  luaraft lab check 1\n"):format(name,
-    given.program and "for the command in" or "in", language.file,
+    args.program and "for the command in" or "in", language.file,
     shell.typed(name)))
   return OK
 end
 
-function VERBS.solution(console, given)
-  local language = language_of(given) or require("raft.lab.directory").language(
-    with_slash(given.dir)) or languages.all[1]
+function VERBS.solution(console, args)
+  local language = language_of(args) or require("raft.lab.directory").language(
+    with_slash(args.dir)) or languages.all[1]
   if not language.stages then
     language = languages.all[1]
   end
-  local stage, message = stage_of(given.what, language.stages)
+  local stage, message = stage_of(args.what, language.stages)
   if not stage then
     return refuse(console, USAGE, "solution: %s", message)
   end
   local text = languages.solution(language, stage)
-  if given.diff then
+  if args.diff then
     local before = course.read(language.name .. "/skeleton.txt")
     if stage > 1 then
       before = languages.solution(language, stage - 1)
@@ -133,19 +133,19 @@ function VERBS.solution(console, given)
   return OK
 end
 
-function VERBS.check(console, given)
-  local only, message = stage_of(given.what, #course.stages)
-  if given.what and not only then
+function VERBS.check(console, args)
+  local only, message = stage_of(args.what, #course.stages)
+  if args.what and not only then
     return refuse(console, USAGE, "check: %s", message)
   end
-  local dir = with_slash(given.dir)
-  return require("raft.internal.cli.learn.lab.check").run(console, given, dir,
+  local dir = with_slash(args.dir)
+  return require("raft.internal.cli.learn.lab.check").run(console, args, dir,
     require("raft.lab.directory").language(dir), only)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  return VERBS[given.verb](console, given)
+function command.run(console, args)
+  return VERBS[args.verb](console, args)
 end
 
 return command

@@ -93,20 +93,20 @@ local function program_of(path, words)
 end
 
 -- Returns the options of raft.maelstrom, or nil and a message.
-local function options_of(given)
+local function options_of(args)
   -- Copies of challenge 6c have an en dash in this flag.
-  if given.words[1] == "–-nemesis" and given.words[2] then
-    table.remove(given.words, 1)
-    given.nemesis = table.remove(given.words, 1)
+  if args.words[1] == "–-nemesis" and args.words[2] then
+    table.remove(args.words, 1)
+    args.nemesis = table.remove(args.words, 1)
   end
-  local bin, message = program_of(given.bin, given.words)
+  local bin, message = program_of(args.bin, args.words)
   if not bin then
     return nil, message
   end
   local o = { bin = bin }
   for _, flag in ipairs(OPTIONS) do
     local key = commands.key(flag)
-    o[key] = tonumber(given[key] or "") or given[key]
+    o[key] = tonumber(args[key] or "") or args[key]
   end
   if o.availability == "total" then
     o.availability = 1
@@ -122,8 +122,8 @@ local function options_of(given)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local o, mistake = options_of(given)
+function command.run(console, args, context)
+  local o, mistake = options_of(args)
   if not o then
     console.err(("luaraft: %s\n"):format(mistake))
     return exit_code.USAGE
@@ -135,7 +135,7 @@ function command.run(console, given, context)
     return context:fail(message)
   end
   return require("raft.cli").run({ o.simulate and "sim" or "chaos", path,
-    "--seeds", ("1..%.0f"):format(given.test_count) }, context.raft, console)
+    "--seeds", ("1..%.0f"):format(args.test_count) }, context.raft, console)
 end
 
 return command

@@ -46,33 +46,33 @@ local command = {
   runs_user_code = true,
 }
 
-local function choice_of(given)
+local function choice_of(args)
   local challenge =
-    require("raft.internal.learn.play.requests").challenge(given.challenge)
-  local is_story = require("raft.internal.learn.play.stories").has(given.file)
-  if (given.file and 1 or 0) + (given.machine and 1 or 0)
-     + (given.challenge and 1 or 0) > 1 then
+    require("raft.internal.learn.play.requests").challenge(args.challenge)
+  local is_story = require("raft.internal.learn.play.stories").has(args.file)
+  if (args.file and 1 or 0) + (args.machine and 1 or 0)
+     + (args.challenge and 1 or 0) > 1 then
     return nil, "expected one of FILE, --machine and --challenge, got more"
-  elseif given.challenge and not challenge then
+  elseif args.challenge and not challenge then
     local names = {}
     for i, one in ipairs(require "raft.internal.learn.play.challenges") do
       names[i] = one.name
     end
     return nil, "--challenge: " .. select(2,
-      parsers.one_of(names)(given.challenge))
-  elseif challenge and (given.bug or given.members) then
+      parsers.one_of(names)(args.challenge))
+  elseif challenge and (args.bug or args.members) then
     return nil, "a challenge has its own cluster: expected neither --bug nor"
       .. " --members"
-  elseif given.bug then
-    local ok, message = require("raft.internal.support.bug").check(given.bug)
+  elseif args.bug then
+    local ok, message = require("raft.internal.support.bug").check(args.bug)
     if not ok then
       return nil, "--bug: " .. message
     end
   end
-  return { file = not is_story and given.file or nil, challenge = challenge,
-    story = is_story and given.file or nil, machine = given.machine,
-    members = given.members, seed = given.seed and given.seed.first,
-    bug = given.bug }
+  return { file = not is_story and args.file or nil, challenge = challenge,
+    story = is_story and args.file or nil, machine = args.machine,
+    members = args.members, seed = args.seed and args.seed.first,
+    bug = args.bug }
 end
 
 local function open_browser(url)
@@ -83,9 +83,9 @@ local function open_browser(url)
   shell.run("%s %s < /dev/null > /dev/null 2>&1 &", browser, url)
 end
 
-local function serve(console, play, given)
+local function serve(console, play, args)
   local routes = require "raft.internal.learn.play.server"
-  local at = given.listen or { host = "127.0.0.1", port = "0" }
+  local at = args.listen or { host = "127.0.0.1", port = "0" }
   local server, port = core.web_listen(at.host:gsub("[%[%]]", ""), at.port)
   if not server then
     console.err(("luaraft play: cannot listen on %s:%s: %s\n"):format(at.host,
@@ -96,7 +96,7 @@ local function serve(console, play, given)
   local handler = routes.handler(play, token, at.host)
   local url = ("http://%s:%d/?token=%s"):format(at.host == "0.0.0.0"
     and "127.0.0.1" or at.host == "[::]" and "[::1]" or at.host, port, token)
-  if not given.no_open then
+  if not args.no_open then
     open_browser(url)
   end
   core.sim_interrupt(true, true)
@@ -116,8 +116,8 @@ local function serve(console, play, given)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  local choice, message = choice_of(given)
+function command.run(console, args)
+  local choice, message = choice_of(args)
   local play
   if choice then
     play, message = require("raft.internal.learn.play.requests").new(choice)
@@ -126,7 +126,7 @@ function command.run(console, given)
     console.err(("luaraft play: %s\n"):format(message))
     return USAGE
   end
-  local code = serve(console, play, given)
+  local code = serve(console, play, args)
   play:close()
   return code
 end

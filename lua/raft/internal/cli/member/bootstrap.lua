@@ -85,14 +85,14 @@ local function ask_to_permit(at, tls)
 end
 
 -- The first host may have another address in --to, as behind a tunnel.
-local function permit_over_network(given)
+local function permit_over_network(args)
   local first, message, code
-  for _, at in ipairs(given.to) do
-    local ok, shown, failure = ask_waiting(at, given.tls)
+  for _, at in ipairs(args.to) do
+    local ok, shown, failure = ask_waiting(at, args.tls)
     if ok then
       first = shown.peers:match "[^,]*"
       if shown.address == first then
-        return ask_to_permit(at, given.tls)
+        return ask_to_permit(at, args.tls)
       end
     elseif IS_TRANSIENT[failure] then
       message, code = shown, failure
@@ -101,13 +101,13 @@ local function permit_over_network(given)
     end
   end
   if first then
-    return ask_to_permit(first, given.tls)
+    return ask_to_permit(first, args.tls)
   end
   return nil, message, code
 end
 
-local function permit_in_directory(given)
-  local dir = given.dir
+local function permit_in_directory(args)
+  local dir = args.dir
   local name = join.find_file(dir)
   if name then
     return nil, ("%s: expected an empty directory, got one with %q: check"
@@ -128,18 +128,18 @@ local function permit_in_directory(given)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local permit = given.dir and permit_in_directory or permit_over_network
-  local ends = core.now() + assert(quantity.duration(given.timeout))
-  local ok, result, code = permit(given)
+function command.run(console, args, context)
+  local permit = args.dir and permit_in_directory or permit_over_network
+  local ends = core.now() + assert(quantity.duration(args.timeout))
+  local ok, result, code = permit(args)
   while not ok and IS_TRANSIENT[code] and core.now() < ends do
     core.poll({}, {}, PAUSE_US)
-    ok, result, code = permit(given)
+    ok, result, code = permit(args)
   end
   if not ok then
     return context:fail(result, code)
   elseif result.dir then
-    console.err(NOT_STARTED:format(given.dir))
+    console.err(NOT_STARTED:format(args.dir))
   end
   console.out(json.encode(result) .. "\n")
   return 0

@@ -19,7 +19,7 @@ local function checked(parse)
   end
 end
 
-local FOLDER = { "--tls DIR", "Directory of the certificate authority (CA).",
+local DIR = { "--tls DIR", "Directory of the certificate authority (CA).",
   read = parsers.directory, label = "directory", default = "tls" }
 local VALID = { "--valid TIME", "How long the certificate is valid.",
   read = checked(names.validity), implied = "365d" }
@@ -32,7 +32,7 @@ local command = {
     { name = "authority",
       summary = "Make the certificate authority (CA) of a cluster.",
       flags = {
-        FOLDER, flags.with(VALID, { implied = "3650d" }),
+        DIR, flags.with(VALID, { implied = "3650d" }),
         { "--name NAME", "Name of the cluster, as for init.",
           read = names.cluster, implied = "raft" },
         { "--from DIR", "Copy the CA in this directory, to use it for the"
@@ -42,7 +42,7 @@ local command = {
     { name = "member", summary = "Make a key and certificate for a member.",
       flags = {
         { "id", "Id of the member.", read = address.id },
-        FOLDER, VALID,
+        DIR, VALID,
         { "--host HOSTS", "Its names and IP addresses: `a.example,10.0.0.1`."
           .. " The flag may be repeated.", count = "*",
           read = checked(names.hosts),
@@ -55,7 +55,7 @@ local command = {
       flags = {
         { "name", "The name that machines see as `entry.client`.",
           read = names.client },
-        FOLDER, VALID,
+        DIR, VALID,
         { "--role ROLE", "`read`, `write`, `backup` or `admin`. Give either"
           .. " --role or --renew.", read = parsers.one_of(names.ROLES) },
         { "--renew", "Replace the certificate, and keep the key and the"
@@ -66,34 +66,34 @@ local command = {
       flags = {
         { "name", "Name of a client, or id of a member.",
           read = checked(names.stem) },
-        FOLDER,
+        DIR,
       } },
   },
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  if given.action == "client" and (not given.role) == (not given.renew) then
+function command.run(console, args, context)
+  if args.action == "client" and (not args.role) == (not args.renew) then
     console.err("luaraft: cert client: expected either --role (read, write,"
       .. " backup or admin) or --renew, which keeps the role\n")
     return 2
   end
-  if given.from and (given.valid or not given.name) then
+  if args.from and (args.valid or not args.name) then
     console.err "luaraft: cert authority: --from needs --name, and no --valid\n"
     return 2
   end
   local hosts, message
-  if given.host and given.host[1] then
-    hosts, message = names.hosts(table.concat(given.host, ","))
+  if args.host and args.host[1] then
+    hosts, message = names.hosts(table.concat(args.host, ","))
   end
   if message then
     console.err("luaraft: cert member: --host: " .. message .. "\n")
     return 2
   end
-  local ok, result, code = require("raft.cert")[given.action] { tls = given.tls,
-    name = given.name, id = given.id, hosts = hosts, role = given.role,
-    valid = given.valid, renew = given.renew, from = given.from,
-    any_id = given.any_id }
+  local ok, result, code = require("raft.cert")[args.action] { tls = args.tls,
+    name = args.name, id = args.id, hosts = hosts, role = args.role,
+    valid = args.valid, renew = args.renew, from = args.from,
+    any_id = args.any_id }
   if not ok then
     return context:fail(result, code)
   end

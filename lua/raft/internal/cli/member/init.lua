@@ -21,15 +21,15 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local ok, message, code = context.raft.init {
-    id = given.id, dir = given.dir, members = parsers.by_id(given.members),
-    name = given.name,
+    id = args.id, dir = args.dir, members = parsers.by_id(args.members),
+    name = args.name,
   }
   if not ok then
     return context:fail(message, code)
   end
-  console.out(json.encode { dir = given.dir, id = given.id } .. "\n")
+  console.out(json.encode { dir = args.dir, id = args.id } .. "\n")
   return 0
 end
 

@@ -34,26 +34,26 @@ local command = {
   },
 }
 
-function command.check(given)
-  local mistake = not given.to and target.read_variables(given)
+function command.check(args)
+  local mistake = not args.to and target.read_variables(args)
   if mistake then
     return mistake
-  elseif not given.to then
+  elseif not args.to then
     return "expected --to ADDRESSES or LUARAFT_TO, got neither"
-  elseif given.admin and not given.listen then
+  elseif args.admin and not args.listen then
     return "--admin needs --listen, the address of the new member"
   end
 end
 
 -- Returns the current members plus the new member, as options for admin:set.
-local function with_new(now, given)
+local function with_new(now, args)
   local sets = { voters = {}, learners = {} }
   for _, member in ipairs(now.members) do
     local set = member.learner and sets.learners or sets.voters
-    set[#set + 1] = member.id ~= given.id and member.id or nil
+    set[#set + 1] = member.id ~= args.id and member.id or nil
   end
-  local set = given.learner and sets.learners or sets.voters
-  set[#set + 1] = { given.id, given.listen }
+  local set = args.learner and sets.learners or sets.voters
+  set[#set + 1] = { args.id, args.listen }
   return sets
 end
 
@@ -62,15 +62,15 @@ end
 local IS_TEMPORARY = { busy = true, conflict = true }
 
 -- Adds the new member to the cluster.
-local function add_member(given, context)
-  local operator = context.raft.admin(given.admin)
-  local ends = core.now() + quantity.duration(given.timeout)
+local function add_member(args, context)
+  local operator = context.raft.admin(args.admin)
+  local ends = core.now() + quantity.duration(args.timeout)
   while true do
     local ok, now, code = operator:members()
     if not ok then
       return context:fail(now, code)
     end
-    local sets = with_new(now, given)
+    local sets = with_new(now, args)
     local left = math.max(ends - core.now(), 1)
     local added, result, why, detail = operator:set {
       voters = sets.voters, learners = sets.learners, expected = now.index,
@@ -83,15 +83,15 @@ local function add_member(given, context)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local ok, message, code = context.raft.join { id = given.id, dir = given.dir,
-    to = given.to, tls = given.tls, listen = given.listen }
-  if not ok and not (given.admin and rejoin.is_repeat(given)) then
+function command.run(console, args, context)
+  local ok, message, code = context.raft.join { id = args.id, dir = args.dir,
+    to = args.to, tls = args.tls, listen = args.listen }
+  if not ok and not (args.admin and rejoin.is_repeat(args)) then
     return context:fail(message, code)
-  elseif given.admin then
-    return add_member(given, context)
+  elseif args.admin then
+    return add_member(args, context)
   end
-  console.out(json.encode { dir = given.dir, id = given.id } .. "\n")
+  console.out(json.encode { dir = args.dir, id = args.id } .. "\n")
   return 0
 end
 

@@ -164,56 +164,56 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
   exit_on = { lost_commits = 8 },
 }
 
-function command.check(given)
-  if (given.upgrade or given.repair) and not given.machine then
+function command.check(args)
+  if (args.upgrade or args.repair) and not args.machine then
     return ("--%s needs the machine's file"):format(
-      given.upgrade and "upgrade" or "repair")
-  elseif parsers.accepted(given.accept) and not given.upgrade then
+      args.upgrade and "upgrade" or "repair")
+  elseif parsers.accepted(args.accept) and not args.upgrade then
     return "--accept needs --upgrade"
-  elseif given.add_rollback and not given.upgrade then
+  elseif args.add_rollback and not args.upgrade then
     return "--add-rollback needs --upgrade"
-  elseif given.rebuild_indexes and not given.upgrade then
+  elseif args.rebuild_indexes and not args.upgrade then
     return "--rebuild-indexes needs --upgrade"
-  elseif parsers.renames(given.rename) and not given.upgrade then
+  elseif parsers.renames(args.rename) and not args.upgrade then
     return "--rename needs --upgrade"
-  elseif given.variables and not given.upgrade then
+  elseif args.variables and not args.upgrade then
     return "--variables needs --upgrade"
-  elseif given.tls_allow_plain and not given.tls then
+  elseif args.tls_allow_plain and not args.tls then
     return "--tls-allow-plain needs --tls"
-  elseif given.bootstrap and not given.peers then
+  elseif args.bootstrap and not args.peers then
     return "--bootstrap needs --peers"
   end
-  return require("raft.internal.member.node.start").problem(given, "--")
+  return require("raft.internal.member.node.start").problem(args, "--")
 end
 
 -- Each flag gives the option of raft.node that has its name.
 ---@param console raft.cli.Console
----@param given table the options
+---@param args table the options
 ---@return table options for raft.node
-local function node_options(console, given)
-  local o = bounds.copy_timings(given.timings or {}, {})
+local function node_options(console, args)
+  local o = bounds.copy_timings(args.timings or {}, {})
   for name in pairs(schemas.NODE) do
-    o[name] = o[name] or given[name] or nil
+    o[name] = o[name] or args[name] or nil
   end
-  if given.no_bootstrap then
+  if args.no_bootstrap then
     o.bootstrap = false
   end
-  o.addresses = given.addresses and parsers.by_id(given.addresses)
-  o.accept = parsers.accepted(given.accept)
-  o.renames = parsers.renames(given.rename)
-  o.variables = given.variables and given.variables.value
-  o.machine_options = given.machine_options and given.machine_options.value
-  o.sandbox, o.awaits_upgrade = not given.no_sandbox, given.upgrade
-  o.on_log = log.writer(given.log, console.err)
+  o.addresses = args.addresses and parsers.by_id(args.addresses)
+  o.accept = parsers.accepted(args.accept)
+  o.renames = parsers.renames(args.rename)
+  o.variables = args.variables and args.variables.value
+  o.machine_options = args.machine_options and args.machine_options.value
+  o.sandbox, o.awaits_upgrade = not args.no_sandbox, args.upgrade
+  o.on_log = log.writer(args.log, console.err)
   return o
 end
 
 ---@param console raft.cli.Console
----@param given table the options
+---@param args table the options
 ---@param at string
-local function announce(console, given, at)
+local function announce(console, args, at)
   local function say(record, text)
-    console.err((given.log == "json" and json.encode(record)
+    console.err((args.log == "json" and json.encode(record)
       or "luaraft serve: " .. text) .. "\n")
   end
   local warning = system.warning()
@@ -223,10 +223,10 @@ local function announce(console, given, at)
   say({ kind = "serve.listening", address = at }, "listening at " .. at)
 end
 
----@param given table the options
+---@param args table the options
 ---@return string
-local function memory_hint(given)
-  local memory = given.memory or DEFAULT_MEMORY
+local function memory_hint(args)
+  local memory = args.memory or DEFAULT_MEMORY
   return ("The machine may use --memory %s, if the host has that much free.\n"
     .. "Nothing is lost. More memory cannot help a command that allocates"
     .. " without end.\nIf the state has grown, start this member again with"
@@ -236,10 +236,10 @@ local function memory_hint(given)
 end
 
 -- Returns the shell commands that get a diverged member running again.
----@param given table the options
+---@param args table the options
 ---@param words string[] the command line
 ---@return string
-local function diverged_hint(given, words)
+local function diverged_hint(args, words)
   local typed = {}
   for _, word in ipairs(words) do
     if word ~= "--replace-state" then
@@ -251,7 +251,7 @@ local function diverged_hint(given, words)
     .. "  luaraft %s --replace-state\n"
     .. "Otherwise remove the cause, and allow a replay of the log:\n"
     .. "  rm %s\n"):format(table.concat(typed, " "),
-      shell.typed(diverged.path(given.dir)))
+      shell.typed(diverged.path(args.dir)))
 end
 
 -- Steps a joiner until it listens. Otherwise closes it.
@@ -273,30 +273,30 @@ local function await_directory(node)
 end
 
 ---@type raft.cli.Run
-local function serve(console, given, context)
+local function serve(console, args, context)
   local node, message, code
   console = { out = console.out, err = log.unblocked(console.err, function ()
     return not (node and node.handle and node.handle:phase() == "open")
   end) }
   context.console = console
   local function ended()
-    if code == "not_initialised" and not (given.peers or given.join) then
-      message = NO_LOG:format(given.dir)
+    if code == "not_initialised" and not (args.peers or args.join) then
+      message = NO_LOG:format(args.dir)
     elseif code == "machine" then
       message = advice.added_to(tostring(message))
     end
     local exit_code = context:fail(message, code)
     if code == "lost_commits" then
-      console.err(lost_commits.hint(context.raft, given.dir, tostring(message)))
+      console.err(lost_commits.hint(context.raft, args.dir, tostring(message)))
     elseif code == "no_memory" then
-      console.err(memory_hint(given))
+      console.err(memory_hint(args))
     elseif code == "diverged" then
-      console.err(diverged_hint(given, context.words))
+      console.err(diverged_hint(args, context.words))
     end
     return exit_code
   end
-  node, message, code = context.raft.node(node_options(console, given))
-  if node and (given.join or given.peers) and not node:fd() then
+  node, message, code = context.raft.node(node_options(console, args))
+  if node and (args.join or args.peers) and not node:fd() then
     node, message, code = await_directory(node)
     if not (node or message) then
       return OK
@@ -306,7 +306,7 @@ local function serve(console, given, context)
     local exit_code = ended()
     return EXIT_AT_START[code] or exit_code
   end
-  announce(console, given, node:address())
+  announce(console, args, node:address())
   local ok
   ok, message, code = node:run()
   if ok then
@@ -318,13 +318,13 @@ end
 -- With --peers, a host that runs is meant to be a member. So a removed one
 -- joins again, once its files have been moved aside.
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local exit_code
   repeat
-    exit_code = serve(console, given, context)
-  until not (given.peers and exit_code == REMOVED
+    exit_code = serve(console, args, context)
+  until not (args.peers and exit_code == REMOVED
     and require("raft.internal.member.node.membership.join")
-      .is_empty(given.dir))
+      .is_empty(args.dir))
   return exit_code
 end
 

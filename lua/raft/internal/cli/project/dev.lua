@@ -27,8 +27,8 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  return require("raft.internal.cli.project.dev.run").run(console, given,
+function command.run(console, args, context)
+  return require("raft.internal.cli.project.dev.run").run(console, args,
     context)
 end
 

@@ -97,8 +97,8 @@ local function create(dir)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local dir = given.folder:gsub("/*$", "/", 1)
+function command.run(console, args, context)
+  local dir = args.folder:gsub("/*$", "/", 1)
   local written, message, code = create(dir)
   if not written then
     return context:fail(message, code)
@@ -114,7 +114,7 @@ function command.run(console, given, context)
       :format(why))
   end
   console.err(("\nRun it on three members:\n  cd %s && luaraft dev\n"):format(
-    shell.typed(given.folder)))
+    shell.typed(args.folder)))
   return 0
 end
 

@@ -47,15 +47,15 @@ local function generate(language, machine)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local text, problem = generate(given.language, given.machine)
+function command.run(console, args, context)
+  local text, problem = generate(args.language, args.machine)
   if not text then
     return context:fail(problem, "invalid")
-  elseif not given.out or given.out == "-" then
+  elseif not args.out or args.out == "-" then
     console.out(text)
     return 0
   end
-  local ok, message = output.swap(given.out, "stubs", text)
+  local ok, message = output.swap(args.out, "stubs", text)
   if not ok then
     return context:fail(message, "io")
   end

@@ -29,10 +29,10 @@ local command = {
   },
 }
 
-function command.check(given)
-  if not given.verify then
-    return target.check_admin(given)
-  elseif given.to or given.dir then
+function command.check(args)
+  if not args.verify then
+    return target.check_admin(args)
+  elseif args.to or args.dir then
     return "expected either --to, --dir or --verify"
   end
 end
@@ -53,15 +53,15 @@ function command.chown_advice(dir)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local ok, info, code
-  if given.verify then
-    ok, info, code = context.raft.backup.verify(given.file)
+  if args.verify then
+    ok, info, code = context.raft.backup.verify(args.file)
   else
     local report, clear = progress.new(console, "backup")
-    ok, info, code = context.raft.backup.save { file = given.file,
-      to = given.to, tls = given.tls, dir = given.dir, stale = given.stale,
-      timeout = given.timeout, on_step = report }
+    ok, info, code = context.raft.backup.save { file = args.file,
+      to = args.to, tls = args.tls, dir = args.dir, stale = args.stale,
+      timeout = args.timeout, on_step = report }
     clear()
   end
   if not ok then
@@ -72,9 +72,9 @@ function command.run(console, given, context)
   end
   if info.kept then
     console.err(("luaraft backup: warning: %s\n"):format(
-      earlier.warning(given.file, info.kept)))
+      earlier.warning(args.file, info.kept)))
   end
-  local has_stdout = given.verify or not output.is_stdout(given.file)
+  local has_stdout = args.verify or not output.is_stdout(args.file)
   local print_text = has_stdout and console.out or console.err
   print_text(command.describe(info))
   return 0

@@ -18,9 +18,9 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local ok, message, code = context.raft.move { dir = given.dir,
-    addresses = parsers.by_id(given.addresses) }
+function command.run(_, args, context)
+  local ok, message, code = context.raft.move { dir = args.dir,
+    addresses = parsers.by_id(args.addresses) }
   return ok and 0 or context:fail(message, code)
 end
 

@@ -66,17 +66,18 @@ local function joined(ids)
   return table.concat(words, ",")
 end
 
-local function survivor_text(one)
+local function survivor_text(survivor)
   local text = ("%s: member %s of cluster %s (%s), entries up to %s, the last"
-    .. " one of term %s\n"):format(one.dir, number(one.member), one.cluster,
-    one.name, number(one.last), number(one.last_term))
-  if one.damage then
+    .. " one of term %s\n"):format(survivor.dir, number(survivor.member),
+    survivor.cluster, survivor.name, number(survivor.last),
+    number(survivor.last_term))
+  if survivor.damage then
     text = text .. ("  its state is lost, so a new cluster cannot be made from"
-      .. " it: %s\n"):format(one.damage)
+      .. " it: %s\n"):format(survivor.damage)
   end
-  if one.lost_up_to then
+  if survivor.lost_up_to then
     text = text .. ("  its log has lost applied entries, up to %s, so it does"
-      .. " not start\n"):format(number(one.lost_up_to))
+      .. " not start\n"):format(number(survivor.lost_up_to))
   end
   return text
 end
@@ -110,10 +111,10 @@ inherit that state. To use another member, leave this directory out.
 ]]
 
 -- Returns what speaks against a cluster from found.best, or "".
----@param found raft.recover.Found
+---@param report raft.recover.Found
 ---@return string
-local function warnings(found)
-  local best, ahead, text = found.best, found.ahead, ""
+local function warnings(report)
+  local best, ahead, text = report.best, report.ahead, ""
   if ahead then
     text = AHEAD:format(ahead.dir, number(ahead.last), best.dir,
       shell.typed(ahead.dir))
@@ -124,45 +125,45 @@ local function warnings(found)
   return text
 end
 
-local function advice(found)
-  if found.majority then
+local function advice(report)
+  if report.majority then
     return MAJORITY
   end
-  local best, dirs, lost = found.best, {}, {}
-  for i, id in ipairs(found.missing) do
+  local best, dirs, lost = report.best, {}, {}
+  for i, id in ipairs(report.missing) do
     lost[i] = id
   end
-  for i, one in ipairs(found.survivors) do
+  for i, one in ipairs(report.survivors) do
     dirs[i] = "--dir " .. shell.typed(one.dir)
     if one.lost_up_to then
       lost[#lost + 1] = one.member
     end
   end
-  local choice = found.ahead and "%s has the best log that can be used.\n"
+  local choice = report.ahead and "%s has the best log that can be used.\n"
     or "%s has the latest entries.\n"
   local condition = "To go on without the lost entries"
-  if found.missing[1] then
+  if report.missing[1] then
     condition = ("Missing: %s. If one of them may return, wait for it. If all"
-      .. " are lost permanently"):format(joined(found.missing))
+      .. " are lost permanently"):format(joined(report.missing))
   end
-  return choice:format(best.dir) .. warnings(found)
+  return choice:format(best.dir) .. warnings(report)
     .. ("%s:\n\n  luaraft recover %s --into %s --lost %s --accept-loss\n\n%s")
     :format(condition, table.concat(dirs, " "),
       shell.typed(best.dir:gsub("(.)/+$", "%1") .. ".new"), joined(lost), LOSS)
 end
 
-local function show(console, found)
+local function show(console, report)
   local here = {}
-  for _, one in ipairs(found.survivors) do
+  for _, one in ipairs(report.survivors) do
     here[one.member] = true
     console.out(survivor_text(one))
   end
   console.out(("configuration %s\n"):format(
-    number(found.best.configuration_index)))
-  for _, member in ipairs(found.best.members) do
+    number(report.best.configuration_index)))
+  for _, member in ipairs(report.best.members) do
     console.out(member_text(member, here[member.id]))
   end
-  console.out(advice(found))
+  console.out(advice(report))
 end
 
 local DONE = [[
@@ -178,11 +179,11 @@ luaraft recover: made %s from %s.
 ]]
 
 -- Prints a description of the recovered directory.
-local function print_made(console, found)
-  local best, made = found.best, found.made
+local function print_made(console, report)
+  local best, made = report.best, report.made
   console.err(DONE:format(made.dir, best.dir, number(made.member), made.cluster,
     number(best.last), number(best.last_term), number(made.used), best.dir))
-  console.err(warnings(found))
+  console.err(warnings(report))
   console.err("  " .. backup.chown_advice(made.dir))
   console.out(json.encode { dir = made.dir, id = made.member,
     cluster = made.cluster, last = made.last, term = made.term } .. "\n")
@@ -191,11 +192,11 @@ end
 -- ---- the subcommand --------------------------------------------------------
 
 -- Calls raft.recover with Ctrl-C deferred until its current step has finished.
-local function recover(raft, given)
+local function recover(raft, args)
   core.sim_interrupt(true)
-  local ran, ok, found, code = pcall(raft.recover, { dir = given.dir,
-    into = given.into, lost = given.lost, accept_loss = given.accept_loss,
-    accept_second = given.accept_second, tls = given.tls })
+  local ran, ok, found, code = pcall(raft.recover, { dir = args.dir,
+    into = args.into, lost = args.lost, accept_loss = args.accept_loss,
+    accept_second = args.accept_second, tls = args.tls })
   core.sim_interrupt(false)
   if not ran then
     error(ok, 0)
@@ -203,30 +204,30 @@ local function recover(raft, given)
   return ok, found, code
 end
 
-function command.check(given)
-  if not given.into
-     and (given.lost or given.accept_loss or given.accept_second) then
+function command.check(args)
+  if not args.into
+     and (args.lost or args.accept_loss or args.accept_second) then
     return "--lost, --accept-loss and --accept-second need --into"
-  elseif given.into and not (given.lost and given.accept_loss) then
+  elseif args.into and not (args.lost and args.accept_loss) then
     return "--into needs --lost, the ids of all voters that are lost"
       .. " permanently, and --accept-loss"
   end
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  local ok, found, code = recover(context.raft, given)
+function command.run(console, args, context)
+  local ok, report, code = recover(context.raft, args)
   if not ok and code == "cancelled" then
-    console.err("luaraft recover: " .. found .. "\n")
+    console.err("luaraft recover: " .. report .. "\n")
     return INTERRUPTED
   elseif not ok then
-    return context:fail(found, code)
-  elseif given.into then
-    print_made(console, found)
-  elseif given.json then
-    console.out(json.encode(found) .. "\n")
+    return context:fail(report, code)
+  elseif args.into then
+    print_made(console, report)
+  elseif args.json then
+    console.out(json.encode(report) .. "\n")
   else
-    show(console, found)
+    show(console, report)
   end
   return 0
 end

@@ -21,17 +21,17 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local report, clear = progress.new(console, "restore")
-  local ok, info, code = context.raft.backup.restore { file = given.file,
-    dir = given.dir, id = given.id, members = parsers.by_id(given.members),
-    name = given.name, on_step = report,
+  local ok, info, code = context.raft.backup.restore { file = args.file,
+    dir = args.dir, id = args.id, members = parsers.by_id(args.members),
+    name = args.name, on_step = report,
     on_write = progress.announcer(console, "restore", "writing") }
   clear()
   if not ok then
     return context:fail(info, code)
   end
-  console.err("luaraft restore: " .. backup.chown_advice(given.dir))
+  console.err("luaraft restore: " .. backup.chown_advice(args.dir))
   console.out(backup.describe(info))
   return 0
 end

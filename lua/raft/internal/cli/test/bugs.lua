@@ -21,8 +21,8 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  return require("raft.internal.cli.test.bugs.run").run(console, given)
+function command.run(console, args)
+  return require("raft.internal.cli.test.bugs.run").run(console, args)
 end
 
 return command

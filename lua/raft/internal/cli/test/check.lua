@@ -46,8 +46,8 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  return require("raft.internal.cli.test.check.run").run(console, given)
+function command.run(console, args)
+  return require("raft.internal.cli.test.check.run").run(console, args)
 end
 
 return command

@@ -25,23 +25,23 @@ cli_coverage.FLAGS = {
 
 --- Writes the file of --lcov, if there is one. A command first writes it
 --- without hits, so that a wrong path fails early and no old result stays.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param hits raft.coverage.File[]?
 ---@return string? problem
-function cli_coverage.write(given, hits)
-  if not given.lcov or not (hits or output.target(given.lcov)) then
+function cli_coverage.write(args, hits)
+  if not args.lcov or not (hits or output.target(args.lcov)) then
     return nil -- a pipe can be written only once
   end
-  local ok, message = output.write(given.lcov, "lcov",
+  local ok, message = output.write(args.lcov, "lcov",
     { require("raft.coverage").lcov(hits or {}) })
   return not ok and "--lcov: " .. message or nil
 end
 
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param summary raft.coverage.Summary?
 ---@return string? text why --min-coverage fails
-function cli_coverage.shortfall(given, summary)
-  local least = given.min_coverage
+function cli_coverage.shortfall(args, summary)
+  local least = args.min_coverage
   if least and not summary then
     return "expected a machine of your own for --min-coverage, got none"
   elseif least and summary and summary.unmeasured then

@@ -54,7 +54,7 @@ local function locate(report, text)
   end)
 end
 
-local function finding_line(report, given)
+local function finding_line(report, args)
   local finding = report.finding
   local text = finding.text
   if not text:find(report.machine, 1, true) then
@@ -65,19 +65,19 @@ local function finding_line(report, given)
       finding.shown, finding.caller and ", as " .. finding.caller or "")
   end
   local options = ""
-  if given.machine_options then
+  if args.machine_options then
     options = options .. " --machine-options "
-      .. shell.typed(json.encode(given.machine_options.value))
+      .. shell.typed(json.encode(args.machine_options.value))
   end
-  if given.min_coverage then
-    options = ("%s --min-coverage %g"):format(options, given.min_coverage)
+  if args.min_coverage then
+    options = ("%s --min-coverage %g"):format(options, args.min_coverage)
   end
   return ("%s: %s\n%s  again: luaraft lint %s --seed %d --commands %d%s%s%s\n")
     :format(finding.kind, text,
       warnings.indented(locate(report, finding.traceback)),
-      shell.typed(given.machine), given.seed, given.commands, options,
-      given.no_sandbox and " --no-sandbox" or "",
-      given.strict and " --strict" or "")
+      shell.typed(args.machine), args.seed, args.commands, options,
+      args.no_sandbox and " --no-sandbox" or "",
+      args.strict and " --strict" or "")
 end
 
 -- Returns the verdict for the summary line, if nothing was found. A command
@@ -132,7 +132,7 @@ local function summary_line(report)
   return text .. counts(report) .. "\n"
 end
 
-local function as_text(console, report, given)
+local function as_text(console, report, args)
   for _, warning in ipairs(report.warnings) do
     warning.file = locate(report, warning.file)
     warning.traceback = locate(report, warning.traceback)
@@ -146,7 +146,7 @@ local function as_text(console, report, given)
     console.out(require("raft.coverage").text(report.coverage))
   end
   if report.finding then
-    console.out(finding_line(report, given)
+    console.out(finding_line(report, args)
       .. report_story.text(report.finding.story, "    "))
     if report.commands == 0 then -- the machine could not be loaded
       return
@@ -165,42 +165,42 @@ local function as_json(console, report)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  if given.replay or upgrade_report.needs_replay(given) then
-    return upgrade_report.replay(console, given, context)
+function command.run(console, args, context)
+  if args.replay or upgrade_report.needs_replay(args) then
+    return upgrade_report.replay(console, args, context)
   end
-  local problem = cli_coverage.write(given)
+  local problem = cli_coverage.write(args)
   if problem then
     console.err("luaraft lint: " .. problem .. "\n")
     return 2
   end
   local progress = console.progress or function() end
-  progress(("%s: generating calls for up to %s"):format(given.machine,
-    given.limit_time))
+  progress(("%s: generating calls for up to %s"):format(args.machine,
+    args.limit_time))
   local report, message = require("raft.lint").run {
-    machine = given.machine, commands = given.commands, seed = given.seed,
-    time = given.limit_time, sandbox = not given.no_sandbox,
-    strict = given.strict, progress = progress,
-    machine_options = given.machine_options and given.machine_options.value,
+    machine = args.machine, commands = args.commands, seed = args.seed,
+    time = args.limit_time, sandbox = not args.no_sandbox,
+    strict = args.strict, progress = progress,
+    machine_options = args.machine_options and args.machine_options.value,
   }
   progress(nil)
   if not report then
     console.err("luaraft lint: " .. message .. "\n")
     return 2
   end
-  problem = cli_coverage.write(given, report.line_hits)
-    or cli_coverage.shortfall(given, report.coverage)
+  problem = cli_coverage.write(args, report.line_hits)
+    or cli_coverage.shortfall(args, report.coverage)
   report.line_hits = nil
   if problem and report.ok then
     report.ok, report.finding = false, { kind = "coverage", text = problem }
   end
-  if given.with_text then
-    as_text({ out = console.err }, report, given)
+  if args.with_text then
+    as_text({ out = console.err }, report, args)
   end
-  if given.json then
+  if args.json then
     as_json(console, report)
   else
-    as_text(console, report, given)
+    as_text(console, report, args)
   end
   return report.ok and 0 or 1
 end

@@ -6,8 +6,8 @@ local coverage = require "raft.internal.cli.test.coverage"
 local flags = require "raft.internal.cli.flags"
 local parsers = require "raft.internal.cli.parsers"
 
-local function store_page(given, _, words)
-  given.view = words[1] or ""
+local function store_page(args, _, words)
+  args.view = words[1] or ""
 end
 
 ---@class raft.cli.command.sim: raft.cli.Command
@@ -63,13 +63,13 @@ local command = {
   runs_user_code = true,
 }
 
-function command.prints_json(given)
-  return given.json or given.trace == "json"
+function command.prints_json(args)
+  return args.json or args.trace == "json"
 end
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  return require("raft.internal.cli.test.sim.run").run(console, given)
+function command.run(console, args)
+  return require("raft.internal.cli.test.sim.run").run(console, args)
 end
 
 return command

@@ -23,8 +23,8 @@ local command = {
       read = parsers.number(), implied = "one per core" },
     { "--verbose", "Print all the output of each test that has not passed." },
     { "--view PAGE", "Draw the first failure, or else a run that has passed.",
-      args = "?", action = function(given, _, words)
-        given.view = words[1] or ""
+      args = "?", action = function(args, _, words)
+        args.view = words[1] or ""
       end },
     flags.MACHINE_OPTIONS, flags.DEFAULTS,
     { "--junit FILE", "Write the results as JUnit XML.", is_output = true },
@@ -39,23 +39,23 @@ local command = {
   runs_user_code = true,
 }
 
-function command.check(given)
-  return given.view == "-" and "--view: expected a file, got -" or nil
+function command.check(args)
+  return args.view == "-" and "--view: expected a file, got -" or nil
 end
 
 ---@type raft.cli.Run
-function command.run(console, given)
+function command.run(console, args)
   local directory = require "raft.internal.cli.test.runner.directory"
-  for _, path in ipairs(given.files) do
-    if directory.is_project(path) and given.files[2] then
+  for _, path in ipairs(args.files) do
+    if directory.is_project(path) and args.files[2] then
       console.err(("luaraft test: %s is a whole project; name it alone\n")
         :format(path))
       return 2
     elseif directory.is_project(path) then
-      return directory.enter(given)
+      return directory.enter(args)
     end
   end
-  return require("raft.internal.cli.test.runner.run").run(console, given)
+  return require("raft.internal.cli.test.runner.run").run(console, args)
 end
 
 return command

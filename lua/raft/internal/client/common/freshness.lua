@@ -82,14 +82,14 @@ end
 --- Waits until the mirror's function has seen all writes that were answered
 --- before this call. So do not call it in that function. With raft.plain,
 --- another coroutine must be in the mirror's 'wait'.
----@param given raft.client.SyncOptions?
+---@param opts raft.client.SyncOptions?
 ---@return true? ok
 ---@return string? message
 ---@return string? code "closed": the mirror has ended
 ---@return table? detail
-function Mirror:sync(given)
+function Mirror:sync(opts)
   local own = state_of(self, "sync")
-  local o = options.check("mirror:sync", given, SYNC)
+  local o = options.check("mirror:sync", opts, SYNC)
   return own.tasks.run(own.client, function(task)
     return sync(self, own.copy, task, o.timeout or task.client.timeout_us)
   end)

@@ -125,17 +125,17 @@ end
 --- Checks the arguments of client:take, gets a job, and starts to renew it.
 ---@param client any
 ---@param queue string
----@param given raft.client.TakeOptions?
+---@param opts raft.client.TakeOptions?
 ---@param tasks raft.client.Tasks
 ---@param run function? runs the wait for the job; default: tasks.run
 ---@return raft.Job?
 ---@return string? message
 ---@return string? code
-function job.take(client, queue, given, tasks, run)
+function job.take(client, queue, opts, tasks, run)
   if type(queue) ~= "string" then
     error("client:take: " .. select(2, messages.expected("a queue", queue)), 3)
   end
-  local o = options.check("client:take", given, TAKE, 2)
+  local o = options.check("client:take", opts, TAKE, 2)
   local self = setmetatable({ client = client, tasks = tasks, terms = TERMS,
     ttl = o.ttl, timeout = o.timeout, ends = 0 }, Job)
   local ok, message, code = (run or tasks.run)(client, function(task)

@@ -127,13 +127,13 @@ end
 
 --- Checks the options of client:lease, gets a lease, and starts to renew it.
 ---@param client any
----@param given raft.client.LeaseOptions?
+---@param opts raft.client.LeaseOptions?
 ---@param tasks raft.client.Tasks
 ---@return raft.Lease?
 ---@return string? message
 ---@return string? code
-function lease.grant(client, given, tasks)
-  local o = options.check("client:lease", given, LEASE, 2)
+function lease.grant(client, opts, tasks)
+  local o = options.check("client:lease", opts, LEASE, 2)
   local self = setmetatable({ client = client, tasks = tasks, terms = TERMS,
     ttl = o.ttl, timeout = o.timeout, ends = 0 }, Lease)
   local ok, message, code = tasks.run(client, function(task)

@@ -109,17 +109,17 @@ end
 -- on_held gets the lock.
 ---@param client raft.Client
 ---@param name string
----@param given raft.client.LockOptions?
+---@param opts raft.client.LockOptions?
 ---@param on_held fun(lock: raft.Lock)
 ---@param tasks raft.client.Tasks? default: those of raft.client
 ---@param is_lazy boolean? the caller starts the renewal
 ---@return raft.Call
-function lock.start(client, name, given, on_held, tasks, is_lazy)
+function lock.start(client, name, opts, on_held, tasks, is_lazy)
   tasks = tasks or real_tasks
   if type(name) ~= "string" then
     error("client:lock: " .. select(2, messages.expected("a name", name)), 3)
   end
-  local o = options.check("client:lock", given, LOCK, 2)
+  local o = options.check("client:lock", opts, LOCK, 2)
   if o.election and o.count > 1 then
     error("client:lock: expected no count for an election, got " .. o.count, 3)
   end
@@ -148,18 +148,18 @@ end
 --- only while the client's loop runs. See docs/services/lock.md#hold-a-lock.
 ---@param client raft.Client
 ---@param name string the lock's name
----@param given raft.client.LockOptions?
+---@param opts raft.client.LockOptions?
 ---@return raft.Lock? lock
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
-function lock.acquire(client, name, given)
+function lock.acquire(client, name, opts)
   real_tasks.check_client(client, "lock")
   -- If the host can drop this caller, a lock that it never gets must expire.
   local is_lazy = client.scheduler and client.scheduler:can_wait()
     or shield.is_needed(client)
   local held
-  local ok, message, code = lock.start(client, name, given, function(made)
-    held = made
+  local ok, message, code = lock.start(client, name, opts, function(new_lock)
+    held = new_lock
   end, nil, is_lazy):wait()
   if not ok then
     return nil, message, code

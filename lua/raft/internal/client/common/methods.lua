@@ -108,18 +108,18 @@ for name, schema in pairs { propose = PROPOSE, query = QUERY,
   methods.by_name["send_" .. name] = describe("send_" .. name, schema)
 end
 
--- Returns whether 'given' equals the options of the previous request made with
+-- Returns whether 'opts' equals the options of the previous request made with
 -- 'method'. Validated options are cached because validation takes longer than
 -- sending a request, and options seldom change.
 ---@param cache table
----@param given any
+---@param opts any
 ---@return boolean
-local function is_repeated(cache, given)
-  if type(given) ~= "table" or getmetatable(given) then
+local function is_repeated(cache, opts)
+  if type(opts) ~= "table" or getmetatable(opts) then
     return false
   end
   local last, count = cache.given, 0
-  for name, value in next, given do
+  for name, value in next, opts do
     if last[name] ~= value then
       return false
     end
@@ -131,17 +131,17 @@ end
 --- Validates the options of a request. Invalid options raise an error that
 -- points to the user's call of the client method, three stack levels up.
 ---@param method raft.client.Method
----@param given any
+---@param opts any
 ---@param level integer? replaces that level
 ---@return table checked the validated options; they are cached, so the caller
 --- must not change them
-function methods.check_options(method, given, level)
+function methods.check_options(method, opts, level)
   local cache = method.last
-  if cache and is_repeated(cache, given) then
+  if cache and is_repeated(cache, opts) then
     return cache.checked
   end
   level = level or 3
-  local checked = options.check(method.where, given, method.schema, level)
+  local checked = options.check(method.where, opts, method.schema, level)
   local bound = checked.max_age and "max_age" or checked.index and "index"
   local problem = checked.key and keys.problem(checked.key, checked.wait)
   if problem then
@@ -150,9 +150,9 @@ function methods.check_options(method, given, level)
     error(('%s: option %s: expected read = "stale" beside it, got "%s"')
       :format(method.where, bound, checked.read), level + 1)
   end
-  if not getmetatable(given) then
+  if not getmetatable(opts) then
     local last, count = {}, 0
-    for name, value in next, given do
+    for name, value in next, opts do
       last[name], count = value, count + 1
     end
     method.last = { given = last, count = count, checked = checked }
@@ -178,24 +178,24 @@ end
 
 --- Validates the argument of raft.client or raft.plain.
 ---@param where string the name of that function
----@param given any
+---@param addresses any
 ---@param schema table its options
 ---@param level integer stack level at which misuse is reported, as for error()
 ---@return string[] addresses
 ---@return table options
-function methods.check_client(where, given, schema, level)
-  given = type(given) == "string" and { given } or given
-  if type(given) ~= "table" then
+function methods.check_client(where, addresses, schema, level)
+  addresses = type(addresses) == "string" and { addresses } or addresses
+  if type(addresses) ~= "table" then
     error(where .. ": " .. select(2, messages.expected(
-      'a table such as { "host:port", timeout = "5s" }', given)), level + 1)
+      'a table such as { "host:port", timeout = "5s" }', addresses)), level + 1)
   end
   local named = {}
-  for key, value in pairs(given) do
+  for key, value in pairs(addresses) do
     if type(key) ~= "number" then
       named[key] = value
     end
   end
-  local list, message = address.list(given)
+  local list, message = address.list(addresses)
   if not list then
     error(where .. ": " .. message, level + 1)
   end

@@ -197,7 +197,7 @@ end
 local function follow(self, task, o, fn)
   local ask, scale, sent = steps.new_asker(task, o), nil, 0
   local scale_max = SCALE_MAX
-  local function question(has_failed)
+  local function query(has_failed)
     if has_failed then
       scale = nil
     end
@@ -206,7 +206,7 @@ local function follow(self, task, o, fn)
   end
   start_over(self)
   while true do
-    local ok, answer, code, detail = ask(question, not self.is_behind)
+    local ok, answer, code, detail = ask(query, not self.is_behind)
     if code == "position_lost" then
       note_setback(self, task:now(), o.subject)
       start_over(self)
@@ -254,14 +254,14 @@ end
 
 --- Checks the arguments of client:mirror, and returns the steps of that call.
 ---@param prefix string|{ collection: string }
----@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
+---@param opts raft.client.MirrorOptions|raft.client.OnMirror|nil
 ---@param fn function?
 ---@return fun(task: raft.client.Steps): nil, string, string, table?
 ---@return raft.client.Report
 ---@return raft.client.Mirror
-function mirror.steps(prefix, given, fn)
-  if fn == nil and type(given) == "function" then
-    given, fn = nil, given
+function mirror.steps(prefix, opts, fn)
+  if fn == nil and type(opts) == "function" then
+    opts, fn = nil, opts
   end
   if type(prefix) ~= "string" and type(prefix) ~= "table" then
     error("client:mirror: " .. select(2, messages.expected("a prefix", prefix)),
@@ -270,7 +270,7 @@ function mirror.steps(prefix, given, fn)
     error("client:mirror: " .. select(2, messages.expected("a function", fn)),
       3)
   end
-  local o = options.check("client:mirror", given --[[@as table?]], MIRROR, 2)
+  local o = options.check("client:mirror", opts --[[@as table?]], MIRROR, 2)
   local self = new(prefix)
   o.subject = type(prefix) == "table" and prefix.collection or prefix
   if o.read == "stale" and not self.tree then

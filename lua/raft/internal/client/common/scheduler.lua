@@ -108,16 +108,16 @@ local function drive(self, waiter)
   if not (self.gate or client.handle:is_closed()) then
     self.gate = core.wakeup_fd(client:fd())
   end
-  local gate = self.gate
+  local wakeup = self.gate
   self.driver, self.driven_at = waiter, core.now()
-  local ok, message = await(self, gate, waiter, loop.idle_us(client))
+  local ok, message = await(self, wakeup, waiter, loop.idle_us(client))
   if self.driver == waiter then
     if self.is_rung then
-      gate:clear()
+      wakeup:clear()
     end
     self.driver, self.is_rung = nil, false
-  elseif gate then
-    gate:close()
+  elseif wakeup then
+    wakeup:close()
   end
   return ok, message
 end

@@ -4,7 +4,7 @@
 -- wait or index, a watch, and a followed query. raft.client and raft.plain
 -- share them, so this file must not need the C module.
 
-local doubts = require("raft.internal.client.common.key_ages")
+local key_ages = require("raft.internal.client.common.key_ages")
 local keys = require("raft.internal.client.common.keys")
 local line = require("raft.internal.client.common.wait_queue")
 local messages = require("raft.internal.support.messages")
@@ -94,9 +94,9 @@ local function send_command(task, o, command, how)
     return task:send("propose", command, o.timeout, nil, how.lane, how.patience)
   end
   local process, name = name_doubt(task, o)
-  local request = doubts.begin(process, name, task:now(), how.attempt,
+  local request = key_ages.begin(process, name, task:now(), how.attempt,
     how.ticket)
-  return doubts.finish(request, task:send("propose", command, o.timeout,
+  return key_ages.finish(request, task:send("propose", command, o.timeout,
     how.key, how.lane, how.patience, nil, request.age))
 end
 
@@ -122,11 +122,11 @@ local function link_of(task, o)
   return {
     now = function() return task:now() end,
     sleep = function(us) task:sleep(us) end,
-    query = function(question, wait_us)
-      return task:send("query", question, "linear", o.timeout, nil, nil,
-        wait_us)
+    query = function(query, wait_us)
+      return task:send("query", query, "linear", o.timeout, nil, nil, wait_us)
     end,
-    resume = o.key and function() return doubts.resume(name_doubt(task, o)) end,
+    resume = o.key
+      and function() return key_ages.resume(name_doubt(task, o)) end,
     may_repeat = function() return o.is_lock and not task:is_over() end,
     propose = function(command, attempt, left_us)
       if not attempt then
@@ -186,7 +186,7 @@ end
 
 local function propose_without_wait(task, command, o)
   local ends = task:now() + (o.timeout or task.client.timeout_us)
-  if not (o.key and select(2, doubts.resume(name_doubt(task, o)))) then
+  if not (o.key and select(2, key_ages.resume(name_doubt(task, o)))) then
     local ok, result, code, detail = send_command(task, o, command,
       { key = o.key })
     if not line.has_met_index(code, detail)
@@ -229,15 +229,15 @@ end
 
 --- Sends a query, and repeats it while an index is closed.
 ---@param task raft.client.Steps
----@param question any
+---@param query any
 ---@param o table the checked options
 ---@return true? ok, any result, string? code, table? detail
-function steps.query(task, question, o)
+function steps.query(task, query, o)
   local timeout, wait = o.timeout or task.client.timeout_us, o.wait or 0
   local wait_ends = task:now() + wait
   local ends = wait_ends + timeout
   while true do
-    local ok, answer, code, detail = task:send("query", question, o.read,
+    local ok, answer, code, detail = task:send("query", query, o.read,
       timeout, o.max_age, o.index, wait > 0 and wait or nil)
     if ok then
       return true, answer
@@ -324,9 +324,9 @@ function steps.new_asker(task, o)
     task.client.failed_watches = o.failed
     is_replacement = find_replaced(o) ~= nil
   end
-  return function(question, may_wait, cursor)
+  return function(query_of, may_wait, cursor)
     while true do
-      local query, position = question(is_in_doubt)
+      local query, position = query_of(is_in_doubt)
       local send, first = task.send, "query"
       if position and task.share and not is_in_doubt then
         send, first = assert(task.share), position
@@ -392,11 +392,11 @@ local function watch(task, topic, o, fn)
       o.prefix and ("%q"):format(o.prefix) or "all", tostring(o.timeout),
       wait_of(task, o)))
   end
-  local function question()
+  local function query()
     return { "events", topic, position, position and o.prefix }, position
   end
   while true do
-    local ok, answer, code, detail = ask(question, true)
+    local ok, answer, code, detail = ask(query, true)
     if not ok then
       return nil, answer, code, detail
     elseif not (type(answer) == "table" and answer.events) then
@@ -414,20 +414,20 @@ end
 
 --- Checks the arguments of client:watch, and returns the steps of that call.
 ---@param topic string
----@param given raft.client.WatchOptions|function|nil
+---@param opts raft.client.WatchOptions|function|nil
 ---@param fn function?
 ---@return fun(task: raft.client.Steps): nil, string, string, table?
 ---@return raft.client.Report
-function steps.of_watch(topic, given, fn)
-  if fn == nil and type(given) == "function" then
-    given, fn = nil, given
+function steps.of_watch(topic, opts, fn)
+  if fn == nil and type(opts) == "function" then
+    opts, fn = nil, opts
   end
   if type(topic) ~= "string" then
     error("client:watch: " .. select(2, messages.expected("a topic", topic)), 3)
   elseif type(fn) ~= "function" then
     error("client:watch: " .. select(2, messages.expected("a function", fn)), 3)
   end
-  local o = options.check("client:watch", given --[[@as table?]], WATCH, 2)
+  local o = options.check("client:watch", opts --[[@as table?]], WATCH, 2)
   o.subject = topic
   return function(task)
     return watch(task, topic, o, fn)
@@ -454,10 +454,10 @@ local function answer_of(result)
   return answer
 end
 
-local function follow(task, question, o, fn)
+local function follow(task, query, o, fn)
   local cursor, ask = "", steps.new_asker(task, o)
   while true do
-    local ok, result, code, detail = ask(function() return question end,
+    local ok, result, code, detail = ask(function() return query end,
       cursor ~= "", cursor)
     if not ok then
       return nil, result, code, detail
@@ -470,23 +470,23 @@ local function follow(task, question, o, fn)
 end
 
 --- Checks the arguments of client:follow, and returns the steps of that call.
----@param question any
----@param given raft.client.FollowOptions|function|nil
+---@param query any
+---@param opts raft.client.FollowOptions|function|nil
 ---@param fn function?
 ---@return fun(task: raft.client.Steps): nil, string, string, table?
 ---@return raft.client.Report
-function steps.of_follow(question, given, fn)
-  if fn == nil and type(given) == "function" then
-    given, fn = nil, given
+function steps.of_follow(query, opts, fn)
+  if fn == nil and type(opts) == "function" then
+    opts, fn = nil, opts
   end
   if type(fn) ~= "function" then
     error("client:follow: " .. select(2, messages.expected("a function", fn)),
       3)
   end
-  local o = options.check("client:follow", given --[[@as table?]], FOLLOW, 2)
-  o.subject = type(question) == "table" and question[1]
+  local o = options.check("client:follow", opts --[[@as table?]], FOLLOW, 2)
+  o.subject = type(query) == "table" and query[1]
   return function(task)
-    return follow(task, task:copy(question), o, fn)
+    return follow(task, task:copy(query), o, fn)
   end, steps.new_report("client:follow", o)
 end
 

@@ -13,13 +13,13 @@ local store = {}
 --- Gets a lease of the store or of raft.leases, which then renews itself while
 --- the client's loop runs. See docs/services/store.md#leases.
 ---@param client raft.Client
----@param given raft.client.LeaseOptions?
+---@param options raft.client.LeaseOptions?
 ---@return raft.Lease? lease
 ---@return string? message
 ---@return string? code
-function store.lease(client, given)
+function store.lease(client, options)
   tasks.check_client(client, "lease")
-  local made, message, code = lease.grant(client, given, tasks)
+  local made, message, code = lease.grant(client, options, tasks)
   return made, message, code
 end
 
@@ -28,13 +28,13 @@ end
 -- docs/built-in.md#job-queues.
 ---@param client raft.Client
 ---@param queue string the queue's name
----@param given raft.client.TakeOptions?
+---@param options raft.client.TakeOptions?
 ---@return raft.Job? job
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
-function store.take(client, queue, given)
+function store.take(client, queue, options)
   tasks.check_client(client, "take")
-  local taken, message, code = job.take(client, queue, given, tasks)
+  local taken, message, code = job.take(client, queue, options, tasks)
   return taken, message, code
 end
 
@@ -45,14 +45,14 @@ end
 ---@param client raft.Client
 ---@param prefix string|{ collection: string } the beginning of the keys, or
 --- the name of a collection
----@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
+---@param options raft.client.MirrorOptions|raft.client.OnMirror|nil
 ---@param fn raft.client.OnMirror? gets all items by key, and the changed ones.
 --- In 'changes', a deleted key is false; default: required
 ---@return raft.Mirror mirror
 ---@overload fun(self: any, of: table, given: any, fn: function?): raft.Mirror
-function store.mirror(client, prefix, given, fn)
+function store.mirror(client, prefix, options, fn)
   tasks.check_client(client, "mirror")
-  local body, report, copy = mirror.steps(prefix, given, fn)
+  local body, report, copy = mirror.steps(prefix, options, fn)
   local call = tasks.start(client, nil, body, report)
   return freshness.extend(call, copy, client, tasks)
 end

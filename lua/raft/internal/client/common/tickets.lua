@@ -18,19 +18,19 @@ local LEAVE_US = 1000 * 1000 -- the longest that leaving blocks
 --- Leaves all lines. This takes a C client of its own, so that no other request
 -- is sent meanwhile, and no code of the program runs.
 function Tickets:leave()
-  local own = {}
+  local list = {}
   for task, ticket in pairs(self.by_task) do
     if not task:is_inherited() then
-      own[#own + 1] = ticket
+      list[#list + 1] = ticket
     end
   end
   self.by_task = {}
-  local handle = own[1] and self.connect()
+  local handle = list[1] and self.connect()
   if not handle then
     return
   end
   local pending = 0
-  for _, ticket in ipairs(own) do
+  for _, ticket in ipairs(list) do
     if handle:propose({ "line.leave", ticket }, LEAVE_US, nil, "urgent") then
       pending = pending + 1
     end

@@ -117,52 +117,52 @@ end
 --- client:failed_timers: lists the failed timers of a service, oldest first.
 --- See docs/services.md#a-timer-that-fails.
 ---@param client raft.Client
----@param given raft.client.Timers?
+---@param opts raft.client.Timers?
 ---@return true?
 ---@return raft.client.FailedTimer[]|string list on failure: the error message
 ---@return string? code
 ---@return table? detail
-function timers.list(client, given)
-  local o = options.check("client:failed_timers", given, LIST)
+function timers.list(client, opts)
+  local o = options.check("client:failed_timers", opts, LIST)
   return read_pages(client, FAILED, o)
 end
 
 --- client:list_tasks: lists the tasks of a service that run or have failed.
 --- See docs/tasks.md#watch-the-progress.
 ---@param client raft.Client
----@param given raft.client.Timers?
+---@param opts raft.client.Timers?
 ---@return true?
 ---@return raft.client.Progress[]|string list on failure: the error message
 ---@return string? code
 ---@return table? detail
-function timers.tasks(client, given)
-  local o = options.check("client:list_tasks", given, LIST)
+function timers.tasks(client, opts)
+  local o = options.check("client:list_tasks", opts, LIST)
   return read_pages(client, TASKS, o)
 end
 
 --- client:retry_timers: runs failed timers once more.
 ---@param client raft.Client
----@param given raft.client.Timers?
+---@param opts raft.client.Timers?
 ---@return true?
 ---@return any result its 'count' says how many ran, and its 'failed' how many
 --- of them have failed again; on failure: the error message
 ---@return string? code
 ---@return table? detail
-function timers.retry(client, given)
-  local o = options.check("client:retry_timers", given, RETRY)
+function timers.retry(client, opts)
+  local o = options.check("client:retry_timers", opts, RETRY)
   return change(client, "timers.retry", o, { count = 0, failed = 0 })
 end
 
 --- client:drop_timers: removes failed timers of one kind, or ends its tasks.
 ---@param client raft.Client
----@param given raft.client.DropTimers
+---@param opts raft.client.DropTimers
 ---@return true?
 ---@return any result its 'count' says how many were removed; on failure: the
 --- error message
 ---@return string? code
 ---@return table? detail
-function timers.drop(client, given)
-  local o = options.check("client:drop_timers", given, DROP)
+function timers.drop(client, opts)
+  local o = options.check("client:drop_timers", opts, DROP)
   return change(client, "timers.drop", o, { count = 0 })
 end
 

@@ -112,16 +112,16 @@ end
 --- client:sleep is over.
 ---@param client raft.Client
 function waits.wake(client)
-  local own = waits_of(client)
+  local state = waits_of(client)
   local now = client.handle:is_closed() and math.huge or client.now()
-  while own.sleepers[1] and own.sleepers[1].due <= now do
-    waits.end_sleep(client, own.sleepers:take(now))
+  while state.sleepers[1] and state.sleepers[1].due <= now do
+    waits.end_sleep(client, state.sleepers:take(now))
   end
-  if own.controller then
-    step(own.controller)
-    if own.controller:empty() then
-      own.controller:close()
-      own.controller = nil
+  if state.controller then
+    step(state.controller)
+    if state.controller:empty() then
+      state.controller:close()
+      state.controller = nil
     end
   end
 end
@@ -143,16 +143,16 @@ end
 ---@param client raft.Client
 ---@return number? microseconds nil: no coroutine waits here
 function waits.timeout(client)
-  local own = client.waits
-  if not own then
+  local state = client.waits
+  if not state then
     return nil
   end
-  while own.sleepers[1] and not own.sleepers[1].task do
-    own.sleepers:take(math.huge)
+  while state.sleepers[1] and not state.sleepers[1].task do
+    state.sleepers:take(math.huge)
   end
-  local first = own.sleepers[1]
+  local first = state.sleepers[1]
   local left = first and math.max(0, first.due - client.now())
-  return own.controller and math.min(left or POLL_US, POLL_US) or left
+  return state.controller and math.min(left or POLL_US, POLL_US) or left
 end
 
 return waits

@@ -22,12 +22,12 @@ local watch = {}
 --- docs/services.md#events.
 ---@param client raft.Client
 ---@param topic string a topic of the service
----@param given raft.client.WatchOptions|function|nil
+---@param options raft.client.WatchOptions|function|nil
 ---@param fn raft.client.OnEvent? receives each event; default: required
 ---@return raft.Call call
-function watch.start(client, topic, given, fn)
+function watch.start(client, topic, options, fn)
   tasks.check_client(client, "watch")
-  return tasks.start(client, nil, steps.of_watch(topic, given, fn))
+  return tasks.start(client, nil, steps.of_watch(topic, options, fn))
 end
 
 ---@alias raft.client.OnAnswer fun(answer: any): any
@@ -37,12 +37,12 @@ end
 --- cancelled, or when the query fails. See docs/clients.md#follow-a-live-query.
 ---@param client raft.Client
 ---@param query any
----@param given raft.client.FollowOptions|function|nil
+---@param options raft.client.FollowOptions|function|nil
 ---@param fn raft.client.OnAnswer? receives each answer; default: required
 ---@return raft.Call call
-function watch.follow(client, query, given, fn)
+function watch.follow(client, query, options, fn)
   tasks.check_client(client, "follow")
-  return tasks.start(client, nil, steps.of_follow(query, given, fn))
+  return tasks.start(client, nil, steps.of_follow(query, options, fn))
 end
 
 return watch

@@ -26,8 +26,8 @@ function certificate.read(path)
 end
 
 -- Lua cannot list a directory by itself.
-local function choose(folder)
-  local pipe = shell.open("ls -- %s 2>&1", folder .. "/")
+local function choose(dir)
+  local pipe = shell.open("ls -- %s 2>&1", dir .. "/")
   local names = "\n" .. pipe:read "*a"
   pipe:close()
   local _, count = names:gsub("\nclient%-[^\n]*%.crt%f[\n]", "")
@@ -35,13 +35,13 @@ local function choose(folder)
     or names:match "\n(tls%.crt)\n" or names:match "\n(member%-[^\n]*%.crt)\n"
   if count > 1 then
     return nil, ("%s: expected the certificate of one client, got %d: give the"
-      .. " path of one, such as %s in this directory"):format(folder, count,
+      .. " path of one, such as %s in this directory"):format(dir, count,
       name)
   elseif not name then
-    return nil, folder .. ": expected a directory with client-*.crt or"
+    return nil, dir .. ": expected a directory with client-*.crt or"
       .. " tls.crt, or a .crt file: see luaraft cert --help"
   end
-  return folder .. "/" .. name
+  return dir .. "/" .. name
 end
 
 ---@param path string a folder of certificates, or one certificate in it
@@ -55,9 +55,9 @@ function certificate.find(path)
   if not chosen then
     return nil, message
   end
-  local folder = chosen:match "^.*/" or ""
+  local dir = chosen:match "^.*/" or ""
   return { certificate = chosen, key = chosen:sub(1, -4) .. "key",
-    authority = folder .. "ca.crt", revoked = folder .. "revoked.crl" }
+    authority = dir .. "ca.crt", revoked = dir .. "revoked.crl" }
 end
 
 return certificate

@@ -191,8 +191,8 @@ end
 -- connection. If not, a reason or the member's refusal may follow.
 local function check_cluster(call, at, connection, greeting)
   local began = call.client.sockets.now()
-  local question = setmetatable({ may_resend = true }, { __index = call })
-  local response, more = ask(question, connection, greeting, CHECK_ID, "status",
+  local query = setmetatable({ may_resend = true }, { __index = call })
+  local response, more = ask(query, connection, greeting, CHECK_ID, "status",
     "\144")
   if not response then
     return false, more

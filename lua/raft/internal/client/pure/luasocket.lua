@@ -156,15 +156,15 @@ function Sockets:await(connection, events, us, operation)
   end
 end
 
-local function connect_to(self, found, port, us)
-  local connection, reason = socket[found.family == "inet6" and "tcp6"
+local function connect_to(self, info, port, us)
+  local connection, reason = socket[info.family == "inet6" and "tcp6"
     or "tcp4"]()
   if not connection then
     return nil, reason
   end
   local ok
   ok, reason = self:await(connection, "w", us, function()
-    local result, why = connection:connect(found.addr, port)
+    local result, why = connection:connect(info.addr, port)
     return result or why == "already connected",
       why == "Operation already in progress" and "timeout" or why
   end)
@@ -244,16 +244,16 @@ end
 
 local function dial(self, at, us, is_last)
   local list, reason = addresses_of(at)
-  for _, found in ipairs(list) do
+  for _, info in ipairs(list) do
     local connection
-    connection, reason = connect_to(self, found, at.port, us / #list)
+    connection, reason = connect_to(self, info, at.port, us / #list)
     if connection then
-      local route = #list > 1 and found.addr or nil
+      local route = #list > 1 and info.addr or nil
       local is_denied, unfinished
       if self.tls then
         connection, reason, is_denied, unfinished = self.tls:secure(self,
           connection, at, us, function(left_us)
-            return connect_to(self, found, at.port, left_us)
+            return connect_to(self, info, at.port, left_us)
           end)
       end
       if connection then
@@ -264,10 +264,10 @@ local function dial(self, at, us, is_last)
       elseif unfinished then
         unfinished.connection:close()
       end
-      at.skipped[found.addr] = self.now()
+      at.skipped[info.addr] = self.now()
       return nil, reason, is_denied and "denied" or "closed"
     end
-    at.skipped[found.addr] = self.now()
+    at.skipped[info.addr] = self.now()
   end
   return nil, reason
 end
@@ -296,15 +296,15 @@ end
 local probes = setmetatable({}, { __mode = "k" }) -- connections, by endpoint
 
 function Sockets.probe(_, at)
-  local found = addresses_of(at)[1]
+  local info = addresses_of(at)[1]
   if probes[at] then
     probes[at]:close()
   end
-  probes[at] = found and socket[found.family == "inet6" and "tcp6" or "tcp4"]()
+  probes[at] = info and socket[info.family == "inet6" and "tcp6" or "tcp4"]()
   if probes[at] then
-    at.skipped[found.addr] = Sockets.now() -- the next probe takes another
+    at.skipped[info.addr] = Sockets.now() -- the next probe takes another
     probes[at]:settimeout(0)
-    probes[at]:connect(found.addr, at.port)
+    probes[at]:connect(info.addr, at.port)
   end
 end
 

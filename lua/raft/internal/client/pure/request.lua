@@ -345,14 +345,14 @@ function request.propose(task, command, timeout, key, lane, ...)
 end
 
 ---@param task raft.plain.Task
----@param question any
+---@param query any
 ---@param read string
 ---@param timeout integer? microseconds
 ---@param ... any max_age, index, wait and cursor, as for the C client
 ---@return true? ok, any result, string? code, table? detail
-function request.query(task, question, read, timeout, ...)
+function request.query(task, query, read, timeout, ...)
   local max_age, index, wait, cursor = ...
-  local body, message, code = body_of(question)
+  local body, message, code = body_of(query)
   if not body then
     return nil, message, code
   end

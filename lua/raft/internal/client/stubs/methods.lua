@@ -94,15 +94,15 @@ end
 
 -- Lua has one empty table for [] and {}. A shape tells the client which is
 -- meant: ["list", shape], ["map", shape], ["object", [name, shape], …], or [].
-local function shape_of(wanted)
-  if wanted.item then
-    return ('["%s", %s]'):format(wanted.kind, shape_of(wanted.item))
-  elseif not wanted.fields then
+local function shape_of(schema)
+  if schema.item then
+    return ('["%s", %s]'):format(schema.kind, shape_of(schema.item))
+  elseif not schema.fields then
     return "[]"
   end
   local parts = { '"object"' }
-  for _, name in ipairs(wanted.names) do
-    local shape = shape_of(wanted.fields[name])
+  for _, name in ipairs(schema.names) do
+    local shape = shape_of(schema.fields[name])
     if shape ~= "[]" then
       parts[#parts + 1] = ("[%s, %s]"):format(methods.literal(name), shape)
     end

@@ -140,10 +140,10 @@ local function typed_dict(name, fields, ending)
 end
 
 -- Python 3.9 lacks NotRequired, so optional fields need a class of their own.
-local function object_type(file, wanted, path, is_input)
+local function object_type(file, schema, path, is_input)
   local name, required, optional = methods.claim_type(file.scope, path), {}, {}
-  for _, key in ipairs(wanted.names) do
-    local field = wanted.fields[key]
+  for _, key in ipairs(schema.names) do
+    local field = schema.fields[key]
     insert(field.is_optional and optional or required, ("    %s: %s,\n"):format(
       methods.literal(key),
       type_of(file, field, path .. " " .. key, is_input, is_input)))
@@ -160,24 +160,24 @@ local function object_type(file, wanted, path, is_input)
 end
 
 -- 'has_null': null may stand for an optional value.
-function type_of(file, wanted, path, is_input, has_null)
+function type_of(file, schema, path, is_input, has_null)
   local text
-  if wanted.choices then
-    text = choice_type(wanted.choices)
-  elseif wanted.fields then
-    text = object_type(file, wanted, path, is_input)
-  elseif wanted.key then
-    text = builtins(file, "$dict[%s, %s]"):format(type_of(file, wanted.key),
-      type_of(file, wanted.item, path .. " item", is_input))
-  elseif wanted.item then
+  if schema.choices then
+    text = choice_type(schema.choices)
+  elseif schema.fields then
+    text = object_type(file, schema, path, is_input)
+  elseif schema.key then
+    text = builtins(file, "$dict[%s, %s]"):format(type_of(file, schema.key),
+      type_of(file, schema.item, path .. " item", is_input))
+  elseif schema.item then
     text = builtins(file, "$list[%s]"):format(
-      type_of(file, wanted.item, path .. " item", is_input))
-  elseif wanted.kind == "duration" and is_input then
+      type_of(file, schema.item, path .. " item", is_input))
+  elseif schema.kind == "duration" and is_input then
     text = builtins(file, "$str")
   else
-    text = builtins(file, "$" .. SCALARS[wanted.kind])
+    text = builtins(file, "$" .. SCALARS[schema.kind])
   end
-  if wanted.is_nullable or wanted.is_optional and has_null then
+  if schema.is_nullable or schema.is_optional and has_null then
     return "_t.Optional[" .. text .. "]"
   end
   return text

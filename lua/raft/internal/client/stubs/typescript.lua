@@ -76,10 +76,10 @@ ${parameters}    _options?: Parameters<Client["follow"]>[1],
 
 local type_of
 
-local function object_type(file, wanted, path, is_input)
+local function object_type(file, schema, path, is_input)
   local name, fields = methods.claim_type(file.scope, path), {}
-  for i, key in ipairs(wanted.names) do
-    local field = wanted.fields[key]
+  for i, key in ipairs(schema.names) do
+    local field = schema.fields[key]
     fields[i] = ("  %s%s: %s;\n"):format(methods.literal(key),
       field.is_optional and "?" or "",
       type_of(file, field, path .. " " .. key, is_input, is_input))
@@ -90,29 +90,29 @@ local function object_type(file, wanted, path, is_input)
 end
 
 -- 'has_null': null may stand for an optional value.
-function type_of(file, wanted, path, is_input, has_null)
-  local text = SCALARS[wanted.kind]
-  if wanted.choices then
+function type_of(file, schema, path, is_input, has_null)
+  local text = SCALARS[schema.kind]
+  if schema.choices then
     local literals = {}
-    for i, choice in ipairs(wanted.choices) do
+    for i, choice in ipairs(schema.choices) do
       literals[i] = methods.literal(choice)
     end
     text = concat(literals, " | ")
-  elseif wanted.fields then
-    text = object_type(file, wanted, path, is_input)
-  elseif wanted.key then
-    text = ("Record<%s, %s>"):format(type_of(file, wanted.key),
-      type_of(file, wanted.item, path .. " item", is_input))
-    if wanted.key.choices then
+  elseif schema.fields then
+    text = object_type(file, schema, path, is_input)
+  elseif schema.key then
+    text = ("Record<%s, %s>"):format(type_of(file, schema.key),
+      type_of(file, schema.item, path .. " item", is_input))
+    if schema.key.choices then
       text = "Partial<" .. text .. ">"
     end
-  elseif wanted.item then
+  elseif schema.item then
     text = ("Array<%s>"):format(
-      type_of(file, wanted.item, path .. " item", is_input))
-  elseif wanted.kind == "duration" and is_input then
+      type_of(file, schema.item, path .. " item", is_input))
+  elseif schema.kind == "duration" and is_input then
     text = "string"
   end
-  if wanted.is_nullable or wanted.is_optional and has_null then
+  if schema.is_nullable or schema.is_optional and has_null then
     return text .. " | null"
   end
   return text

@@ -16,12 +16,12 @@ local dry_run = {}
 local ANSWER_US = 10 * 1000 * 1000
 
 ---@param member raft.Admin
----@param given table the validated options of admin:upgrade
+---@param options table the validated options of admin:upgrade
 ---@return true?
 ---@return any report a raft.upgrade.Report, or the error message
 ---@return string? code
 ---@return table? detail
-function dry_run.run(member, given)
+function dry_run.run(member, options)
   local ok, now, code, detail = request.send(member, "version", {}, ANSWER_US)
   if not ok then
     return nil, now, code, detail
@@ -29,44 +29,44 @@ function dry_run.run(member, given)
     return nil, "the log has no version yet: luaraft status --long says why",
       "unsupported"
   end
-  local refusal, refusal_code = version.refusal(given, now)
+  local refusal, refusal_code = version.refusal(options, now)
   if refusal then
     return nil, refusal, refusal_code
   end
-  given.may_leave_sandbox = version.decode(now.code).sandbox == false
-  given.earlier = now.earlier
+  options.may_leave_sandbox = version.decode(now.code).sandbox == false
+  options.earlier = now.earlier
   if now.number == 0 then
-    given.first = { number = 1, index = 0, code = now.code,
+    options.first = { number = 1, index = 0, code = now.code,
       limits = now.limits }
   end
-  if not given.memory then
+  if not options.memory then
     local has_status, status = request.send(member, "status", {}, ANSWER_US)
-    given.memory = has_status and status.machine_bytes_limit or nil
+    options.memory = has_status and status.machine_bytes_limit or nil
   end
   if member.dir then
-    return upgrade_dry_run.run(member.dir, given)
+    return upgrade_dry_run.run(member.dir, options)
   end
   local connection, message
   connection, message, code = request.find(member)
   if not connection then
     return nil, message, code
   end
-  local folder, problem = file_tree.temporary()
-  if not folder then
+  local dir, problem = file_tree.temporary()
+  if not dir then
     return nil, problem, "io"
   end
-  local has_run, result, report, why, found = pcall(function()
-    return upgrade_dry_run.run_on(remote_log.copy(connection, folder,
-      given.commands or upgrade_dry_run.COMMANDS), given)
+  local has_run, result, report, why, findings = pcall(function()
+    return upgrade_dry_run.run_on(remote_log.copy(connection, dir,
+      options.commands or upgrade_dry_run.COMMANDS), options)
   end)
   connection:close()
-  file_tree.remove(folder)
+  file_tree.remove(dir)
   if not has_run and type(result) == "table" then
     return nil, result.message, result.code
   elseif not has_run then
     error(result, 0)
   end
-  return result, report, why, found
+  return result, report, why, findings
 end
 
 return dry_run

@@ -34,10 +34,10 @@ local FIRST_PAUSE_US, LAST_PAUSE_US = 50 * 1000, 1000 * 1000
 ---@field reason string? why it is not clean
 ---@field results_until_us integer?
 
----@param made raft.admin.Connection
+---@param conn raft.admin.Connection
 ---@return string reason why the member there has not finished
-local function obstacle(made)
-  local ok, status = made:ask("status", {}, ANSWER_US)
+local function obstacle(conn)
+  local ok, status = conn:ask("status", {}, ANSWER_US)
   if ok and status.snapshot_error then
     return status.snapshot_error
   elseif ok and status.troubles[1] then
@@ -49,21 +49,21 @@ end
 ---@param member raft.admin.erase.Member is updated from its answer
 ---@param id integer the member's id
 ---@param erasure integer
----@param made raft.admin.Connection is closed
+---@param conn raft.admin.Connection is closed
 ---@return boolean has_answered
-local function look(member, id, erasure, made)
-  local ok, done = made:ask("erasure", {}, ANSWER_US)
+local function look(member, id, erasure, conn)
+  local ok, done = conn:ask("erasure", {}, ANSWER_US)
   if not ok then
     member.reason = "does not answer: " .. done
   elseif done.member ~= id then
     member.reason = "does not answer: another member is at " .. member.address
   elseif done.id ~= erasure then
-    member.reason = "has not finished: " .. obstacle(made)
+    member.reason = "has not finished: " .. obstacle(conn)
   else
     member.is_settled, member.results_until_us = true, done.results_until_us
     member.reason = done.left ~= "" and "still has " .. done.left or nil
   end
-  made:close()
+  conn:close()
   return ok == true and done.member == id
 end
 

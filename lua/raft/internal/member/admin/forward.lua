@@ -17,12 +17,12 @@ local PAUSE_US = 50 * 1000
 --- Sends a request to the member: ask(method, params, timeout_us).
 ---@alias raft.admin.Ask fun(...: any): true?, any, string?, table?
 
----@param wanted table the parameter of set_members, with 'voters'
+---@param change table the parameter of set_members, with 'voters'
 ---@return table<integer, string> roles "voters" or "learners", by id
-local function roles_of(wanted)
+local function roles_of(change)
   local roles = {}
   for _, role in ipairs { "voters", "learners" } do
-    for _, member in ipairs(wanted[role]) do
+    for _, member in ipairs(change[role]) do
       roles[type(member) == "table" and member[1] or member] = role
     end
   end
@@ -30,10 +30,10 @@ local function roles_of(wanted)
 end
 
 ---@param now raft.admin.Members
----@param wanted table
+---@param change table
 ---@return boolean
-local function has_members(now, wanted)
-  local roles = roles_of(wanted)
+local function has_members(now, change)
+  local roles = roles_of(change)
   for _, member in ipairs(now.members) do
     if roles[member.id] ~= (member.learner and "learners" or "voters") then
       return false
@@ -46,13 +46,13 @@ end
 --- Waits until the member has a committed configuration of exactly the wanted
 --- members.
 ---@param ask raft.admin.Ask
----@param wanted table
+---@param change table
 ---@return integer? index of that configuration; nil: it has not come
-local function await_members(ask, wanted)
+local function await_members(ask, change)
   local ends = core.now() + ELECTION_US
   repeat
     local ok, now = ask("members", {}, ANSWER_US)
-    if ok and has_members(now, wanted) then
+    if ok and has_members(now, change) then
       return now.index
     end
     core.poll({}, {}, PAUSE_US)
@@ -63,12 +63,12 @@ end
 --- wanted members appear. Only then may a confirmation replace the caller's
 --- guard 'expected'.
 ---@param before raft.admin.Members
----@param wanted table
+---@param change table
 ---@return boolean
-local function may_confirm(before, wanted)
-  return not roles_of(wanted)[before.leader]
-    and not has_members(before, wanted)
-    and before.index <= (wanted.expected or math.huge)
+local function may_confirm(before, change)
+  return not roles_of(change)[before.leader]
+    and not has_members(before, change)
+    and before.index <= (change.expected or math.huge)
 end
 
 --- Sends a request through a member to the leader.
@@ -81,14 +81,14 @@ end
 ---@return string? code
 ---@return table? detail
 function forward.send(ask, method, params, timeout_us)
-  local wanted = params[1]
+  local change = params[1]
   local is_known, before
-  if method == "set_members" and wanted.voters then
+  if method == "set_members" and change.voters then
     is_known, before = ask("members", {}, ANSWER_US)
   end
   -- The leader ends its connection to a member that it removes, so that member
   -- would never get the answer.
-  if is_known and before.role ~= "leader" and not roles_of(wanted)[before.id]
+  if is_known and before.role ~= "leader" and not roles_of(change)[before.id]
   then
     return nil, ("member %.0f cannot pass on its own removal: use the directory"
       .. " or the address of another member"):format(before.id), "not_leader"
@@ -101,9 +101,9 @@ function forward.send(ask, method, params, timeout_us)
     -- A leader that removes itself gets no answer through. The next leader
     -- confirms the change when it is asked for the same members.
     local index = code == "unknown" and is_known and not was_sent
-      and may_confirm(before, wanted) and await_members(ask, wanted)
+      and may_confirm(before, change) and await_members(ask, change)
     if index then
-      wanted.expected, ends, was_sent = index, core.now() + ELECTION_US, true
+      change.expected, ends, was_sent = index, core.now() + ELECTION_US, true
     elseif code == "unknown" and may_repeat then
       ends, may_repeat = core.now() + ELECTION_US, false
     elseif code == "not_leader" and core.now() < ends then

@@ -68,12 +68,12 @@ end
 --- raft.join: makes the directory of a new member, with the first log entry of
 --- the cluster. Afterwards start the member with raft.node, and add it to the
 --- cluster with admin:set. The leader then sends it the rest of the log.
----@param given raft.join.Options
+---@param opts raft.join.Options
 ---@return true?
 ---@return string? message
 ---@return string? code
-function join.join(given)
-  local o = options.check("raft.join", given, JOIN)
+function join.join(opts)
+  local o = options.check("raft.join", opts, JOIN)
   local limits = bounds.limits("raft.join", o.limits, 2)
   local to, problem = list.read(o.to, ADDRESSES)
   ---@type string?, string?

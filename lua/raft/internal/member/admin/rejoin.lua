@@ -32,19 +32,19 @@ local function identity(dir)
   return found.member, found.cluster
 end
 
---- Returns whether given.dir already belongs to the new member, and adding that
---- member neither moves nor demotes a member of the cluster.
----@param given { dir: string, id: integer, admin: string, listen: string,
+--- Returns whether options.dir already belongs to the new member, and adding
+--- that member neither moves nor demotes a member of the cluster.
+---@param options { dir: string, id: integer, admin: string, listen: string,
 --- learner: boolean? } the options of luaraft join
 ---@return boolean
-function rejoin.is_repeat(given)
-  local id, cluster = identity(given.dir)
-  local now = id == given.id and cluster == select(2, identity(given.admin))
-    and ask(given.admin, "members")
+function rejoin.is_repeat(options)
+  local id, cluster = identity(options.dir)
+  local now = id == options.id and cluster == select(2, identity(options.admin))
+    and ask(options.admin, "members")
   for _, member in ipairs(now and now.members or {}) do
     if member.id == id then
-      return member.address == given.listen
-        and (member.learner or not given.learner)
+      return member.address == options.listen
+        and (member.learner or not options.learner)
     end
   end
   return now and true or false

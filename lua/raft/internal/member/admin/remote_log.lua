@@ -197,25 +197,25 @@ end
 
 --- Begins a copy, which ends at the last entry that the member has applied.
 ---@param connection raft.admin.Connection
----@param folder string an empty directory for the files
+---@param dir string an empty directory for the files
 ---@param status table the member's status
 ---@return raft.admin.RemoteLog
-function remote_log.open(connection, folder, status)
+function remote_log.open(connection, dir, status)
   local last = math.max(math.min(status.applied, status.stable),
     status.snapshot_index)
-  return setmetatable({ connection = connection, dir = folder,
-    snapshots = {}, parts = {}, survey = need(core.survey(folder)),
+  return setmetatable({ connection = connection, dir = dir,
+    snapshots = {}, parts = {}, survey = need(core.survey(dir)),
     log = { cluster = status.cluster_id, base = last, last = last } }, Log)
 end
 
---- Copies the member's newest snapshot and the entries after it into 'folder'.
+--- Copies the member's newest snapshot and the entries after it into 'dir'.
 --- If these have too few commands, the copy begins at the previous snapshot.
 ---@param connection raft.admin.Connection
----@param folder string an empty directory for the files
+---@param dir string an empty directory for the files
 ---@param commands integer how many of the latest commands are wanted
 ---@return raft.admin.RemoteLog
-function remote_log.copy(connection, folder, commands)
-  local self = remote_log.open(connection, folder,
+function remote_log.copy(connection, dir, commands)
+  local self = remote_log.open(connection, dir,
     ask({ connection = connection }, "status", {}))
   local newest = still_there(copy_snapshot(self, self.log.last))
   if copy_entries(self, newest) < commands then

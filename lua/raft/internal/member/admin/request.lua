@@ -63,9 +63,9 @@ end
 ---@return string? code
 ---@return table? detail
 function request.at(at, tls, method, params, timeout_us)
-  local made = connection.new(at, tls)
-  local ok, answer, code, detail = made:ask(method, params, timeout_us)
-  made:close()
+  local conn = connection.new(at, tls)
+  local ok, answer, code, detail = conn:ask(method, params, timeout_us)
+  conn:close()
   return ok, answer, code, detail
 end
 
@@ -99,10 +99,10 @@ end
 ---@return string? code
 function request.find(target)
   local result = search.run(target, "state")
-  local made = result.found or result.relay
-  result:close(made)
-  if made then
-    return made
+  local conn = result.found or result.relay
+  result:close(conn)
+  if conn then
+    return conn
   end
   return result:failure()
 end
@@ -121,9 +121,10 @@ local function send_to_directory(target, method, params, timeout_us)
   else
     ok, answer, code, detail = ask(method, params, timeout_us)
   end
-  local room = target.dir .. "/peers.d/room" -- see peers/status_listener.lua
-  if code == "unreachable" and core.file_look(room) then
-    local waits, status = request.at(room, nil, "status", {}, timeout_us)
+  -- See peers/status_listener.lua.
+  local listener = target.dir .. "/peers.d/room"
+  if code == "unreachable" and core.file_look(listener) then
+    local waits, status = request.at(listener, nil, "status", {}, timeout_us)
     if waits and method == "status" then
       return true, status
     elseif waits then
@@ -139,17 +140,17 @@ local function send_to_directory(target, method, params, timeout_us)
 end
 
 ---@param result raft.admin.Search
----@param made raft.admin.Connection one of its connections
+---@param conn raft.admin.Connection one of its connections
 ---@param method string
 ---@param params table
 ---@param timeout_us integer
-local function send_over(result, made, method, params, timeout_us)
-  local ask = checked(result.target, made.address, function (...)
-    return made:ask(...)
+local function send_over(result, conn, method, params, timeout_us)
+  local ask = checked(result.target, conn.address, function (...)
+    return conn:ask(...)
   end)
-  if made == result.relay and forward.METHODS[method] then
+  if conn == result.relay and forward.METHODS[method] then
     return forward.send(ask, method, params, timeout_us)
-  elseif made == result.relay and method == "upgrade" then
+  elseif conn == result.relay and method == "upgrade" then
     params[1].forward = true
   end
   return ask(method, params, timeout_us)
@@ -176,13 +177,13 @@ function request.send(target, method, params, timeout_us)
   local need = forward.METHODS[method] and "relay" or NEEDS[method]
   while true do
     local result = search.run(target, need)
-    local made = result.found or result.relay or any_will_do and result.other
+    local conn = result.found or result.relay or any_will_do and result.other
     local is_last = target.member or core.now() >= ends
-    result:close(made or nil)
-    if made then
-      local ok, answer, code, detail = send_over(result, made, method, params,
+    result:close(conn or nil)
+    if conn then
+      local ok, answer, code, detail = send_over(result, conn, method, params,
         timeout_us)
-      made:close()
+      conn:close()
       if code ~= "not_leader" or is_last then
         return ok, answer, code, detail
       end

@@ -26,7 +26,7 @@ local PROBE_US = 2 * 1000 * 1000 -- for each answer
 --- leader
 ---@field other raft.admin.Connection? to the last other member that answered
 ---@field guide raft.admin.Connection? to the last one that named the wanted one
----@field now raft.admin.Members? the answer of 'guide'
+---@field now raft.admin.Members? the answer of 'informant'
 ---@field opened raft.admin.Connection[]
 ---@field problems string[]
 ---@field is_denied boolean?
@@ -34,11 +34,11 @@ local PROBE_US = 2 * 1000 * 1000 -- for each answer
 local Search = {}
 Search.__index = Search
 
----@param now raft.admin.Members
+---@param membership raft.admin.Members
 ---@param id integer
 ---@return raft.admin.Member?
-local function member_of(now, id)
-  for _, member in ipairs(now.members) do
+local function member_of(membership, id)
+  for _, member in ipairs(membership.members) do
     if member.id == id then
       return member
     end
@@ -54,58 +54,59 @@ end
 
 -- Seen from the operator's host, a member's own address may belong to another
 -- cluster.
----@param one raft.admin.Connection
+---@param first raft.admin.Connection
 ---@param other raft.admin.Connection
 ---@return boolean
-local function differ_in_cluster(one, other)
-  local ok, status = one:ask("status", {}, PROBE_US)
+local function differ_in_cluster(first, other)
+  local ok, status = first:ask("status", {}, PROBE_US)
   local is_known, known = other:ask("status", {}, PROBE_US)
   return ok and is_known and status.cluster ~= known.cluster or false
 end
 
 --- Asks one address for the members.
----@param at string
+---@param address string
 ---@param is_given boolean
 ---@return string? address of the wanted member, if the answer has it
-function Search:probe(at, is_given)
-  local made = connection.new(at, self.target.tls)
+function Search:probe(address, is_given)
+  local conn = connection.new(address, self.target.tls)
   local ends = core.now() + PROBE_US
-  table.insert(self.opened, made)
-  local ok, now, code = made:ask("members", {}, PROBE_US)
+  table.insert(self.opened, conn)
+  local ok, membership, code = conn:ask("members", {}, PROBE_US)
   if not ok then
     self.is_silent = self.is_silent or core.now() >= ends
     self.is_denied = self.is_denied or code == "denied"
-    return self:note(code == "timeout" and at .. ": no response" or now)
-  elseif not is_given and differ_in_cluster(made, self.guide) then
-    return self:note(at .. " belongs to another cluster")
+    return self:note(code == "timeout" and address .. ": no response"
+      or membership)
+  elseif not is_given and differ_in_cluster(conn, self.guide) then
+    return self:note(address .. " belongs to another cluster")
   end
-  made.id = now.id
-  local wanted = self.target.member or now.leader
-  self[now.id == wanted and "found" or "other"] = made
-  local member = member_of(now, wanted)
+  conn.id = membership.id
+  local wanted_id = self.target.member or membership.leader
+  self[membership.id == wanted_id and "found" or "other"] = conn
+  local member = member_of(membership, wanted_id)
   if member then
-    self.guide, self.now = made, now
+    self.guide, self.now = conn, membership
     return member.address
   end
 end
 
 --- Connects to a member through those given addresses that may be a balancer's.
 ---@param target raft.admin.Target with 'to'
----@param now raft.admin.Members
+---@param membership raft.admin.Members
 ---@param id integer
 ---@return raft.admin.Connection?
 ---@return string? message nil if there is no such address
-function search.behind(target, now, id)
+function search.behind(target, membership, id)
   local is_own, problem = {}, nil
-  for _, member in ipairs(now.members) do
+  for _, member in ipairs(membership.members) do
     is_own[member.address] = true
   end
-  for _, at in ipairs(target.to) do
-    if not is_own[at] then
-      local made
-      made, problem = connection.seek(at, target.tls, id, PROBE_US)
-      if made then
-        return made
+  for _, address in ipairs(target.to) do
+    if not is_own[address] then
+      local conn
+      conn, problem = connection.seek(address, target.tls, id, PROBE_US)
+      if conn then
+        return conn
       end
     end
   end
@@ -115,27 +116,28 @@ end
 --- Goes on after the wanted member has not answered at its own address.
 ---@param need raft.admin.Need
 function Search:go_around(need)
-  local guide, wanted = self.guide, self.target.member or self.now.leader
-  ---@cast guide -nil
+  local informant, wanted_id = self.guide, self.target.member or self.now.leader
+  ---@cast informant -nil
   if not self.target.member then
     -- A change that is passed to a dead leader would have an unknown outcome.
-    local ok, now = guide:ask("forward", { "members", {} }, PROBE_US)
-    if not ok or now.id ~= wanted then
+    local ok, membership = informant:ask("forward", { "members", {} }, PROBE_US)
+    if not ok or membership.id ~= wanted_id then
       return
     end
-    local is_witness = (member_of(now, guide.id) or {}).witness
+    local is_witness = (member_of(membership, informant.id) or {}).witness
     if need == "state" and not is_witness then
-      guide:ask("check_read", { false, "follower" }, PROBE_US) -- to catch up
+      -- This read makes the follower catch up.
+      informant:ask("check_read", { false, "follower" }, PROBE_US)
     end
     if need == "relay" or need == "state" and not is_witness then
-      self.relay = guide
+      self.relay = informant
       return
     end
     self:note(("member %.0f leads, and member %.0f cannot take its place for"
-      .. " this request"):format(wanted, guide.id))
+      .. " this request"):format(wanted_id, informant.id))
   end
   local problem
-  self.found, problem = search.behind(self.target, self.now, wanted)
+  self.found, problem = search.behind(self.target, self.now, wanted_id)
   table.insert(self.opened, self.found)
   if problem then
     self:note(problem)
@@ -150,17 +152,17 @@ function search.run(target, need)
   local self = setmetatable({ target = target, opened = {}, problems = {} },
     Search)
   local route, queue, seen, is_given = target.route or {}, {}, {}, {}
-  for i, at in ipairs(target.to) do
-    queue[i], is_given[at] = at, true
+  for i, address in ipairs(target.to) do
+    queue[i], is_given[address] = address, true
   end
   local skipped = need and route.silent
   while queue[1] and not self.found do
-    local at = table.remove(queue, 1)
-    if not seen[at] and (is_given[at] or at ~= skipped) then
-      seen[at] = true
-      local own = self:probe(at, is_given[at])
-      if own then
-        table.insert(queue, 1, own)
+    local address = table.remove(queue, 1)
+    if not seen[address] and (is_given[address] or address ~= skipped) then
+      seen[address] = true
+      local own_address = self:probe(address, is_given[address])
+      if own_address then
+        table.insert(queue, 1, own_address)
       end
     end
   end
@@ -175,9 +177,9 @@ end
 --- Closes all connections of the search, except for 'kept'.
 ---@param kept raft.admin.Connection?
 function Search:close(kept)
-  for _, made in ipairs(self.opened) do
-    if made ~= kept then
-      made:close()
+  for _, conn in ipairs(self.opened) do
+    if conn ~= kept then
+      conn:close()
     end
   end
 end

@@ -28,42 +28,42 @@ local function save(member, copy, is_lasting)
       return request.at(member.dir, nil, ...)
     end, is_lasting)
   end
-  local made, message, why = request.find(member)
-  if not made then
+  local connection, message, why = request.find(member)
+  if not connection then
     return nil, message, why
   end
   local ok
   ok, message, why = copy:save(function(...)
-    return made:ask(...)
+    return connection:ask(...)
   end, is_lasting)
-  made:close()
+  connection:close()
   return ok, message, why
 end
 
 ---@param member raft.Admin
----@param given table the validated options of admin:upgrade
+---@param options table the validated options of admin:upgrade
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? code
 ---@return table? detail
-function upgrade.run(member, given)
-  local copy = backup.new { dir = member.given_dir, timeout = given.timeout,
-    backup_dir = given.backup_dir }
+function upgrade.run(member, options)
+  local copy = backup.new { dir = member.given_dir, timeout = options.timeout,
+    backup_dir = options.backup_dir }
   local function ask(method, params, timeout_us)
     return request.send(member, method, params, timeout_us)
   end
-  local function rehearse(brief)
+  local function run_dry(brief)
     return dry_run.run(member, brief)
   end
-  local found
+  local findings
   local function before(now, code)
     local pass, message, why, detail =
-      preflight.pass(rehearse, given, now, code)
+      preflight.pass(run_dry, options, now, code)
     if not pass then
       return nil, message, why, detail
     end
-    found = pass.result
-    if given.backup == false then
+    findings = pass.result
+    if options.backup == false then
       return true
     end
     local ok
@@ -73,10 +73,10 @@ function upgrade.run(member, given)
     end
     return true
   end
-  given.forward = member.dir ~= nil
-  local ok, result, code, detail = version.upgrade(ask, given, before)
+  options.forward = member.dir ~= nil
+  local ok, result, code, detail = version.upgrade(ask, options, before)
   copy:finish(ok, result, code)
-  for key, value in pairs(ok and result.changed and found or {}) do
+  for key, value in pairs(ok and result.changed and findings or {}) do
     result[key] = value
   end
   return ok, result, code, detail

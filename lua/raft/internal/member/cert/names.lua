@@ -68,11 +68,11 @@ local function host(text)
   return messages.expected("a host name or IP address without a port", text)
 end
 
----@param given string|string[] "a.example,10.0.0.1"
+---@param hosts string|string[] "a.example,10.0.0.1"
 ---@return string[]?
 ---@return string? message
-function names.hosts(given)
-  return list.read(given, { noun = "hosts", example = "a.example,10.0.0.1" },
+function names.hosts(hosts)
+  return list.read(hosts, { noun = "hosts", example = "a.example,10.0.0.1" },
     host)
 end
 

@@ -34,12 +34,12 @@ end
 function hosts.attach(host, node, client, on_stop)
   -- The host waits for the gate, and not for node:fd, because a descriptor must
   -- stay open until 'poll' has returned.
-  local gate ---@type raft.core.WakeupFd?
+  local wakeup ---@type raft.core.WakeupFd?
   local is_attached = true
   client.scheduler = client.scheduler or scheduler.new(client, host.poll)
   function node.detach()
-    if gate and is_attached then
-      gate:ring()
+    if wakeup and is_attached then
+      wakeup:ring()
     end
     is_attached = false
     client:close()
@@ -53,12 +53,12 @@ function hosts.attach(host, node, client, on_stop)
       end
     end
     if is_attached then
-      gate = gate or node:fd() and core.wakeup_fd(node:fd())
-      shield.outside(host.poll, gate and gate:fd(), gate and "r",
+      wakeup = wakeup or node:fd() and core.wakeup_fd(node:fd())
+      shield.outside(host.poll, wakeup and wakeup:fd(), wakeup and "r",
         math.min(node:timeout() or PAUSE_MAX_S, PAUSE_MAX_S))
       return true
-    elseif gate then
-      gate:close()
+    elseif wakeup then
+      wakeup:close()
     end
   end)
   keep_running(host, function ()

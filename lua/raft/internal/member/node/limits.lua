@@ -121,13 +121,13 @@ function bounds.public_name(limit)
 end
 
 -- Says what is wrong with a limit that is null, or a duration without a unit.
----@param given table the user's limits
+---@param values table the user's limits
 ---@return string? message which begins with the limit's name
-local function find_slip(given)
+local function find_slip(values)
   for _, limit in ipairs(core.limits) do
     local name = bounds.public_name(limit)
-    local value = given[name]
-    if value == core.null or given[limit.name] == core.null then
+    local value = values[name]
+    if value == core.null or values[limit.name] == core.null then
       return (value == core.null and name or limit.name)
         .. ": expected a value, got null; leave the limit out for its default"
     elseif name ~= limit.name and type(value) == "number" and value ~= 0 then
@@ -139,26 +139,26 @@ end
 --- Checks limits and converts sizes and durations to numbers.
 ---@param where string name of the public function, for error messages:
 --- "raft.node"
----@param given table? the user's limits, such as { close = "5s" }
+---@param values table? the user's limits, such as { close = "5s" }
 ---@param level integer stack level at which to report an error, as for error()
 ---@return table<string, integer>? limits under the names that core.limits uses,
 --- such as { close_us = 5000000 }
-function bounds.limits(where, given, level)
-  if given == nil then
+function bounds.limits(where, values, level)
+  if values == nil then
     return nil
   end
-  local slip = type(given) == "table" and find_slip(given)
+  local slip = type(values) == "table" and find_slip(values)
   if slip then
     error(where .. ": limits: option " .. slip, level + 1)
   end
-  if type(given) == "table" and given.query_time == 0 then
-    given = tables.copy(given, { query_time = "0" }) -- zero needs no unit
+  if type(values) == "table" and values.query_time == 0 then
+    values = tables.copy(values, { query_time = "0" }) -- zero needs no unit
   end
   local schema = {}
   for _, limit in ipairs(core.limits) do
     schema[bounds.public_name(limit)] = bounds.range(limit)
   end
-  local read, limits = options.check(where .. ": limits", given, schema,
+  local read, limits = options.check(where .. ": limits", values, schema,
     level), {}
   for _, limit in ipairs(core.limits) do
     limits[limit.name] = read[bounds.public_name(limit)]
@@ -175,34 +175,34 @@ local READERS = { bytes = quantity.size, ["bytes/s"] = quantity.size,
 --- Converts sizes and durations to numbers without checking their bounds,
 -- because simulations use limits that are too small for a real member. It
 -- also takes the names of core.limits, which saved failures have.
----@param given table { snapshot_bytes = "16KiB" }
+---@param values table { snapshot_bytes = "16KiB" }
 ---@return table? limits { snapshot_bytes = 16384 }
 ---@return string? message
-function bounds.plain_limits(given)
-  local slip = find_slip(given)
+function bounds.plain_limits(values)
+  local slip = find_slip(values)
   if slip then
     return nil, slip
   end
-  local read = tables.copy(given)
+  local parsed_limits = tables.copy(values)
   for _, limit in ipairs(core.limits) do
     local name = bounds.public_name(limit)
-    if name ~= limit.name and given[name] ~= nil then
-      if given[limit.name] ~= nil then
+    if name ~= limit.name and values[name] ~= nil then
+      if values[limit.name] ~= nil then
         return nil, ("%s: expected either it or %s, got both"):format(name,
           limit.name)
       end
-      read[limit.name], read[name] = given[name], nil
+      parsed_limits[limit.name], parsed_limits[name] = values[name], nil
     end
-    local value, reader = read[limit.name], READERS[limit.unit]
+    local value, reader = parsed_limits[limit.name], READERS[limit.unit]
     if type(value) == "string" and reader then
       local number, message = reader(value)
       if not number then
         return nil, limit.name .. ": " .. message
       end
-      read[limit.name] = number
+      parsed_limits[limit.name] = number
     end
   end
-  return read
+  return parsed_limits
 end
 
 return bounds

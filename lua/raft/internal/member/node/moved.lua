@@ -64,13 +64,13 @@ end
 --- raft.move: stores new member addresses in the directory of a stopped member.
 --- They replace the addresses of any earlier call that the cluster has not
 --- committed yet. See docs/membership.md#change-an-address.
----@param given raft.move.Options
+---@param opts raft.move.Options
 ---@return true?
 ---@return string? message
 ---@return string? code such as "locked" if the member runs, "invalid" or "io"
 ---@return table? detail 'missing_dir' is set if the directory does not exist
-function moved.move(given)
-  local o = options.check("raft.move", given, MOVE)
+function moved.move(opts)
+  local o = options.check("raft.move", opts, MOVE)
   local found, message, code = core.directory_look { dir = o.dir }
   if not found then
     return missing_dir.failure(o.dir, message, code)

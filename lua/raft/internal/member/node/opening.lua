@@ -46,7 +46,7 @@ function opening.open(node)
   if refusal then
     return nil, refusal, "diverged"
   end
-  local given = bounds.copy_timings(o, {
+  local start_options = bounds.copy_timings(o, {
     addresses = o.addresses, dir = o.dir, listen = o.listen, limits = limits,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
     tls = o.tls, tls_allow_plain = o.tls_allow_plain,
@@ -62,12 +62,13 @@ function opening.open(node)
     },
   })
   for name in pairs(core.member_options) do
-    given[name] = o[name]
+    start_options[name] = o[name]
   end
-  given.is_repair, given.is_joining = o.repair ~= nil, o.join ~= nil
-  given.has_peers = o.peers ~= nil
+  start_options.is_repair, start_options.is_joining =
+    o.repair ~= nil, o.join ~= nil
+  start_options.has_peers = o.peers ~= nil
   bug.set(o.bug)
-  local handle, message, code = core.node_start(given)
+  local handle, message, code = core.node_start(start_options)
   bug.set(nil)
   if code == "not_initialised" then
     local stray = o.join and join.find_file(o.dir)
@@ -123,16 +124,16 @@ end
 ---@return any found as from logged_address; on failure: the error message
 ---@return string? code
 function opening.check_original(o)
-  local former, found = opening.logged_address(o)
-  if found and former ~= o.advertise then
+  local former, logged_address = opening.logged_address(o)
+  if logged_address and former ~= o.advertise then
     local status = core.ask(former, "status", NO_ARGUMENTS, PROBE_US,
-      tls.of_member(o.tls, found.member))
-    if status and status.incarnation_id == found.incarnation then
+      tls.of_member(o.tls, logged_address.member))
+    if status and status.incarnation_id == logged_address.incarnation then
       return nil, ("%s is a copy: its member still runs at %s"):format(o.dir,
         former), "exists"
     end
   end
-  return true, found
+  return true, logged_address
 end
 
 --- Starts a job whose failure stops the node.

@@ -55,17 +55,18 @@ end
 ---@return raft.Client
 local function client_of(status, settings)
   ---@type table
-  local given = addresses_of(status, settings)
-  local list = table.concat(given, ",")
+  local client_options = addresses_of(status, settings)
+  local list = table.concat(client_options, ",")
   if peers.list ~= list then
     if peers.client then
       peers.client:close()
     end
-    given.session, given.timeout = false, PEER_TIMEOUT
-    given.tls = settings.tls
+    client_options.session, client_options.timeout = false, PEER_TIMEOUT
+    client_options.tls = settings.tls
       and require("raft.internal.support.member.tls")
         .of_member(settings.tls, status.id)
-    peers = { client = assert(require("raft.client").new(given)), list = list }
+    peers = { client = assert(require("raft.client").new(client_options)),
+      list = list }
   end
   return peers.client
 end

@@ -50,13 +50,13 @@ end
 -- Returns whether a log is as restore or recover has left it, with one voter.
 -- A leader appends an entry at once, and a later configuration keeps
 -- 'recovered' only if it adds a learner.
----@param found table? from core.directory_look; nil if the log does not list
---- its own member yet, as a joiner's
-local function is_new_and_alone(found)
-  if not found or found.last ~= found.configuration_index then
+---@param directory table? from core.directory_look; nil if the log does not
+--- list its own member yet, as a joiner's
+local function is_new_and_alone(directory)
+  if not directory or directory.last ~= directory.configuration_index then
     return false
   end
-  local _, latest = assert(core.decode(found.configuration))
+  local _, latest = assert(core.decode(directory.configuration))
   return latest.recovered ~= nil and #latest.members == 1
 end
 
@@ -146,21 +146,21 @@ local function confirm(job)
 end
 
 local function wait_for_peers(node)
-  local room
+  local status_listener
   local ok, message, code = check_machine(node.options)
   if ok then
-    room, message, code = StatusListener.open(node.options)
+    status_listener, message, code = StatusListener.open(node.options)
   end
-  if not room then
+  if not status_listener then
     return nil, message, code
   end
-  node.handle = room:handle()
+  node.handle = status_listener:handle()
   log_address(node)
   if node.options.listen_warning then -- a member warns by itself
     callbacks.warn(node, "member.loopback", node.options.listen_warning)
   end
   return opening.start_job(node, function (job)
-    ok, message, code = waiting.run(job, room)
+    ok, message, code = waiting.run(job, status_listener)
     if ok then
       ok, message, code = open(node)
     end

@@ -24,7 +24,7 @@ local PROBE_US = 2 * 1000 * 1000
 ---@return string? problem
 function start.problem(o, prefix)
   local is_new = o.create or o.join and join.is_empty(o.dir)
-  local own = o.advertise or o.listen
+  local own_address = o.advertise or o.listen
   local problem = peers_options.problem(o, prefix)
   if problem then
     return problem
@@ -41,8 +41,8 @@ function start.problem(o, prefix)
   elseif o.advertise and address.is_wildcard(o.advertise) then
     return ("%sadvertise needs an address that the others can reach, got %s")
       :format(prefix, o.advertise)
-  elseif is_new and (not own or own:find "^0%.0%.0%.0:"
-                 or own:find "^%[[0:]+%]") then
+  elseif is_new and (not own_address or own_address:find "^0%.0%.0%.0:"
+                 or own_address:find "^%[[0:]+%]") then
     return ("a new member needs %slisten, with an address that the others can"
       .. " reach, or %sadvertise"):format(prefix, prefix)
   elseif o.voters and not (o.admit or o.peers) then

@@ -17,8 +17,8 @@ local ENTRY_HEADER_BYTES = 80
 
 -- ---- the list of lost members ----------------------------------------------
 
-local function member_of(found, id)
-  for _, member in ipairs(found.best.members) do
+local function member_of(report, id)
+  for _, member in ipairs(report.best.members) do
     if member.id == id then
       return member
     end
@@ -28,9 +28,9 @@ end
 -- Checks the operator's list of lost members. It must contain every missing
 -- voter, but no unknown id and no member whose directory was given, unless its
 -- log has lost entries.
-local function check_lost(found, lost)
+local function check_lost(report, lost)
   local unnamed = {}
-  for _, id in ipairs(found.missing) do
+  for _, id in ipairs(report.missing) do
     if not lost[id] then
       unnamed[#unnamed + 1] = ("%.0f"):format(id)
     end
@@ -41,15 +41,15 @@ local function check_lost(found, lost)
         ", ")), "invalid"
   end
   for id in pairs(lost) do
-    for _, one in ipairs(found.survivors) do
+    for _, one in ipairs(report.survivors) do
       if one.member == id and not one.lost_up_to then
         return nil, ("member %.0f is not lost: %s is its directory"):format(id,
           one.dir), "invalid"
       end
     end
-    if not member_of(found, id) then
+    if not member_of(report, id) then
       return nil, ("expected lost members from configuration %.0f, got %s"):
-        format(found.best.configuration_index, tostring(id)), "invalid"
+        format(report.best.configuration_index, tostring(id)), "invalid"
     end
   end
   return true
@@ -97,9 +97,9 @@ end
 -- name, so the recovery may have been done already. accept_second allows the
 -- second case. If the process at the address denies access, the check cannot
 -- tell what it is, and assumes that it is the member or such a cluster.
-local function check_address(found, member, lost, given)
-  local best, accept_second = found.best, given.accept_second
-  local certificate = tls.of_member(given.tls, best.member)
+local function check_address(report, member, lost, options)
+  local best, accept_second = report.best, options.accept_second
+  local certificate = tls.of_member(options.tls, best.member)
   local status, denial = ask(member.address, "status", certificate)
   if denial and (lost[member.id] or not accept_second) then
     return nil, ("cannot tell which member runs at %s: %s"):format(
@@ -121,14 +121,14 @@ local function check_address(found, member, lost, given)
   return true
 end
 
-local function check_addresses(found, lost, given)
-  for _, member in ipairs(found.best.members) do
+local function check_addresses(report, lost, options)
+  for _, member in ipairs(report.best.members) do
     if core.sim_interrupted() then
       return nil, "interrupted", "cancelled"
     end
     for _, at in ipairs { member.address, member.old_address } do
-      local ok, message, code = check_address(found,
-        { id = member.id, address = at }, lost, given)
+      local ok, message, code = check_address(report,
+        { id = member.id, address = at }, lost, options)
       if not ok then
         return nil, message, code
       end
@@ -139,8 +139,8 @@ end
 
 -- ---- the new directory -----------------------------------------------------
 
-local function check_into(found, into)
-  for _, one in ipairs(found.survivors) do
+local function check_into(report, into)
+  for _, one in ipairs(report.survivors) do
     if core.directory_is_within(into, one.dir) then
       return nil, ("expected a new directory outside of %s, got %s"):format(
         one.dir, into), "invalid"
@@ -154,28 +154,28 @@ end
 --- Returns whether raft.recover may make the new cluster. The survivors must
 --- not be a majority, the user must accept the loss of writes, and check_into,
 --- check_lost and check_addresses must pass.
----@param found raft.recover.Found
+---@param report raft.recover.Found
 ---@param into string the directory to make
 ---@param lost table<integer, boolean> the set of member ids declared lost
----@param given raft.recover.Options
+---@param options raft.recover.Options
 ---@return true?
 ---@return string? message
 ---@return string? code
-function checks.check(found, into, lost, given)
-  if found.majority then
+function checks.check(report, into, lost, options)
+  if report.majority then
     return nil, "the given members are a majority, so nothing needs to be"
       .. " recovered: start them, and remove the missing members with luaraft"
       .. " members", "invalid"
-  elseif not given.accept_loss then
+  elseif not options.accept_loss then
     return nil, "acknowledged writes may be lost: set accept_loss if you accept"
       .. " that", "invalid"
   end
-  local ok, message, code = check_into(found, into)
+  local ok, message, code = check_into(report, into)
   if ok then
-    ok, message, code = check_lost(found, lost)
+    ok, message, code = check_lost(report, lost)
   end
   if ok then
-    ok, message, code = check_addresses(found, lost, given)
+    ok, message, code = check_addresses(report, lost, options)
   end
   return ok, message, code
 end

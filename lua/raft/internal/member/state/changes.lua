@@ -76,14 +76,14 @@ end
 ---@return integer cut how many tables were cut
 function changes.each(run, o, steps, last, fn)
   local follows = o.shown and o.shown ~= "all"
-  local question = version.encode { steps = steps, fields = o.fields,
+  local query = version.encode { steps = steps, fields = o.fields,
     follows = follows }
-  local stable = question
+  local stable = query
   if not steps[1] or steps[1][1] == private.FIELD then
     stable = version.encode { steps = steps, fields = o.fields,
       follows = follows, is_stable = true }
   end
-  local before, stored = replay.look(run, question), run.player.stored
+  local before, stored = replay.look(run, query), run.player.stored
   local compared, count, cut = replay.look(run, stable).bytes, 0, 0
   replay.advance(run, last, function(entry, result, client)
     if not result and run.player.stored == stored then
@@ -93,9 +93,9 @@ function changes.each(run, o, steps, last, fn)
     local after = replay.look(run, stable)
     if after.bytes ~= compared then
       compared, count = after.bytes, count + 1
-      if stable ~= question then
+      if stable ~= query then
         local maps = after.large -- a second look finds no differences
-        after = replay.look(run, question)
+        after = replay.look(run, query)
         after.large = maps
       end
       local change = describe(run, entry, result, client)

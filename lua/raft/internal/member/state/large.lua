@@ -72,7 +72,7 @@ local function replace(search, value, keys)
   if keys[1] and not is_searched then
     return value -- views are only at the top
   end
-  local made = value
+  local copy = value
   for key, inner in next, value do
     if records.is_view(inner) or is_searched and shown.is_table(inner)
        and (type(key) == "string" or type(key) == "number") then
@@ -80,12 +80,12 @@ local function replace(search, value, keys)
       longer[#longer + 1] = key
       local new = replace(search, inner, longer)
       if not rawequal(new, inner) then
-        made = rawequal(made, value) and copy_of(value) or made
-        made[key] = new
+        copy = rawequal(copy, value) and copy_of(value) or copy
+        copy[key] = new
       end
     end
   end
-  return made
+  return copy
 end
 
 --- Returns a value without its large maps. The value itself is not changed.
@@ -112,11 +112,11 @@ end
 ---@param map raft.state.Large
 ---@param side "old"|"new"
 local function pairs_of(host, map, side)
-  local made, count = {}, 0
+  local copy, count = {}, 0
   for _, difference in ipairs(map.differences or {}) do
     if difference[side] then
       local value = select(2, assert(host.decode(difference[side])))
-      local into, key = made, difference.key
+      local into, key = copy, difference.key
       for i, field in ipairs(map.fields or {}) do
         if i > 1 then
           into[key] = into[key] or {}
@@ -127,7 +127,7 @@ local function pairs_of(host, map, side)
       into[key], count = value == nil and host.null or value, count + 1
     end
   end
-  return made, count
+  return copy, count
 end
 
 -- Returns the table that has the place of a map, and its key there.

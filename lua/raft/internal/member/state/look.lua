@@ -67,10 +67,10 @@ local has_pieces = false
 
 ---@return any state
 ---@return string origin
-local function state_of(instance, question, is_sandboxed)
+local function state_of(instance, query, is_sandboxed)
   local links = debug.getregistry()["raft.links"]
   local is_supplied = links and links.whole and links.whole.supplied.snapshot
-  if question.fields or is_supplied then
+  if query.fields or is_supplied then
     return instance, "fields"
   elseif instance.snapshot and not has_pieces then
     local image = instance:snapshot()
@@ -101,29 +101,29 @@ end
 
 -- Returns a service's state with readable collections and '_service'. With
 -- 'steps', only the part on that path is complete.
-local function with_readable(host, instance, state, question, steps)
+local function with_readable(host, instance, state, query, steps)
   local hooks, first = instance["service.records"], steps[1] and steps[1][1]
   if hooks and hooks.is_collection(rawget(state, first)) then
     return { [first] = records.view(state[first]) }
   elseif steps[1] and first ~= private.FIELD then
     return state
   end
-  local made = {}
+  local view = {}
   if not steps[1] then
-    made = without_methods(state)
+    view = without_methods(state)
   end
-  for name, value in next, made do
+  for name, value in next, view do
     if hooks and hooks.is_collection(value) then
-      made[name] = records.view(value)
-      if not question.as_shown and not question.follows then
-        made[name] = records.whole(made[name], host.map)
+      view[name] = records.view(value)
+      if not query.as_shown and not query.follows then
+        view[name] = records.whole(view[name], host.map)
       end
     end
   end
-  made[private.FIELD] = service.readable({ own = assert(private.of(state)),
+  view[private.FIELD] = service.readable({ own = assert(private.of(state)),
     map = host.map, verbs = instance.command or {},
-    is_stable = question.is_stable }, steps)
-  return made
+    is_stable = query.is_stable }, steps)
+  return view
 end
 
 ---@param answer raft.state.Answer gets 'ambiguous'
@@ -134,16 +134,16 @@ local function follow(value, steps, answer)
     if not shown.is_table(value) then
       return value, i - 1
     end
-    local found = shown.get(value, step[1])
-    if step[2] and found == nil then
-      found = shown.get(value, step[2])
+    local child = shown.get(value, step[1])
+    if step[2] and child == nil then
+      child = shown.get(value, step[2])
     elseif step[2] and shown.get(value, step[2]) ~= nil then
       answer.ambiguous = i
     end
-    if found == nil then
+    if child == nil then
       return value, i - 1
     end
-    value = found
+    value = child
   end
   return value, #steps
 end
@@ -208,18 +208,18 @@ end
 local list_changed -- from variables.follow
 
 -- Answers the questions of an upgrade's trial.
----@param question raft.state.Question
+---@param query raft.state.Question
 ---@return raft.state.Answer
-local function for_trial(instance, question)
+local function for_trial(instance, query)
   local is_service = private.of(instance) ~= nil
   local library = is_service and instance["service.library"]
   local running = library and library.running or {}
-  if question.malformed then
+  if query.malformed then
     return { malformed = running.malformed }
-  elseif question.handler then
+  elseif query.handler then
     return { lacks_handler = is_service
-      and instance.command[question.handler] == nil }
-  elseif question.variables then
+      and instance.command[query.handler] == nil }
+  elseif query.variables then
     list_changed = list_changed
       or require("raft.internal.member.watcher.checks.variables")
         .follow(instance)
@@ -237,44 +237,44 @@ end
 --- Answers a question about the state; called from C.
 ---@param host table the functions of inspect.c, for this Lua state
 ---@param instance table the machine
----@param question raft.state.Question
+---@param query raft.state.Question
 ---@param is_sandboxed boolean
 ---@return raft.state.Answer|raft.story.Deeds|raft.state.Background
-function look.answer(host, instance, question, is_sandboxed)
-  local wanted = question.invariant
+function look.answer(host, instance, query, is_sandboxed)
+  local wanted = query.invariant
   if type(wanted) == "number" then
     local why, is_of_step, is_unchecked = invariants.check(instance, wanted,
-      question.time_us)
+      query.time_us)
     return { mistake = why, is_of_step = is_of_step,
       is_unchecked = is_unchecked }
   elseif wanted then
     return { invariants = invariants.list(instance) }
-  elseif question.deeds then
-    return deeds.of(instance, question.deeds.since)
-  elseif question.background then
+  elseif query.deeds then
+    return deeds.of(instance, query.deeds.since)
+  elseif query.background then
     return background.of(instance)
-  elseif question.malformed or question.handler or question.library
-     or question.variables then
-    return for_trial(instance, question)
-  elseif question.rest then
-    return with_shown(host, {}, shown.rest(host, question.rest))
-  elseif question.records then
-    return export(host, instance, question.steps)
-  elseif question.unused_paths then
+  elseif query.malformed or query.handler or query.library
+     or query.variables then
+    return for_trial(instance, query)
+  elseif query.rest then
+    return with_shown(host, {}, shown.rest(host, query.rest))
+  elseif query.records then
+    return export(host, instance, query.steps)
+  elseif query.unused_paths then
     return { unused_paths = records.unused_paths(instance) }
   end
-  local state, origin = state_of(instance, question, is_sandboxed)
-  local steps, answer = question.steps, { origin = origin }
+  local state, origin = state_of(instance, query, is_sandboxed)
+  local steps, answer = query.steps, { origin = origin }
   local function readable(along)
-    if private.of(state) and not question.fields then
-      return with_readable(host, instance, state, question, along)
+    if private.of(state) and not query.fields then
+      return with_readable(host, instance, state, query, along)
     elseif origin == "fields" and not along[1] then
       return without_methods(state)
     end
     return state
   end
   local value, count = follow(readable(steps), steps, answer)
-  if count < #steps and question.explains then
+  if count < #steps and query.explains then
     local found = {}
     repeat -- with all keys at the end of the part that exists
       for i = #found + 1, count do
@@ -284,15 +284,15 @@ function look.answer(host, instance, question, is_sandboxed)
     until count <= #found
   end
   if count < #steps then
-    if question.explains then
+    if query.explains then
       answer.mistake = explain(host, value, steps, count)
     end
     return answer
   end
-  if question.follows then
+  if query.follows then
     value, answer.large = large.replace(host, value)
   end
-  if not question.as_shown then
+  if not query.as_shown then
     value = records.whole(value, host.map)
     if host.can_encode(value) then
       local ok, bytes = host.encode(value)
@@ -303,7 +303,7 @@ function look.answer(host, instance, question, is_sandboxed)
     end
   end
   return with_shown(host, answer, shown.of(host, value,
-    { limit = question.limit, has_pages = question.as_shown }))
+    { limit = query.limit, has_pages = query.as_shown }))
 end
 
 return look

@@ -92,14 +92,14 @@ local function read_step(text, at)
 end
 
 --- Parses a path.
----@param given string|any[]|nil a text, or a list of exact keys. nil, "" and
+---@param text string|any[]|nil a text, or a list of exact keys. nil, "" and
 --- "." stand for the whole state.
 ---@return raft.state.Step[]? steps
 ---@return string? message
-function path.parse(given)
+function path.parse(text)
   local steps = {}
-  if type(given) == "table" then
-    for i, key in ipairs(given) do
+  if type(text) == "table" then
+    for i, key in ipairs(text) do
       if type(key) ~= "string" and type(key) ~= "number"
          and type(key) ~= "boolean" then
         return nil, "expected strings, numbers or booleans as keys, got a "
@@ -110,11 +110,11 @@ function path.parse(given)
     return steps
   end
   local at = 1
-  while given and given ~= "." and at <= #given do
-    local step, after = read_step(given, at)
+  while text and text ~= "." and at <= #text do
+    local step, after = read_step(text, at)
     if not step then
       return nil, ('expected a path such as orders.17 or hosts["a.example"],'
-        .. " got %s, with a mistake at byte %d"):format(printable.line(given),
+        .. " got %s, with a mistake at byte %d"):format(printable.line(text),
         after)
     end
     steps[#steps + 1], at = step, after

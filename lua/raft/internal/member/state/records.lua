@@ -125,22 +125,22 @@ end
 ---@param instance table the machine
 ---@return string[] fields each with its collection, in words
 function records.unused_paths(instance)
-  local hooks, found = instance["service.records"], {}
+  local hooks, collections = instance["service.records"], {}
   for name, collection in next, hooks and instance or {} do
     if hooks.is_collection(collection) then
       for index_name, index in next, collection.indexes do
         for _, field in ipairs(fields_of(index)) do
           if string.find(field, ".", 1, true) and not has(collection, field)
           then
-            found[#found + 1] = string.format("%q of the index %s of %s", field,
-              index_name, name)
+            collections[#collections + 1] =
+              string.format("%q of the index %s of %s", field, index_name, name)
           end
         end
       end
     end
   end
-  table.sort(found)
-  return found
+  table.sort(collections)
+  return collections
 end
 
 return records

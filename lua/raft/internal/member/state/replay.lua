@@ -184,10 +184,10 @@ end
 
 --- Asks look.lua about the state after the last applied entry.
 ---@param self raft.state.Replay
----@param question string an encoded raft.state.Question
+---@param query string an encoded raft.state.Question
 ---@return raft.state.Answer
-function replay.look(self, question)
-  local bytes, message, code = self.player.machine:look(question)
+function replay.look(self, query)
+  local bytes, message, code = self.player.machine:look(query)
   if not bytes then
     need(nil, ("%s, while the state at entry %.0f was read"):format(message,
       self.player.index), code)

@@ -114,17 +114,17 @@ end
 
 local TICKET_BYTES = 16
 
-local function describe_waiter(own, ticket, command)
-  local lines = own.lines
+local function describe_waiter(library, ticket, command)
+  local lines = library.lines
   local waiter = { command = command, ticket = ticket,
     since = time.text(assert(tonumber(ticket))) }
-  if own.limits.accounts then -- the last library has kept 'waiting'
+  if library.limits.accounts then -- the last library has kept 'waiting'
     local line = lines.grouped[ticket] or lines.tickets[ticket]
     local client = lines.waiting[line .. ticket]
     waiter.called = client == nil
     waiter.client = type(client) == "string" and client or nil
   else
-    waiter.called = own.timers.places[CLAIM .. "\0string" .. ticket] ~= nil
+    waiter.called = library.timers.places[CLAIM .. "\0string" .. ticket] ~= nil
   end
   return waiter
 end
@@ -149,8 +149,8 @@ local function waiters_of(reading, topic_step)
     end
   end
   for _, list in next, topics do
-    table.sort(list, function(one, other)
-      return one.ticket < other.ticket
+    table.sort(list, function(waiter, other)
+      return waiter.ticket < other.ticket
     end)
   end
   return topics

@@ -137,17 +137,17 @@ local function name_of(key, position)
 end
 
 -- Compares two decoded values.
-local function is_same(one, other)
-  if type(one) ~= "table" or type(other) ~= "table" then
-    return one == other or one ~= one and other ~= other
+local function is_same(first, other)
+  if type(first) ~= "table" or type(other) ~= "table" then
+    return first == other or first ~= first and other ~= other
   end
-  for key, value in next, one do
+  for key, value in next, first do
     if not is_same(value, other[key]) then
       return false
     end
   end
   for key in next, other do
-    if one[key] == nil then
+    if first[key] == nil then
       return false
     end
   end
@@ -190,15 +190,15 @@ local function ends_page(walk, at, weight_before)
     and not at.most and at.depth < DEPTH
 end
 
-local function postpone(walk, at, made)
+local function postpone(walk, at, result)
   if not at.depths then
-    at.depths, made[shown.IS_LIST] = {}, is_list(at.value)
+    at.depths, result[shown.IS_LIST] = {}, is_list(at.value)
     for value, depth in next, walk.depths do
       at.depths[value] = depth
     end
   end
   last_rest = last_rest + 1
-  rests[last_rest], made[shown.REST] = at, last_rest
+  rests[last_rest], result[shown.REST] = at, last_rest
 end
 
 local function length_of(value)
@@ -209,14 +209,14 @@ end
 -- whose values differ in 'other'.
 ---@param at raft.state.Copying
 local function copy_pairs(walk, at)
-  local made, copied, weight_before = {}, 0, walk.weight
+  local result, copied, weight_before = {}, 0, walk.weight
   local other = type(at.other) == "table" and at.other or nil
   for key, inner in at.step do
     if not (at.most and other and is_same(inner, other[key])) then
       at.position = at.position + 1
       if at.depth < DEPTH or is_scalar(walk, inner) then
         local name = walk.is_shown and key or name_of(key, at.position)
-        made[name] = copy(walk, inner, at.limit, other and other[key],
+        result[name] = copy(walk, inner, at.limit, other and other[key],
           at.depth + 1)
         copied = copied + 1
       end
@@ -226,11 +226,11 @@ local function copy_pairs(walk, at)
     if at.position == at.most then
       break
     elseif ends_page(walk, at, weight_before) then
-      postpone(walk, at, made)
+      postpone(walk, at, result)
       break
     end
   end
-  return made, copied
+  return result, copied
 end
 
 -- Most records are their own shown form, which is much faster than a copy.
@@ -265,15 +265,15 @@ local function copy_table(walk, value, limit, other, depth)
   if count > limit or is_long(walk, value, limit, other) then
     at.most, at.limit = limit, math.min(limit, INNER_KEYS)
   end
-  local made, copied = copy_pairs(walk, at)
+  local result, copied = copy_pairs(walk, at)
   local left = (at.most and count or at.position) - copied + (hidden or 0)
   if left > 0 then
-    made[shown.MORE], walk.cut = left, walk.cut + 1
+    result[shown.MORE], walk.cut = left, walk.cut + 1
   elseif copied == 0 and (getmetatable(value) == "raft.map"
      or records.is_view(value)) then
     return walk.host.map {}
   end
-  return made
+  return result
 end
 
 function copy(walk, value, limit, other, depth)

@@ -43,9 +43,9 @@ local PART_BYTES = 1024 * 1024
 
 ---@param self raft.state.Source
 ---@return string
-local function make_folder(self)
-  local folder, message = file_tree.temporary()
-  self.folder = need(folder, message, "io")
+local function make_dir(self)
+  local dir, message = file_tree.temporary()
+  self.folder = need(dir, message, "io")
   return self.folder
 end
 
@@ -58,15 +58,15 @@ end
 ---@return string? code
 local function current_status(self, ask)
   local is_confirmed = ask("check_read", { false, "follower" }, CONFIRM_US)
-  local ends, wanted = core.now() + CONFIRM_US, nil
+  local ends, commit_index = core.now() + CONFIRM_US, nil
   while true do
     local ok, status, code = ask("status", {}, ANSWER_US)
     if not ok then
       return nil, status, code
     end
-    wanted = wanted or status.applied
-    if status.stable >= wanted or core.now() > ends then
-      self.is_stale = not is_confirmed or status.stable < wanted
+    commit_index = commit_index or status.applied
+    if status.stable >= commit_index or core.now() > ends then
+      self.is_stale = not is_confirmed or status.stable < commit_index
       self.differs_from = status.replay_differs_from
       return status
     end
@@ -79,7 +79,7 @@ end
 -- Connects to the wanted member. That is the leader by default, but a
 -- cluster without a leader has a state too.
 local function find_member(o)
-  local made, message, code = request.find { to = o.to, tls = o.tls,
+  local conn, message, code = request.find { to = o.to, tls = o.tls,
     member = o.member }
   if code == "not_leader" then
     for _, address in ipairs(o.to) do
@@ -91,7 +91,7 @@ local function find_member(o)
       end
     end
   end
-  return need(made, message, code)
+  return need(conn, message, code)
 end
 
 local function open_cluster(self, o)
@@ -99,7 +99,7 @@ local function open_cluster(self, o)
   local status = need(current_status(self, function(...)
     return self.connection:ask(...)
   end))
-  local log = remote_log.open(self.connection, make_folder(self), status)
+  local log = remote_log.open(self.connection, make_dir(self), status)
   log.on_copy = progress.counter(o.on_step, "copied")
   self.directory, self.member, self.starts = log, status.id, log:starts(status)
   self.present, self.last = log.log.last, log.log.last
@@ -187,8 +187,8 @@ end
 
 -- A backup is a snapshot file, so a copy under that name makes a directory.
 local function open_backup(self, o)
-  local folder = make_folder(self)
-  local path = folder .. "/backup"
+  local dir = make_dir(self)
+  local path = dir .. "/backup"
   copy_file(o.backup, path, progress.counter(o.on_step, "copied"))
   local ok, info, code = backup.verify(path)
   if not ok then
@@ -196,9 +196,9 @@ local function open_backup(self, o)
     need(nil, info:sub(1, #path) == path and o.backup .. info:sub(#path + 1)
       or info, code)
   end
-  need(os.rename(path, ("%s/snapshot-%016.0f"):format(folder, info.index)),
+  need(os.rename(path, ("%s/snapshot-%016.0f"):format(dir, info.index)),
     "cannot rename " .. path, "io")
-  self.directory = { survey = need(core.survey(folder)),
+  self.directory = { survey = need(core.survey(dir)),
     log = { cluster = info.cluster } }
   self.member, self.starts = info.member, { info.index }
   self.present, self.last, self.committed = info.index, info.index, info.index

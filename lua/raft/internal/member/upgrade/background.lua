@@ -88,10 +88,10 @@ local function id_of(task)
 end
 
 ---@param machine raft.core.Machine has the converted state
----@param given table as for rehearsal.run
+---@param options table as for rehearsal.run
 ---@return raft.upgrade.Background
-function background.new(machine, given)
-  local self = setmetatable({ machine = machine, given = given, jobs = {},
+function background.new(machine, options)
+  local self = setmetatable({ machine = machine, given = options, jobs = {},
     by_name = {}, visits = {}, tasks = {}, has_run = {}, seconds = 0,
     had_failed = {}, failures = {}, bytes = 0 }, Background)
   for _, task in ipairs(read(self).tasks) do

@@ -74,7 +74,7 @@ end
 ---@param cluster string
 ---@return string? folder
 ---@return string? message
-local function make_folder(place, cluster)
+local function make_dir(place, cluster)
   if place.dir and not place.backup_dir then
     return (place.dir:gsub("(.)/+$", "%1"))
   end
@@ -84,20 +84,20 @@ local function make_folder(place, cluster)
   if not root then
     return nil, "expected a directory for it, but HOME is not set"
   end
-  local folder = root .. "/" .. cluster:gsub("%X", "")
-  local ok, message = file_tree.make(folder, true)
-  return ok and folder or nil, message
+  local dir = root .. "/" .. cluster:gsub("%X", "")
+  local ok, message = file_tree.make(dir, true)
+  return ok and dir or nil, message
 end
 
 -- The backup must leave room for the snapshot that follows the upgrade.
----@param folder string
+---@param dir string
 ---@param bytes integer size of the backup
 ---@return string? message
-local function check_room(folder, bytes)
-  local free = core.file_free_bytes(folder)
+local function check_room(dir, bytes)
+  local free = core.file_free_bytes(dir)
   if free and free < 2 * bytes then
     return ("expected %.0f free bytes in %s, got %.0f"):format(2 * bytes,
-      folder, free)
+      dir, free)
   end
 end
 
@@ -138,14 +138,14 @@ local function fetch(ask, index, part, place)
   if problem or not ok then
     return nil, problem or message
   end
-  local folder, name = part:match "^(.*/)([^/]*)$"
-  local found
-  found, message = core.backup_read(folder, name)
-  if not found then
+  local dir, name = part:match "^(.*/)([^/]*)$"
+  local summary
+  summary, message = core.backup_read(dir, name)
+  if not summary then
     return nil, message
   end
-  local file = ("%sbefore-version-%.0f.backup"):format(folder,
-    (found.machine_version or 1) + 1)
+  local file = ("%sbefore-version-%.0f.backup"):format(dir,
+    (summary.machine_version or 1) + 1)
   local kept
   -- Outside a member's directory, the file may be from an earlier log.
   if place.backup_dir or not place.dir then
@@ -157,8 +157,8 @@ local function fetch(ask, index, part, place)
   local publish = place.frees_at_once and core.file_replace
     or core.backup_publish
   ok, message = publish(part, file)
-  return ok and { file = file, index = index, cluster = found.cluster,
-    bytes = found.bytes, kept = kept } or nil, message
+  return ok and { file = file, index = index, cluster = summary.cluster,
+    bytes = summary.bytes, kept = kept } or nil, message
 end
 
 ---@param ask raft.upgrade.Ask
@@ -171,16 +171,16 @@ local function store(ask, index, place)
   if not ok then
     return nil, status
   end
-  local folder, message = make_folder(place, status.cluster_id)
-  if not folder then
+  local dir, message = make_dir(place, status.cluster_id)
+  if not dir then
     return nil, message
   end
-  message = check_room(folder, status.snapshot_bytes)
+  message = check_room(dir, status.snapshot_bytes)
   if message then
     return nil, message
   end
   local part
-  part, message = core.backup_create(folder .. "/before-version")
+  part, message = core.backup_create(dir .. "/before-version")
   if not part then
     return nil, message
   end
@@ -247,18 +247,18 @@ end
 ---@param file string the backup of this upgrade
 ---@param remove fun(path: string)
 local function remove_older(file, remove)
-  local folder, own = file:match "^(.*/)(.*)$"
+  local dir, own = file:match "^(.*/)(.*)$"
   local numbers = {}
-  for _, name in ipairs(core.file_list(folder) or {}) do
+  for _, name in ipairs(core.file_list(dir) or {}) do
     local number = number_of(name)
     if number and number <= number_of(own)
-       and not core.file_look(marker_of(folder .. name)) then
+       and not core.file_look(marker_of(dir .. name)) then
       numbers[#numbers + 1] = number
     end
   end
   table.sort(numbers)
   for i = 1, #numbers - KEPT do
-    remove(("%sbefore-version-%.0f.backup"):format(folder, numbers[i]))
+    remove(("%sbefore-version-%.0f.backup"):format(dir, numbers[i]))
   end
 end
 

@@ -45,17 +45,17 @@ function blockers.add_invariants(report, new, open_old)
   end
   old.machine:close()
   report.broken_before = {}
-  for _, one in ipairs(broken) do
-    local is_to_blame = has_held[one.name]
+  for _, invariant in ipairs(broken) do
+    local is_to_blame = has_held[invariant.name]
     if is_to_blame == nil then -- without migrate, it finds the old state
       is_to_blame = new.machine:status().has_migrate
     end
     if is_to_blame then
-      findings.object(report, "invariant", one.name, '%s:%d: the conversion'
-        .. ' breaks the invariant "%s": %s', one.file, one.line, one.name,
-        one.message)
+      findings.object(report, "invariant", invariant.name,
+        '%s:%d: the conversion' .. ' breaks the invariant "%s": %s',
+        invariant.file, invariant.line, invariant.name, invariant.message)
     else
-      table.insert(report.broken_before, printable.line(one.name))
+      table.insert(report.broken_before, printable.line(invariant.name))
     end
   end
 end
@@ -86,9 +86,9 @@ local function form_of(value, depth)
   return "{" .. table.concat(parts, ",") .. "}"
 end
 
-local function key_of(one)
-  return version.encode { one.client or "", tostring(one.command[1]),
-    form_of(one.command, 2) }
+local function key_of(call)
+  return version.encode { call.client or "", tostring(call.command[1]),
+    form_of(call.command, 2) }
 end
 
 ---@return raft.upgrade.Sent
@@ -123,20 +123,20 @@ local function note_waiters(sent, machine)
 end
 
 ---@param report raft.upgrade.Report
----@param one raft.upgrade.Sent
+---@param call raft.upgrade.Sent
 ---@param message string of its refusal
-local function add_form(report, one, message)
+local function add_form(report, call, message)
   local client, verb = "a client without a certificate", "waits with"
-  if one.client then
-    client = "the client " .. one.client
+  if call.client then
+    client = "the client " .. call.client
   end
-  if one.index then
-    verb = ("has sent, as entry %.0f,"):format(one.index)
+  if call.index then
+    verb = ("has sent, as entry %.0f,"):format(call.index)
   end
   message = refusal.of_service(message, "apply_failed") or message
-  findings.object(report, "form", one.command[1],
+  findings.object(report, "form", call.command[1],
     "%s %s %s, which would be refused: %s", client, verb,
-    shorten.keep_first(json.encode(one.command), 200), message)
+    shorten.keep_first(json.encode(call.command), 200), message)
 end
 
 local function was_malformed(machine)
@@ -187,15 +187,15 @@ end
 ---@param last { index: integer, time: integer } of the machine's last entry
 function blockers.add_run_forms(report, machine, sent, last)
   for at, key in ipairs(ordered.keys(sent)) do
-    local one = sent[key]
-    if not one.is_refused then
+    local call = sent[key]
+    if not call.is_refused then
       local results = machine:apply { { index = last.index + at,
-        time = last.time + at, command = one.command, client = one.client } }
+        time = last.time + at, command = call.command, client = call.client } }
       if not results then
         return -- the machine has stopped
       elseif results[1].status ~= "ok" and was_malformed(machine) then
-        one.is_refused = true
-        add_form(report, one, results[1].value)
+        call.is_refused = true
+        add_form(report, call, results[1].value)
       end
     end
   end

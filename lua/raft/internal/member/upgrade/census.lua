@@ -37,10 +37,10 @@ function census.library_of(fields)
 end
 
 --- Returns the kinds of the timers of a state that no other given state has.
----@param own raft.service.State a result of census.library_of
+---@param library raft.service.State a result of census.library_of
 ---@param ... raft.service.State
 ---@return table<string, true>
-function census.added_timers(own, ...)
+function census.added_timers(library, ...)
   local others, kinds = { ... }, {}
   local function is_new(id)
     for _, other in ipairs(others) do
@@ -50,12 +50,12 @@ function census.added_timers(own, ...)
     end
     return true
   end
-  for id, place in encoded.pairs(own.timers.places) do
+  for id, place in encoded.pairs(library.timers.places) do
     if place ~= "" and is_new(id) then -- not the barrier of service/layout.lua
-      kinds[own.timers.due[place][1]] = true
+      kinds[library.timers.due[place][1]] = true
     end
   end
-  for id, timer in encoded.pairs(own.timers.unstarted or {}) do
+  for id, timer in encoded.pairs(library.timers.unstarted or {}) do
     if is_new(id) then
       kinds[timer[1]] = true
     end
@@ -111,34 +111,34 @@ local function add_one(counts, name)
   counts[name] = (counts[name] or 0) + 1
 end
 
-local function count_events(own)
+local function count_events(library)
   local counts = {}
-  for topic, counters in encoded.pairs(own.topics.counters) do
+  for topic, counters in encoded.pairs(library.topics.counters) do
     counts[topic] = counters.last - counters.dropped
   end
   return counts
 end
 
 -- Returns the counts of the library's part of a state, by kind and by name.
----@param own raft.service.State?
+---@param library raft.service.State?
 ---@return table<string, table<string, integer>>
-local function take_library(own)
+local function take_library(library)
   local counts = { events = {}, timers = {}, waiters = {}, tokens = {} }
-  if not own then
+  if not library then
     return counts
   end
-  counts.events = count_events(own)
-  for _, timer in encoded.pairs(own.timers.due) do
+  counts.events = count_events(library)
+  for _, timer in encoded.pairs(library.timers.due) do
     add_one(counts.timers, timer[1])
   end
-  for _, timer in encoded.pairs(own.timers.unstarted or {}) do
+  for _, timer in encoded.pairs(library.timers.unstarted or {}) do
     add_one(counts.timers, timer[1])
   end
   counts.timers[rollcall.KIND] = nil -- they are part of the waiters
-  for _, command in encoded.pairs(own.lines.commands) do
+  for _, command in encoded.pairs(library.lines.commands) do
     add_one(counts.waiters, command[1])
   end
-  for counter in encoded.pairs(own.tokens or {}) do
+  for counter in encoded.pairs(library.tokens or {}) do
     add_one(counts.tokens, counter)
   end
   return counts

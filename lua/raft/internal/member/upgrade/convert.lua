@@ -35,19 +35,19 @@ local LATER_US = 1000 * 1000 -- so that a migrate which stores the time differs
 ---@field has_shared boolean? likewise: a table may have several places
 
 -- Does what commands wait for, and returns the microseconds.
----@param one raft.upgrade.LogReplay
+---@param replayer raft.upgrade.LogReplay
 ---@param code string
 ---@param how raft.upgrade.Conversion
 ---@return integer
-local function pause(one, code, how)
+local function pause(replayer, code, how)
   local began = core.now()
   if how.close_first then
-    log_replay.need(log_replay.save(one.machine),
+    log_replay.need(log_replay.save(replayer.machine),
       "closing the old state first needs a"
       .. " snapshot of it, but the machine takes no snapshots", "machine")
   end
   -- A machine that can fork has no files, so two states can be open at once.
-  one:convert(code, how.fields.entry, {
+  replayer:convert(code, how.fields.entry, {
     is_trial = not how.has_forked,
     keeps_old = how.has_forked and not how.close_first })
   return math.floor(core.now() - began)
@@ -75,34 +75,34 @@ end
 --- Converts the state to the new code, and fills in the report.
 ---@param report raft.upgrade.Report
 ---@param attempt raft.upgrade.Attempt
----@param one raft.upgrade.LogReplay has the present state
-function convert.convert(report, attempt, one)
-  local machine, code, given = one.machine, attempt.code, attempt.given
-  local entry = { index = one.index + 1, time = attempt.time }
-  given.on_step "trying the new code"
-  local has_forked = not given.is_test
-    and one:preflight(code, entry, given.limit_conversion)
-  given.on_step "examining the state"
-  blockers.add_variables(report, machine, given.variables)
-  local before = state_diff.read(machine, one.stored.code, attempt.time)
+---@param replayer raft.upgrade.LogReplay has the present state
+function convert.convert(report, attempt, replayer)
+  local machine, code, options = replayer.machine, attempt.code, attempt.given
+  local entry = { index = replayer.index + 1, time = attempt.time }
+  options.on_step "trying the new code"
+  local has_forked = not options.is_test
+    and replayer:preflight(code, entry, options.limit_conversion)
+  options.on_step "examining the state"
+  blockers.add_variables(report, machine, options.variables)
+  local before = state_diff.read(machine, replayer.stored.code, attempt.time)
   local usage = full.usage_of(machine)
   attempt.has_shared = unshared.may_share(machine, before.shape)
-  local how = { fields = { entry = entry }, close_first = given.close_first,
+  local how = { fields = { entry = entry }, close_first = options.close_first,
     has_forked = has_forked, map_bytes = before.status.map_bytes }
-  given.on_step "converting the state"
-  how.pause_us = pause(one, code, how)
+  options.on_step "converting the state"
+  how.pause_us = pause(replayer, code, how)
   report.pause_us, report.bytes = how.pause_us, machine:status().bytes
-  given.on_step "examining the converted state"
+  options.on_step "examining the converted state"
   report.full = full.between(usage, full.usage_of(machine))
   local fields = state_diff.compare(report, before, machine, code,
     attempt.open_old)
   fields.entry, how.fields, attempt.fields = entry, fields, fields
   if fields.old and fields.new and not fields.new[private.FIELD]
      and machine:status().has_migrate and not before.status.has_migrate then
-    object_to_return(report, attempt, one.stored.number)
+    object_to_return(report, attempt, replayer.stored.number)
   end
   blockers.add_indexes(report, fields)
-  if not given.is_brief then
+  if not options.is_brief then
     report.causes = pause_causes.find(machine, how)
     report.counts = census.counts(fields)
     report.reruns = reruns.find(machine)

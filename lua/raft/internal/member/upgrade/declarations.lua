@@ -29,10 +29,10 @@ local declarations = {}
 -- ---- types ------------------------------------------------------------------
 
 -- Returns a type without what compare_types checks itself.
-local function outline(wanted)
-  return { kind = wanted.kind, expected = wanted.expected, min = wanted.min,
-    max = wanted.max, pattern = wanted.pattern, choices = wanted.choices,
-    item = wanted.item and { kind = "any" }, fields = {}, names = {} }
+local function outline(schema)
+  return { kind = schema.kind, expected = schema.expected, min = schema.min,
+    max = schema.max, pattern = schema.pattern, choices = schema.choices,
+    item = schema.item and { kind = "any" }, fields = {}, names = {} }
 end
 
 -- Of the types that hold microseconds, only a duration accepts "30s". An
@@ -59,30 +59,30 @@ local compare_types
 
 -- Returns whether a value has all that an older one had. Only an object may
 -- gain fields, which no old client knows.
----@param wanted raft.arguments.Type? the old value's type
-local function keeps(wanted, old, new)
-  if not (wanted and (wanted.fields or wanted.item)) or type(old) ~= "table"
+---@param schema raft.arguments.Type? the old value's type
+local function keeps(schema, old, new)
+  if not (schema and (schema.fields or schema.item)) or type(old) ~= "table"
      or type(new) ~= "table" then
     return json.encode(old) == json.encode(new)
   end
   for key, value in pairs(old) do
-    if not keeps(wanted.item or wanted.fields[key], value, new[key]) then
+    if not keeps(schema.item or schema.fields[key], value, new[key]) then
       return false
     end
   end
   for key in pairs(new) do
-    if old[key] == nil and (wanted.item or wanted.fields[key]) then
+    if old[key] == nil and (schema.item or schema.fields[key]) then
       return false
     end
   end
   return true
 end
 
-local function default_text(wanted)
-  if wanted.default == nil then
+local function default_text(schema)
+  if schema.default == nil then
     return "no default"
   end
-  return "the default " .. shorten.keep_first(json.encode(wanted.default), 100)
+  return "the default " .. shorten.keep_first(json.encode(schema.default), 100)
 end
 
 -- Compares what a handler gets for a missing value, so "1min" equals "60s".

@@ -111,14 +111,14 @@ function difference.text(machine, code, now)
 end
 
 --- Returns the command that activates the file, and what that would drop.
----@param given table the options of raft.node
+---@param options table the options of raft.node
 ---@param code string
 ---@param now raft.upgrade.InForce
 ---@return string
-function difference.command(given, code, now)
+function difference.command(options, code, now)
   local old, new = version.decode(now.code), version.decode(code)
-  local words = { "luaraft upgrade", shell.typed(given.machine), "--dir",
-    shell.typed(given.dir) }
+  local words = { "luaraft upgrade", shell.typed(options.machine), "--dir",
+    shell.typed(options.dir) }
   if old.sandbox ~= new.sandbox then
     words[#words + 1] = new.sandbox and "--sandbox" or "--no-sandbox"
   end

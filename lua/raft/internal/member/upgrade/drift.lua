@@ -47,11 +47,11 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 local Drift = {}
 Drift.__index = Drift
 
----@param given table the options of raft.node
+---@param options table the options of raft.node
 ---@return raft.upgrade.Drift
-function drift.new(given)
-  return setmetatable({ given = given, pause_us = FIRST_PAUSE_US, due = 0,
-    is_holding = given.awaits_upgrade }, Drift)
+function drift.new(options)
+  return setmetatable({ given = options, pause_us = FIRST_PAUSE_US, due = 0,
+    is_holding = options.awaits_upgrade }, Drift)
 end
 
 -- Passes a warning to the member's on_log callback, if warnings are enabled.
@@ -72,14 +72,14 @@ end
 ---@param now raft.upgrade.InForce
 ---@return string? message
 local function try_on_copy(self, code, now)
-  local given = self.given
+  local options = self.given
   local pass, message = preflight.pass(function(brief)
-    return dry_run.run(given.dir, brief)
-  end, { machine = given.machine, machine_options = given.machine_options,
-    sandbox = given.sandbox, variables = given.variables,
-    renames = given.renames,
-    rebuild_indexes = given.rebuild_indexes, accept = given.accept,
-    add_rollback = given.add_rollback, earlier = now.earlier,
+    return dry_run.run(options.dir, brief)
+  end, { machine = options.machine, machine_options = options.machine_options,
+    sandbox = options.sandbox, variables = options.variables,
+    renames = options.renames,
+    rebuild_indexes = options.rebuild_indexes, accept = options.accept,
+    add_rollback = options.add_rollback, earlier = now.earlier,
     memory = self.seen.machine_bytes_limit }, now, code)
   self.pass = pass
   return message and message:gsub("\n *", " ")
@@ -92,42 +92,42 @@ end
 ---@param now raft.upgrade.InForce
 ---@return string? text a warning to log; nil if the file matches
 local function compare(self, ask, now)
-  local given = self.given
-  local code, message = version.collect(given, now)
-  local text = difference.text(given.machine, code, now)
+  local options = self.given
+  local code, message = version.collect(options, now)
+  local text = difference.text(options.machine, code, now)
   if not code then
     return ("%s and does not load: %s"):format(text, message)
   elseif code == now.code or earlier.hashes_of(
     version.decode(version.without_choice(code)), {})[now.hash] then
-    if given.upgrade then
-      served.note(given, now)
+    if options.upgrade then
+      served.note(options, now)
     end
     return nil
   end
-  if given.repair == now.number then
+  if options.repair == now.number then
     text = text .. " and runs in its place"
   end
-  local was, doubtful = earlier.find(given, code, now, ask)
-  if was and not (given.upgrade and served.has_held(given, now)) then
+  local was, doubtful = earlier.find(options, code, now, ask)
+  if was and not (options.upgrade and served.has_held(options, now)) then
     text = ("%s; it was version %.0f, to go back"):format(text, was)
-  elseif given.upgrade then
-    local obstacle = version.check_members(given.machine, code, now.semantics)
+  elseif options.upgrade then
+    local obstacle = version.check_members(options.machine, code, now.semantics)
       or try_on_copy(self, code, now)
     if obstacle then
       return ("%s; this member cannot propose it: %s"):format(text, obstacle)
     end
     self.code, self.replaces = code, now
     text = text .. ": this member proposes it"
-    if doubtful and not served.has_held(given, now) then
+    if doubtful and not served.has_held(options, now) then
       text = ("%s; it cannot tell whether version %.0f or an earlier one had"
         .. " this file with another service library"):format(text, doubtful)
     end
     return text
-  elseif given.repair ~= now.number
+  elseif options.repair ~= now.number
      and difference.has_other_text(code, now) then
     ask("note_file", { now.number }, ANSWER_US)
   end
-  return text .. ": " .. difference.command(given, code, now)
+  return text .. ": " .. difference.command(options, code, now)
 end
 
 -- Warns once if the log stays without a machine version. Only the leader warns,
@@ -179,8 +179,8 @@ end
 ---@param status table
 ---@return boolean is_done
 local function propose(self, ask, status)
-  local given = self.given
-  local copy = backup.new { dir = given.dir, frees_at_once = true }
+  local options = self.given
+  local copy = backup.new { dir = options.dir, frees_at_once = true }
   local ok, result, code = copy:save(ask, self.pass.keeps_backup)
   if ok then
     ok, result, code = version.propose(ask, self.code, self.replaces.number,
@@ -191,7 +191,7 @@ local function propose(self, ask, status)
   end
   copy:finish(ok, result, code)
   if ok then
-    served.note(given, result)
+    served.note(options, result)
     for _, text in ipairs(self.pass.result.trial_warnings or {}) do
       report(self, status, text)
     end
@@ -200,7 +200,7 @@ local function propose(self, ask, status)
     self.due = core.now() + LONGEST_PAUSE_US
     return false
   else
-    report(self, status, given.machine .. ": " .. result)
+    report(self, status, options.machine .. ": " .. result)
   end
   return true
 end

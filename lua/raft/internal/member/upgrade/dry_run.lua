@@ -185,12 +185,12 @@ end
 ---@param index integer
 ---@return raft.upgrade.LogReplay
 local function start(run, index)
-  local given = run.given
+  local options = run.given
   collectgarbage() -- here and below, the garbage is as large as a snapshot
   local made = log_replay.new(run.directory, index, {
-    machine = given.machine, options = given.machine_options,
-    sandbox = given.sandbox ~= false and not given.may_leave_sandbox,
-    unversioned = true, memory = given.memory,
+    machine = options.machine, options = options.machine_options,
+    sandbox = options.sandbox ~= false and not options.may_leave_sandbox,
+    unversioned = true, memory = options.memory,
   }, run.first)
   run.players[#run.players + 1] = made
   collectgarbage()
@@ -497,7 +497,7 @@ end
 --- Tests new machine code against the state and the latest commands in a
 -- directory.
 ---@param dir string directory of a member, which may be running
----@param given table 'machine', 'machine_options' and 'sandbox' are as for
+---@param options table 'machine', 'machine_options' and 'sandbox' are as for
 --- admin:upgrade. 'commands' is how many of the latest commands to compare.
 --- 'may_leave_sandbox' allows the old code to run without the sandbox.
 --- 'first' is a version 1 that the leader has yet to write. 'limit_time',
@@ -508,30 +508,30 @@ end
 ---@return raft.upgrade.Report|string report on failure: the error message
 ---@return string? code
 ---@return { objections: raft.upgrade.Objection[] }? detail the open questions
-function dry_run.run(dir, given)
+function dry_run.run(dir, options)
   local ok, directory, code = inspect.open(dir)
   if not ok then
     return nil, tostring(directory), code
   elseif directory.problems[1] then
     return nil, directory.problems[1].message, directory.problems[1].code
   end
-  return dry_run.run_on(directory --[[@as raft.inspect.Directory]], given)
+  return dry_run.run_on(directory --[[@as raft.inspect.Directory]], options)
 end
 
 --- Like rehearsal.run, for a directory that is open. Closes the directory.
 ---@param directory raft.inspect.Directory
----@param given table
+---@param options table
 ---@return true?
 ---@return raft.upgrade.Report|string report on failure: the error message
 ---@return string? code
 ---@return { objections: raft.upgrade.Objection[] }? detail
-function dry_run.run_on(directory, given)
-  local run = { directory = directory, given = given, starts = {},
+function dry_run.run_on(directory, options)
+  local run = { directory = directory, given = options, starts = {},
     players = {}, fork = 0, sent = {}, recent = {}, clients = {} }
-  given.on_step = given.on_step or function(_) end
+  options.on_step = options.on_step or function(_) end
   local is_done, result = pcall(function()
     survey(run)
-    run.first = run.first or given.first
+    run.first = run.first or options.first
     local has_version = run.first
       or select(3, log_replay.snapshot(run.directory, run.starts[#run.starts]))
     return (has_version and compare_versions or check_unversioned)(run)
@@ -540,7 +540,7 @@ function dry_run.run_on(directory, given)
     one.machine:close()
   end
   if log_replay.fall_back(directory, result) then
-    return dry_run.run_on(directory, given)
+    return dry_run.run_on(directory, options)
   end
   directory.survey:close()
   if is_done then

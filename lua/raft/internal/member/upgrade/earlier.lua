@@ -65,30 +65,30 @@ end
 -- of the latest version that it has not read. 'of_files' gets the hashes that
 -- the versions would have without their choice about variables, by number.
 local function find_libraries(dir, now, ask, of_files)
-  local found = { [version.encode(library_of(now.code))] = true }
+  local libraries = { [version.encode(library_of(now.code))] = true }
   for _, name in ipairs(core.file_list(dir) or {}) do
     local hash = name:match "^library%-(%x+)$"
     local bytes = hash and input.read(dir .. "/" .. name)
     if bytes and core.machine_hash(bytes) == hash then
-      found[bytes] = true
+      libraries[bytes] = true
     end
   end
   for i = #(now.earlier or {}), 1, -1 do
-    local one = now.earlier[i]
+    local older = now.earlier[i]
     -- A version after the first is active from the entry that follows its code.
-    local index = one.number == 1 and one.index or one.index - 1
+    local index = older.number == 1 and older.index or older.index - 1
     local ok, entries = ask("read_log", { index }, ANSWER_US)
     local entry = ok and core.survey_entry(entries[1])
     if not (entry and entry.intact and entry.kind == "version")
-       or now.number - one.number > READ_MAX then
-      return found, one.number
+       or now.number - older.number > READ_MAX then
+      return libraries, older.number
     end
     local stored = log_replay.stored(index, entry.payload)
-    found[version.encode(library_of(stored.code))] = true
-    of_files[one.number]
+    libraries[version.encode(library_of(stored.code))] = true
+    of_files[older.number]
       = core.machine_hash(version.without_choice(stored.code))
   end
-  return found
+  return libraries
 end
 
 -- Saves a library of another luaraft, which the log will lose. If that fails,
@@ -110,28 +110,28 @@ end
 --- version's hash covers its options, so the file is hashed with the active
 --- version's options, and with those that this member was started with. That
 --- version may also have had another rule for words than the active one.
----@param given table the options of raft.node
+---@param options table the options of raft.node
 ---@param code string of the file
 ---@param now raft.upgrade.InForce
 ---@param ask raft.upgrade.Ask
 ---@return integer? number
 ---@return integer? doubtful without a number: the versions up to this one may
 --- have had the file with an unknown library
-function earlier.find(given, code, now, ask)
+function earlier.find(options, code, now, ask)
   local installed, of_files = library_of(code), {}
-  local libraries, unread = find_libraries(given.dir, now, ask, of_files)
+  local libraries, unread = find_libraries(options.dir, now, ask, of_files)
   if not next(installed) then
     libraries, unread = {}, nil
   end
-  if given.upgrade then
+  if options.upgrade then
     for bytes in pairs(libraries) do
-      save_if_other(given.dir, bytes, installed)
+      save_if_other(options.dir, bytes, installed)
     end
   end
   local hashes, with_stored, active = {}, {}, version.decode(now.code)
   active.sources = nil -- or the file would keep their rule
   for _, in_force in ipairs { {}, { code = version.encode(active) } } do
-    local collected = version.collect(given, in_force) or code
+    local collected = version.collect(options, in_force) or code
     collected = version.without_choice(collected)
     local decoded = version.decode(collected)
     earlier.hashes_of(decoded, hashes)

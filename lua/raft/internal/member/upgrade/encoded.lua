@@ -69,11 +69,11 @@ end
 
 -- Returns where the value of a key begins, or nil.
 ---@param span raft.upgrade.Span
-local function find(span, wanted)
+local function find(span, wanted_key)
   span.searches = (span.searches or 0) + 1
   if span.searches <= SEARCHES_MAX then
     for key, first in places(span) do
-      if key == wanted then
+      if key == wanted_key then
         return first
       end
     end
@@ -84,7 +84,7 @@ local function find(span, wanted)
       span.firsts[key] = first
     end
   end
-  return span.firsts[wanted]
+  return span.firsts[wanted_key]
 end
 
 function View:__index(key)
@@ -170,24 +170,24 @@ end
 
 --- Describes the first difference between two encodings of a field.
 ---@param name string
----@param one string? nil: the field is missing
+---@param first string? nil: the field is missing
 ---@param other string?
 ---@return string?
-function encoded.difference(name, one, other)
+function encoded.difference(name, first, other)
   local head = "\129" .. encode(name).bytes -- of a map with this one field
-  return core.machine_difference(head .. (one or "\192"),
+  return core.machine_difference(head .. (first or "\192"),
     head .. (other or "\192"))
 end
 
 --- Returns whether two values have the same encoding.
----@param one any
+---@param first any
 ---@param other any
 ---@return boolean
-function encoded.is_same(one, other)
-  if one == nil or other == nil then
-    return one == other
+function encoded.is_same(first, other)
+  if first == nil or other == nil then
+    return first == other
   end
-  local a, b = span_of(one) or encode(one), span_of(other) or encode(other)
+  local a, b = span_of(first) or encode(first), span_of(other) or encode(other)
   local length = a.last - a.first
   if length ~= b.last - b.first then
     return false

@@ -274,16 +274,16 @@ end
 --- Marks the objections that the operator accepts, and notes the accepted names
 --- that match none.
 ---@param report raft.upgrade.Report
----@param given table the options of the upgrade
+---@param options table the options of the upgrade
 ---@param changes_nothing boolean? then a script may repeat its names
-function findings.judge(report, given, changes_nothing)
+function findings.judge(report, options, changes_nothing)
   local is_named, is_unmatched = {}, {}
-  for _, name in ipairs(given.accept or {}) do
+  for _, name in ipairs(options.accept or {}) do
     is_named[name], is_unmatched[name] = true, true
   end
   for _, one in ipairs(report.objections) do
     local option = REFUSAL_OF[one.kind].option
-    one.is_accepted = is_named[one.name] or option and given[option] or nil
+    one.is_accepted = is_named[one.name] or option and options[option] or nil
     is_unmatched[one.name] = nil
   end
   if next(is_unmatched) and not changes_nothing then
@@ -313,16 +313,16 @@ end
 -- Adds the lines for the open objections of one kind. Returns their names.
 local function add_lines(lines, report, row)
   local names, counts = {}, {}
-  for _, one in ipairs(report.objections) do
-    if one.kind == row.kind and not one.is_accepted then
-      counts[one.name] = (counts[one.name] or 0) + 1
-      if counts[one.name] == 1 and not one.answers then
-        names[#names + 1] = one.name
+  for _, objection in ipairs(report.objections) do
+    if objection.kind == row.kind and not objection.is_accepted then
+      counts[objection.name] = (counts[objection.name] or 0) + 1
+      if counts[objection.name] == 1 and not objection.answers then
+        names[#names + 1] = objection.name
       end
-      if counts[one.name] <= EXAMPLES_MAX or one.answers then
-        lines[#lines + 1] = ("  %s: %s"):format(one.name, one.text)
+      if counts[objection.name] <= EXAMPLES_MAX or objection.answers then
+        lines[#lines + 1] = ("  %s: %s"):format(objection.name, objection.text)
       end
-      for _, answer in ipairs(one.answers or {}) do
+      for _, answer in ipairs(objection.answers or {}) do
         lines[#lines + 1] = "    " .. printable.line(answer.flag)
           .. (answer.text and "  # " .. answer.text or "")
       end

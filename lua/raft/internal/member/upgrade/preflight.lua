@@ -27,13 +27,13 @@ local KEYS = { "objections", "emptied", "losses", "module_doubles",
 ---@field result table keys for the result of the upgrade
 ---@field keeps_backup boolean
 
-local function try(rehearse, given)
-  local brief = tables.copy(given)
+local function try(run_dry, options)
+  local brief = tables.copy(options)
   brief.is_brief = true
-  brief.limit_conversion = given.timeout or version.TIMEOUT_US
+  brief.limit_conversion = options.timeout or version.TIMEOUT_US
   local ok, report, code, detail
   for _ = 1, ATTEMPTS do
-    ok, report, code, detail = rehearse(brief)
+    ok, report, code, detail = run_dry(brief)
     if code ~= "busy" then
       break
     end
@@ -42,12 +42,12 @@ local function try(rehearse, given)
 end
 
 -- Returns the report about the two texts alone.
-local function without_trial(given, codes, number)
+local function without_trial(options, codes, number)
   local report = { version = number, objections = {}, untried = {} }
-  settings.compare_codes(report, given, codes)
+  settings.compare_codes(report, options, codes)
   blockers.add_rollback(report, codes)
-  findings.judge(report, given, true)
-  if not given.force then
+  findings.judge(report, options, true)
+  if not options.force then
     report.untried[1] = { kind = "checks", text = "anything, since without the"
       .. " sandbox a copy could change real files" }
   end
@@ -72,24 +72,24 @@ local function result_of(report)
 end
 
 --- Tries the new code on a copy of the state.
----@param rehearse fun(given: table): ... returns what rehearsal.run does
----@param given table the options of admin:upgrade, or of raft.node
+---@param run_dry fun(options: table): ... returns what rehearsal.run does
+---@param options table the options of admin:upgrade, or of raft.node
 ---@param now raft.upgrade.InForce
 ---@param code string
 ---@return raft.upgrade.Pass? pass nil: the upgrade must stop
 ---@return string? message
 ---@return string? error_code
 ---@return { objections: raft.upgrade.Objection[] }? detail
-function preflight.pass(rehearse, given, now, code)
+function preflight.pass(run_dry, options, now, code)
   local number = math.max(now.number, 1)
   local report
-  if given.force
+  if options.force
      or not (version.decode(now.code).sandbox and version.decode(code).sandbox)
   then
-    report = without_trial(given, { old = now.code, new = code }, number)
+    report = without_trial(options, { old = now.code, new = code }, number)
   else
     local ok, why, detail
-    ok, report, why, detail = try(rehearse, given)
+    ok, report, why, detail = try(run_dry, options)
     if detail and detail.objections then
       report = detail
     elseif not ok then
@@ -100,7 +100,7 @@ function preflight.pass(rehearse, given, now, code)
   local text = findings.refusal(report)
   if not text then
     return { result = result_of(report),
-      keeps_backup = given.force or findings.keeps_backup(report)
+      keeps_backup = options.force or findings.keeps_backup(report)
         or version.decode(code).renames ~= nil }
   end
   local why = "machine"

@@ -83,23 +83,24 @@ local function groups_of(commands, pieces)
   return { all }
 end
 
----@param one raft.upgrade.LogReplay
+---@param replayer raft.upgrade.LogReplay
 ---@param pieces string[]?
 ---@param commands raft.upgrade.Command[]
 ---@param on_progress fun(index: integer, last: integer)?
 ---@return raft.upgrade.RecentCalls
-local function begin(one, pieces, commands, on_progress)
+local function begin(replayer, pieces, commands, on_progress)
   local time, done = commands[1] and commands[#commands].time or 0, 0
   local function on_entry() -- as if the commands ran in the order of the log
     done = done + 1
     if on_progress then
-      on_progress((commands[done] or one).index, one.index)
+      on_progress((commands[done] or replayer).index, replayer.index)
     end
   end
-  one.machine:watch()
-  return { machine = one.machine, pieces = pieces, index = one.index + 2,
-    time = math.max(time, core.wall()), forced = 0, untried = {},
-    on_entry = on_entry, errors_since = regressions.errors_of(one.machine) }
+  replayer.machine:watch()
+  return { machine = replayer.machine, pieces = pieces,
+    index = replayer.index + 2, time = math.max(time, core.wall()), forced = 0,
+    untried = {}, on_entry = on_entry,
+    errors_since = regressions.errors_of(replayer.machine) }
 end
 
 ---@param self raft.upgrade.RecentCalls
@@ -308,15 +309,15 @@ end
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
 ---@param open_old fun(): raft.upgrade.LogReplay, string[]? returns the old code
 --- with the present state, and its snapshot
----@param given table as for rehearsal.run, with 'on_step'
+---@param options table as for rehearsal.run, with 'on_step'
 ---@param report table gets 'warnings', 'costly_invariants', 'tasks' and
 --- 'task_bytes', and more of 'untried'
-function recent_calls.run(new, pieces, commands, open_old, given, report)
+function recent_calls.run(new, pieces, commands, open_old, options, report)
   local groups, errors, is_expected = groups_of(commands, pieces), {}, {}
   local function note_error(note, command)
     errors[#errors + 1] = { note = note, command = command }
   end
-  local self = begin(new, pieces, commands, given.on_progress)
+  local self = begin(new, pieces, commands, options.on_progress)
   self.untried = report.untried
   for _, group in ipairs(groups) do
     if group[2] then
@@ -328,8 +329,8 @@ function recent_calls.run(new, pieces, commands, open_old, given, report)
   -- The first paced check skips none.
   new.machine:check_invariants "paced"
   new.machine:examine()
-  given.on_step "trying the commands on the converted state"
-  local work, started = background.new(new.machine, given), {}
+  options.on_step "trying the commands on the converted state"
+  local work, started = background.new(new.machine, options), {}
   try_commands(self, groups, note_error, function()
     work:add_started(started)
   end)
@@ -338,7 +339,7 @@ function recent_calls.run(new, pieces, commands, open_old, given, report)
   end
   local has_failed = errors[1] ~= nil
   if not self.is_halted then
-    given.on_step "restoring the converted state, and trying its timers"
+    options.on_step "restoring the converted state, and trying its timers"
     reset(self, "paced") -- the new code must restore its own snapshot
     try_timers(self, work, note_error)
     note_jobs(self, work, report)
@@ -364,9 +365,9 @@ function recent_calls.run(new, pieces, commands, open_old, given, report)
   local costly = costly_invariants(new.machine)
   new.machine:close()
   if has_failed or next(work.failures) then
-    given.on_step "trying the commands with the old code"
+    options.on_step "trying the commands with the old code"
     local old, old_pieces = open_old()
-    is_expected = try_old(begin(old, old_pieces, commands, given.on_progress),
+    is_expected = try_old(begin(old, old_pieces, commands, options.on_progress),
       groups, work)
     old.machine:close()
   end

@@ -136,8 +136,8 @@ end
 
 -- Applies the commands to the state of a player.
 ---@return table<raft.upgrade.Command, raft.upgrade.Fault>
-local function try(one, groups, time)
-  local machine, index, faults = one.machine, one.index + 4, {}
+local function try(replayer, groups, time)
+  local machine, index, faults = replayer.machine, replayer.index + 4, {}
   local pieces = groups[2] and log_replay.save(machine)
   machine:watch(true)
   machine:check_invariants "none"

@@ -19,15 +19,16 @@ function remarks.of(report, code)
       place = file, text = text, count = 0, is_guess = true }
   end
   local is_named = {} -- the texts of a name differ between seeds
-  for _, one in ipairs(report.objections) do
-    if not is_named[one.name] then
-      is_named[one.name] = true
+  for _, objection in ipairs(report.objections) do
+    if not is_named[objection.name] then
+      is_named[objection.name] = true
       local flags = {}
-      for at, answer in ipairs(one.answers or {}) do
+      for at, answer in ipairs(objection.answers or {}) do
         flags[at] = answer.flag
       end
-      add(one.name, ("luaraft upgrade would refuse %s: %s%s"):format(one.name,
-        one.text, flags[1] and "; add " .. table.concat(flags, " or ") or ""))
+      add(objection.name, ("luaraft upgrade would refuse %s: %s%s"):format(
+        objection.name, objection.text,
+        flags[1] and "; add " .. table.concat(flags, " or ") or ""))
     end
   end
   for _, text in ipairs((findings.notices(report))) do

@@ -38,8 +38,8 @@ end
 -- Returns whether a service's data differs only by filled fields of records.
 -- That is harmless, since the lower version has written those records.
 local function only_fills(old, new)
-  local before, own = census.library_of(old), census.library_of(new)
-  if not (new and before and own) then
+  local before, after = census.library_of(old), census.library_of(new)
+  if not (new and before and after) then
     return false
   end
   for name, bytes in pairs(old) do
@@ -49,12 +49,12 @@ local function only_fills(old, new)
     end
   end
   for name in pairs(new) do
-    if not (old[name] or own.fields[name]) then -- init has not made it
+    if not (old[name] or after.fields[name]) then -- init has not made it
       return false
     end
   end
   for name, map in encoded.pairs(before.maps or {}) do
-    if not encoded.is_same(map, own.maps[name]) then
+    if not encoded.is_same(map, after.maps[name]) then
       return false
     end
   end

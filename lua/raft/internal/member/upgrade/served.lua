@@ -14,25 +14,25 @@ local served = {}
 
 local FILE = "/served"
 
-local function text_of(given, now)
-  return ("%.0f %s %s\n"):format(now.number, now.hash, given.machine)
+local function text_of(options, now)
+  return ("%.0f %s %s\n"):format(now.number, now.hash, options.machine)
 end
 
 --- Returns whether the file has held this version at an earlier start.
----@param given table the options of raft.node
+---@param options table the options of raft.node
 ---@param now { number: integer, hash: string? }
 ---@return boolean
-function served.has_held(given, now)
-  return input.read(given.dir .. FILE) == text_of(given, now)
+function served.has_held(options, now)
+  return input.read(options.dir .. FILE) == text_of(options, now)
 end
 
 --- Notes that the file holds this version.
----@param given table the options of raft.node
+---@param options table the options of raft.node
 ---@param now { number: integer, hash: string? }
-function served.note(given, now)
-  if not served.has_held(given, now) then
-    os.remove(given.dir .. FILE)
-    core.file_store(given.dir .. FILE, text_of(given, now), false)
+function served.note(options, now)
+  if not served.has_held(options, now) then
+    os.remove(options.dir .. FILE)
+    core.file_store(options.dir .. FILE, text_of(options, now), false)
   end
 end
 

@@ -38,13 +38,13 @@ end
 
 local is_same = encoded.is_same
 
-local function sorted_keys(one, other)
+local function sorted_keys(first, other)
   local keys = {}
-  for key in pairs(one) do
+  for key in pairs(first) do
     keys[#keys + 1] = key
   end
   for key in pairs(other) do
-    if one[key] == nil then
+    if first[key] == nil then
       keys[#keys + 1] = key
     end
   end
@@ -210,18 +210,18 @@ end
 
 --- Reports what the texts of the two versions show.
 ---@param report table
----@param given table the options of the upgrade
+---@param options table the options of the upgrade
 ---@param codes { old: string, new: string }
-function settings.compare_codes(report, given, codes)
+function settings.compare_codes(report, options, codes)
   local old, new = version.decode(codes.old), version.decode(codes.new)
-  local file = new.installed and given.machine
-    and files.find(given.machine, package.path)
+  local file = new.installed and options.machine
+    and files.find(options.machine, package.path)
   local doubles = file and rocks.doubles(new, file)
   if doubles and doubles[1] then
     report.module_doubles = doubles
   end
   local dropped = settings.dropped(old, new)
-  if dropped[1] and given.machine_options ~= nil then
+  if dropped[1] and options.machine_options ~= nil then
     report.dropped_options = dropped
   end
   report.lowered_version = lowered_version(codes)

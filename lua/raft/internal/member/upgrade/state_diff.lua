@@ -50,8 +50,8 @@ local function snapshot_of(machine)
 end
 
 -- Without the sandbox, another instance could open the member's files.
-local function read_first(code, read)
-  return version.decode(code).sandbox and bare.read({}, { code = code }, read)
+local function read_first(code, reader)
+  return version.decode(code).sandbox and bare.read({}, { code = code }, reader)
     or {}
 end
 
@@ -99,13 +99,13 @@ local function is_kv(code)
   return version.decode(code).module == "raft.kv"
 end
 
----@param own string the code whose kind is wanted
+---@param code string the code whose kind is wanted
 ---@param other string a file that requires raft.kv may only extend it
 ---@param first table<string, string>
-local function kind_of(own, other, first)
+local function kind_of(code, other, first)
   if first[private.FIELD] then
     return "a service"
-  elseif is_kv(own) or is_kv(other) and version.decode(own).sources["raft.kv"]
+  elseif is_kv(code) or is_kv(other) and version.decode(code).sources["raft.kv"]
   then
     return "raft.kv"
   end
@@ -127,10 +127,10 @@ end
 
 -- Returns the fields that survive a restart, and so no cache.
 ---@param open_old fun(): raft.upgrade.LogReplay
-local function restarted_fields(open_old, read)
+local function restarted_fields(open_old, reader)
   local machine = open_old().machine
   local ok, pieces = pcall(log_replay.save, machine)
-  local fields = ok and pieces and machine:restore(pieces) and read(machine)
+  local fields = ok and pieces and machine:restore(pieces) and reader(machine)
   machine:close()
   if not ok and not log_replay.is_failure(pieces) then
     error(pieces, 0)

@@ -38,16 +38,16 @@ function undone.follow(report, codes, machine)
   report.undone = {}
 
   local function add(note, count, entry)
-    local one = by_key[note.key]
-    if not one then
-      one = { text = printable.line(note.text), count = 0, indexes = {},
+    local group = by_key[note.key]
+    if not group then
+      group = { text = printable.line(note.text), count = 0, indexes = {},
         file = note.file and printable.line(note.file), line = note.line,
         command = note.call and select(2, core.decode(entry.payload)) }
-      by_key[note.key] = one
-      table.insert(report.undone, one)
+      by_key[note.key] = group
+      table.insert(report.undone, group)
     end
-    one.count = one.count + count
-    table.insert(one.indexes, entry.index)
+    group.count = group.count + count
+    table.insert(group.indexes, entry.index)
   end
 
   return function(entry, old, new)

@@ -107,16 +107,16 @@ function unshared.note(result, codes, real, load)
     result.shared_unchecked = "the state is too large; a dry run checks it"
     return
   end
-  local ok, found = pcall(compare, load, codes.new, real)
+  local ok, outcome = pcall(compare, load, codes.new, real)
   if ok then
-    result.shared_differences = found[1] and found
-  elseif log_replay.is_failure(found) then
-    local failure = found --[[@as raft.upgrade.Failure]]
+    result.shared_differences = outcome[1] and outcome
+  elseif log_replay.is_failure(outcome) then
+    local failure = outcome --[[@as raft.upgrade.Failure]]
     result.shared_unchecked = "with a copy at each place: " .. failure.message
-  elseif found == "not enough memory" then
-    result.shared_unchecked = found
+  elseif outcome == "not enough memory" then
+    result.shared_unchecked = outcome
   else
-    error(found, 0) -- Ctrl-C
+    error(outcome, 0) -- Ctrl-C
   end
 end
 

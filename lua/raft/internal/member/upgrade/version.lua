@@ -61,19 +61,19 @@ function version.without_choice(code)
 end
 
 -- Returns the options of the next version, or nil and a message.
----@param given { machine_options: any, set_options: table? }
+---@param opts { machine_options: any, set_options: table? }
 ---@param old any the options in force
-local function options_of(given, old)
-  if given.machine_options ~= nil then
-    return given.machine_options
-  elseif not given.set_options then
+local function options_of(opts, old)
+  if opts.machine_options ~= nil then
+    return opts.machine_options
+  elseif not opts.set_options then
     return old
   elseif old ~= nil and old ~= core.null and (type(old) ~= "table" or old[1])
   then
     return nil, "expected the active options to have names, to set one of them"
   end
   local options = tables.copy(old ~= core.null and old or {})
-  for name, value in pairs(given.set_options) do
+  for name, value in pairs(opts.set_options) do
     options[name] = value
     if value == core.null then
       options[name] = nil
@@ -85,22 +85,22 @@ end
 --- Loads a machine's source files, without calling its new(), and encodes them
 --- for storage in the log. The options and the sandbox setting default to those
 --- of the active version.
----@param given table 'machine', 'machine_options', 'set_options', 'sandbox',
+---@param opts table 'machine', 'machine_options', 'set_options', 'sandbox',
 --- 'variables' and 'renames' as for admin:upgrade
 ---@param in_force { code: string? }
 ---@return string? code an encoded raft.machine.Code
 ---@return string? message
 ---@return string? error_code
-function version.collect(given, in_force)
+function version.collect(opts, in_force)
   local old = version.decode(in_force.code)
-  local options, problem = options_of(given, old.options)
-  local sandbox = given.sandbox
+  local options, problem = options_of(opts, old.options)
+  local sandbox = opts.sandbox
   if problem then
     return nil, problem, "machine"
   elseif sandbox == nil then
     sandbox = old.sandbox
   end
-  local machine, message = bare.open { machine = given.machine,
+  local machine, message = bare.open { machine = opts.machine,
     options = options, sandbox = sandbox, describes = true }
   if not machine then
     return nil, bare.reason(message), "machine"
@@ -117,9 +117,9 @@ function version.collect(given, in_force)
      and version.without_choice(in_force.code) == code then
     return in_force.code
   elseif in_force.code and in_force.code ~= code
-     and (next(given.variables or {}) or next(given.renames or {})) then
-    new.variables = next(given.variables or {}) and given.variables
-    new.renames = next(given.renames or {}) and given.renames
+     and (next(opts.variables or {}) or next(opts.renames or {})) then
+    new.variables = next(opts.variables or {}) and opts.variables
+    new.renames = next(opts.renames or {}) and opts.renames
     return version.encode(new)
   end
   return code
@@ -183,19 +183,20 @@ local function room_for(code, now)
   return now.code_max + math.min(bytes, now.library_max or 0)
 end
 
--- Returns an error message if the machine options 'given' include any that the
--- machine declares as per-member (in its local_options). A version stores only
--- the options that all members share, so an upgrade would silently drop
--- per-member options.
----@param given any
+-- Returns an error message if 'machine_options' include any that the machine
+-- declares as per-member (in its local_options). A version stores only the
+-- options that all members share, so an upgrade would silently drop per-member
+-- options.
+---@param machine_options any
 ---@param code string
 ---@return string? message
-local function check_shared(given, code)
+local function check_shared(machine_options, code)
   local shared = version.decode(code).options
-  if given ~= nil and shared == nil and (given == core.null
-     or type(given) == "table" and next(given) == nil) then
+  if machine_options ~= nil and shared == nil and (machine_options == core.null
+     or type(machine_options) == "table" and next(machine_options) == nil) then
     return nil
-  elseif given ~= nil and version.encode(given) ~= version.encode(shared) then
+  elseif machine_options ~= nil
+     and version.encode(machine_options) ~= version.encode(shared) then
     return "expected options that all members share, got local ones: give"
       .. " those to serve; the machine's local_options says which they are"
   end
@@ -220,23 +221,23 @@ end
 
 -- Returns whether the option 'replaces' allows the upgrade. The leader writes
 -- version 1 before any upgrade.
----@param given table
+---@param opts table
 ---@param now raft.upgrade.InForce
 ---@return boolean
-local function is_expected(given, now)
-  return not given.replaces or given.replaces == math.max(now.number, 1)
+local function is_expected(opts, now)
+  return not opts.replaces or opts.replaces == math.max(now.number, 1)
 end
 
 --- Returns the reason, if any, why the leader would refuse this upgrade
 -- outright. Dry runs use this check.
----@param given table the validated options of admin:upgrade
+---@param opts table the validated options of admin:upgrade
 ---@param now raft.upgrade.InForce
 ---@return string? message
 ---@return string? error_code
-function version.refusal(given, now)
-  local code, message = version.collect(given, now)
+function version.refusal(opts, now)
+  local code, message = version.collect(opts, now)
   if code then
-    message = version.check_members(given.machine, code, now.semantics)
+    message = version.check_members(opts.machine, code, now.semantics)
   end
   if message or not code then
     return message, "machine"
@@ -244,10 +245,10 @@ function version.refusal(given, now)
     return ("expected code of at most %.0f bytes (the limit entry_bytes), got"
       .. " %d; the largest files: %s"):format(room_for(code, now), #code,
       largest_files(code)), "too_large"
-  elseif not is_expected(given, now)
-     and version.is_change(code, given.limits, now) then
+  elseif not is_expected(opts, now)
+     and version.is_change(code, opts.limits, now) then
     return ("expected to replace version %.0f, but version %.0f is active")
-      :format(given.replaces, now.number), "conflict"
+      :format(opts.replaces, now.number), "conflict"
   end
   return nil
 end
@@ -257,19 +258,19 @@ end
 ---@param code string
 ---@param replaces integer? number of the version to replace; default: the
 --- active version
----@param given table close_first, timeout and limits as for admin:upgrade; with
+---@param opts table close_first, timeout and limits as for admin:upgrade; with
 --- forward = true, a follower passes the request on to the leader
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? error_code
 ---@return table? detail
-function version.propose(ask, code, replaces, given)
-  local timeout = given.timeout or TIMEOUT_US
+function version.propose(ask, code, replaces, opts)
+  local timeout = opts.timeout or TIMEOUT_US
   -- The leader applies the timeout to each of three steps: waiting until the
   -- upgrade can start, trying the code, and converting the members' states.
   local ok, result, why, detail = ask("upgrade", { {
-    code = code, replaces = replaces, close_first = given.close_first,
-    forward = given.forward, timeout_us = timeout, limits = given.limits } },
+    code = code, replaces = replaces, close_first = opts.close_first,
+    forward = opts.forward, timeout_us = timeout, limits = opts.limits } },
     3 * timeout + ANSWER_US)
   if ok then
     return true, result
@@ -282,25 +283,25 @@ function version.propose(ask, code, replaces, given)
 end
 
 -- Makes one attempt to replace the version 'now'.
-local function replace(ask, given, before, code, now)
+local function replace(ask, opts, before, code, now)
   -- If this member is behind, the checks and the backup would concern another
   -- version than the leader replaces.
-  if given.replaces and given.replaces > math.max(now.number, 1) then
+  if opts.replaces and opts.replaces > math.max(now.number, 1) then
     return nil, ("expected to replace version %.0f, but version %.0f is active"
-      .. " on this member"):format(given.replaces, now.number), "conflict"
+      .. " on this member"):format(opts.replaces, now.number), "conflict"
   end
-  if given.machine_options ~= nil or given.set_options then
+  if opts.machine_options ~= nil or opts.set_options then
     local message = check_shared(
-      options_of(given, version.decode(now.code).options), code)
+      options_of(opts, version.decode(now.code).options), code)
     if message then
       return nil, message, "invalid"
     end
   end
-  local obstacle = version.check_members(given.machine, code, now.semantics)
+  local obstacle = version.check_members(opts.machine, code, now.semantics)
   if obstacle then
     return nil, obstacle, "machine"
-  elseif version.is_change(code, given.limits, now)
-     and #code <= room_for(code, now) and is_expected(given, now) then
+  elseif version.is_change(code, opts.limits, now)
+     and #code <= room_for(code, now) and is_expected(opts, now) then
     local is_ready, message, why, detail = before(now, code)
     if not is_ready then
       return nil, message, why, detail
@@ -308,7 +309,7 @@ local function replace(ask, given, before, code, now)
   end
   local usage = full.usage_at(ask, 0)
   local ok, result, why, detail = version.propose(ask, code,
-    given.replaces or math.max(now.number, 1), given)
+    opts.replaces or math.max(now.number, 1), opts)
   if ok and result.changed and usage.used then
     result.full = full.between(usage, full.usage_at(ask, result.number))
   end
@@ -318,9 +319,9 @@ end
 -- Nothing may replace a version that this member does not know yet. So the
 -- request names one that cannot be active: the leader then answers once the log
 -- has version 1, or says why it has none.
-local function await_first(ask, given, code)
+local function await_first(ask, opts, code)
   local ok, result, why, detail = version.propose(ask, code, NO_SUCH_VERSION,
-    given)
+    opts)
   if why == "conflict" then
     return nil, "this member has not applied version 1 yet: try again", "busy"
   end
@@ -329,7 +330,7 @@ end
 
 --- Upgrades the cluster to the code in a machine's files.
 ---@param ask raft.upgrade.Ask
----@param given table the validated options of admin:upgrade
+---@param opts table the validated options of admin:upgrade
 ---@param before fun(now: raft.upgrade.InForce, code: string): true?, string?,
 --- string?, table? is called before a change is proposed, and prevents that if
 --- it fails
@@ -337,24 +338,24 @@ end
 ---@return any result on failure: the error message
 ---@return string? error_code
 ---@return table? detail
-function version.upgrade(ask, given, before)
+function version.upgrade(ask, opts, before)
   local ends
   while true do
     local ok, now, why, detail = ask("version", {}, ANSWER_US)
     if not ok then
       return nil, now, why, detail
     end
-    local code, result = version.collect(given, now)
+    local code, result = version.collect(opts, now)
     if not code then
       return nil, result, "machine"
     elseif now.code then
-      ok, result, why, detail = replace(ask, given, before, code, now)
+      ok, result, why, detail = replace(ask, opts, before, code, now)
     else
-      ok, result, why, detail = await_first(ask, given, code)
+      ok, result, why, detail = await_first(ask, opts, code)
     end
     -- A cluster that has just started may still be committing the machine's
     -- initial code. Only in that case is the request retried.
-    ends = ends or core.now() + math.min(given.timeout or TIMEOUT_US, ANSWER_US)
+    ends = ends or core.now() + math.min(opts.timeout or TIMEOUT_US, ANSWER_US)
     if now.number > 0 or why ~= "busy" and why ~= "conflict"
        or core.now() > ends then
       return ok, result, why, detail

@@ -18,9 +18,9 @@ local PART_BYTES = 1024 * 1024 -- copied at a time between a file and a pipe
 ---@return any info on failure: the error message
 ---@return string? code
 function staging.with_temporary(stem, use)
-  local folder = os.getenv "TMPDIR" or ""
+  local dir = os.getenv "TMPDIR" or ""
   local path, message, code = core.backup_create(stem
-    or (folder ~= "" and folder or "/tmp") .. "/luaraft-backup")
+    or (dir ~= "" and dir or "/tmp") .. "/luaraft-backup")
   if not path then
     return nil, message, code
   end

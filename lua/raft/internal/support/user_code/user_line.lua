@@ -105,8 +105,8 @@ end
 -- may have replaced the start of a long file name by "...", as in
 -- "...tree/share/lua/5.1/raft/scenario.lua:62: ".
 local function begins_with_ours(text)
-  local folder = text:match("^([^\n]-/)[^/\n]*:%d+: ")
-  local cut = folder and folder:match("^%.%.%.(.+)")
+  local dir = text:match("^([^\n]-/)[^/\n]*:%d+: ")
+  local cut = dir and dir:match("^%.%.%.(.+)")
   if cut then
     -- The shortened name starts somewhere inside user_line.prefix, so it is
     -- compared with each suffix of that prefix.

@@ -22,41 +22,41 @@ local cli_upgrade = {}
 local QUIET_US = 3 * 1000 * 1000 -- a shorter dry run names no steps
 
 --- Returns the options for admin:upgrade.
----@param given table the parsed arguments
+---@param args table the parsed arguments
 ---@return raft.admin.Upgrade
-function cli_upgrade.options(given)
-  local made = { machine = given.machine, sandbox = given.sandbox,
-    limits = given.limits, replaces = given.replaces, timeout = given.timeout,
-    add_rollback = given.add_rollback, force = given.force,
-    rebuild_indexes = given.rebuild_indexes,
-    accept = parsers.accepted(given.accept),
-    renames = parsers.renames(given.rename),
-    variables = given.variables and given.variables.value,
-    close_first = given.close_first, dry_run = given.dry_run,
-    commands = given.commands, memory = given.memory,
-    set_options = given.set_options, limit_time = given.limit_time,
-    backup = not given.no_backup, backup_dir = given.backup_dir }
-  if given.no_sandbox then
-    made.sandbox = false
+function cli_upgrade.options(args)
+  local options = { machine = args.machine, sandbox = args.sandbox,
+    limits = args.limits, replaces = args.replaces, timeout = args.timeout,
+    add_rollback = args.add_rollback, force = args.force,
+    rebuild_indexes = args.rebuild_indexes,
+    accept = parsers.accepted(args.accept),
+    renames = parsers.renames(args.rename),
+    variables = args.variables and args.variables.value,
+    close_first = args.close_first, dry_run = args.dry_run,
+    commands = args.commands, memory = args.memory,
+    set_options = args.set_options, limit_time = args.limit_time,
+    backup = not args.no_backup, backup_dir = args.backup_dir }
+  if args.no_sandbox then
+    options.sandbox = false
   end
-  if given.machine_options then
-    local value = given.machine_options.value
-    made.machine_options = value == nil and core.null or value
+  if args.machine_options then
+    local value = args.machine_options.value
+    options.machine_options = value == nil and core.null or value
   end
-  return made
+  return options
 end
 
 --- Makes a dry run show its progress on stderr. A step may take long without
 --- any news, so each gets a line.
----@param wanted raft.admin.Upgrade
+---@param options raft.admin.Upgrade
 ---@param console raft.cli.Console
 ---@param command string
 ---@return fun() clear must be called before anything else is printed
-function cli_upgrade.show_progress(wanted, console, command)
+function cli_upgrade.show_progress(options, console, command)
   local quiet_until = core.now() + QUIET_US
   local clear
-  wanted.on_progress, clear = replaying.new(console, command)
-  function wanted.on_step(text)
+  options.on_progress, clear = replaying.new(console, command)
+  function options.on_step(text)
     if core.now() >= quiet_until then
       clear()
       console.err(("luaraft %s: %s\n"):format(command, text))
@@ -139,16 +139,19 @@ local function reruns_text(reruns)
   return text
 end
 
----@param one raft.upgrade.Undone
+---@param rollback raft.upgrade.Undone
 ---@return string
-local function undone_text(one)
-  local entries = table.concat(one.indexes, ", ", 1, math.min(#one.indexes, 10))
-  if one.command ~= nil then
-    entries = entries .. "; the first: " .. command_text(one.command)
+local function undone_text(rollback)
+  local entries = table.concat(rollback.indexes, ", ", 1,
+    math.min(#rollback.indexes, 10))
+  if rollback.command ~= nil then
+    entries = entries .. "; the first: " .. command_text(rollback.command)
   end
-  local place = one.file and ("%s:%d: "):format(one.file, one.line) or ""
+  local place = rollback.file
+    and ("%s:%d: "):format(rollback.file, rollback.line) or ""
   return ("would be rolled back: %s%s (%s)\n  entries: %s\n"):format(place,
-    one.text, one.count == 1 and "once" or one.count .. " times", entries)
+    rollback.text, rollback.count == 1 and "once" or rollback.count .. " times",
+    entries)
 end
 
 ---@param report raft.upgrade.Report
@@ -267,11 +270,11 @@ end
 --- them. What refuses an upgrade is one, and with --strict a warning.
 ---@param console raft.cli.Console
 ---@param report raft.upgrade.Report
----@param given table the parsed arguments
+---@param args table the parsed arguments
 ---@return integer exit_code
-function cli_upgrade.show(console, report, given)
-  console.out(given.json and json.encode(report) .. "\n" or report_text(report))
-  local failure = given.compatible and declarations.failure(report.incompatible)
+function cli_upgrade.show(console, report, args)
+  console.out(args.json and json.encode(report) .. "\n" or report_text(report))
+  local failure = args.compatible and declarations.failure(report.incompatible)
   if failure then
     console.err(("luaraft upgrade: %s\n"):format(failure))
     return 1
@@ -279,7 +282,7 @@ function cli_upgrade.show(console, report, given)
      or report.objections and findings.refusal(report) then
     return 1
   end
-  return given.strict and cli_upgrade.warnings(report)[1] and 1 or 0
+  return args.strict and cli_upgrade.warnings(report)[1] and 1 or 0
 end
 
 --- Prints what the operator must know about a finished upgrade, if anything.
@@ -301,10 +304,10 @@ function cli_upgrade.warn(console, result)
 end
 
 --- Returns a given flag of luaraft lint that only --replay takes.
----@param given table the parsed arguments
+---@param args table the parsed arguments
 ---@return string?
-function cli_upgrade.needs_replay(given)
-  local options = cli_upgrade.options(given)
+function cli_upgrade.needs_replay(args)
+  local options = cli_upgrade.options(args)
   for _, name in ipairs { "memory", "accept", "add_rollback", "rebuild_indexes",
     "variables" } do
     if options[name] then
@@ -316,32 +319,32 @@ end
 
 --- luaraft lint --replay
 ---@param console raft.cli.Console
----@param given table the parsed arguments
+---@param args table the parsed arguments
 ---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_upgrade.replay(console, given, context)
-  local path, message = require("raft.machine").find(given.machine,
+function cli_upgrade.replay(console, args, context)
+  local path, message = require("raft.machine").find(args.machine,
     package.path)
-  if not path or not given.replay then
+  if not path or not args.replay then
     console.err(("luaraft lint: %s\n"):format(message
-      or cli_upgrade.needs_replay(given) .. " needs --replay"))
+      or cli_upgrade.needs_replay(args) .. " needs --replay"))
     return 2
-  elseif given.lcov or given.min_coverage then
+  elseif args.lcov or args.min_coverage then
     console.err("luaraft lint: --replay counts no lines; leave out --lcov and"
       .. " --min-coverage\n")
     return 2
   end
-  local wanted = cli_upgrade.options(given) ---@type table
-  wanted.limit_time = quantity.duration(given.limit_time)
+  local wanted = cli_upgrade.options(args) ---@type table
+  wanted.limit_time = quantity.duration(args.limit_time)
   local clear = cli_upgrade.show_progress(wanted, console, "lint")
   local ok, report, code =
-    require("raft.internal.member.upgrade.dry_run").run(given.replay,
+    require("raft.internal.member.upgrade.dry_run").run(args.replay,
     wanted)
   clear()
   if not ok then
     return context:fail(report, code)
   end
-  return cli_upgrade.show(console, report --[[@as raft.upgrade.Report]], given)
+  return cli_upgrade.show(console, report --[[@as raft.upgrade.Report]], args)
 end
 
 return cli_upgrade

@@ -25,16 +25,16 @@ end
 --- Starts the claim, which waits through an outage. It may be sent twice; the
 -- id keeps the second from losing against the first.
 ---@param client raft.Client
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return raft.Call call its result is the answer of claim_period
 ---@return string id
-function period.claim(client, given)
+function period.claim(client, args)
   local id = random_id()
   local o = options.check("luaraft lock",
-    { wait = given.wait, timeout = given.timeout }, TIMES)
+    { wait = args.wait, timeout = args.timeout }, TIMES)
   return tasks.start(client, nil, function(task)
     local ok, answer, code = steps.propose(task,
-      { "claim_period", given.name, given.owner, given.every, id },
+      { "claim_period", args.name, args.owner, args.every, id },
       { is_lock = true, wait = o.wait, timeout = o.timeout })
     if code == "apply_failed"
        or ok and not (type(answer) == "table" and answer.period) then

@@ -117,19 +117,19 @@ end
 ---@return raft.cli.lock.Process[]
 local function descendants()
   local children_of, own = child_finder(), posix.getpid()
-  local found, is_found = { look_up(own) }, { [own] = true }
+  local processes, is_found = { look_up(own) }, { [own] = true }
   for _ = 1, 2 do
-    for _, parent in ipairs(found) do
+    for _, parent in ipairs(processes) do
       for pid in pairs(children_of(parent.pid)) do
         local child = not is_found[tonumber(pid)] and look_up(pid)
         -- Either pid may have been given to another process since.
         if child and is_found[child.parent] and child.began >= parent.began then
-          found[#found + 1], is_found[child.pid] = child, true
+          processes[#processes + 1], is_found[child.pid] = child, true
         end
       end
     end
   end
-  return found
+  return processes
 end
 
 ---@param process raft.cli.lock.Process
@@ -166,17 +166,17 @@ end
 ---@param scope raft.cli.lock.Scope
 ---@return raft.cli.lock.Process[]
 function ProcessTree:list(scope)
-  local all, found = self.is_listed and descendants() or {}, {}
+  local all, processes = self.is_listed and descendants() or {}, {}
   for i = 2, #all do
     local process = all[i]
     self.groups[process.group] = true
     if process.state ~= "Z" and (scope == "all"
        or scope == "session" and process.session == all[1].session
        or process.group == self.pid or process.group == self.shared) then
-      found[#found + 1] = process
+      processes[#processes + 1] = process
     end
   end
-  return found
+  return processes
 end
 
 --- Sends a signal once to each process of a scope.

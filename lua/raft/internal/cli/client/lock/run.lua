@@ -54,22 +54,22 @@ local function prepare()
 end
 
 -- Without "--", the parser takes options from among the command's words.
-local function warn_of_taken_words(console, given, words)
-  local skipped = #words - #given.words
-  for i, word in ipairs(given.words) do
+local function warn_of_taken_words(console, args, words)
+  local skipped = #words - #args.words
+  for i, word in ipairs(args.words) do
     if words[skipped + i] ~= word then
       console.err(("luaraft lock: warning: options after %s count as"
         .. " luaraft's own; put -- before the command to pass them on\n")
-        :format(given.words[1]))
+        :format(args.words[1]))
       return
     end
   end
 end
 
 -- The wait outlasts an outage, so a wrong address would only be silent.
-local function warn_unless_answered(console, client, given)
-  client:query({ "holder", given.name },
-    { read = "follower", timeout = given.timeout },
+local function warn_unless_answered(console, client, args)
+  client:query({ "holder", args.name },
+    { read = "follower", timeout = args.timeout },
     function(ok, message, code, detail)
       if not ok and wait_queue.may_ask_again(code, detail) then
         console.err(("luaraft lock: %s; still trying\n"):format(message))
@@ -77,10 +77,10 @@ local function warn_unless_answered(console, client, given)
     end)
 end
 
-local function describe_busy(client, given)
-  local ok, holder = client:query({ "holder", given.name },
-    { timeout = given.timeout })
-  local name = json.encode(given.name)
+local function describe_busy(client, args)
+  local ok, holder = client:query({ "holder", args.name },
+    { timeout = args.timeout })
+  local name = json.encode(args.name)
   if ok and type(holder) == "table" and holder.token ~= 0 then
     return ("the lock %s is held by %s%s"):format(name,
       json.encode(holder.owner), holder.count and ", and maybe others" or "")
@@ -101,11 +101,11 @@ local function await(client, call, to_front)
 end
 
 -- Returns the lock; or nil and the exit code.
-local function acquire(client, given, context, to_front)
+local function acquire(client, args, context, to_front)
   local held
   local call = require("raft.internal.client.common.lock").start(client,
-    given.name, { ttl = given.ttl, wait = given.wait, owner = given.owner,
-      count = given.count, timeout = given.timeout },
+    args.name, { ttl = args.ttl, wait = args.wait, owner = args.owner,
+      count = args.count, timeout = args.timeout },
     function(lock) held = lock end)
   local signal = await(client, call, to_front)
   if signal then
@@ -118,20 +118,20 @@ local function acquire(client, given, context, to_front)
   if ok then
     return held
   elseif code == "not_ready" then
-    local usual = context:fail(describe_busy(client, given), code)
-    return nil, given.busy_code or usual
+    local usual = context:fail(describe_busy(client, args), code)
+    return nil, args.busy_code or usual
   end
   return nil, context:fail(message, code)
 end
 
 -- As acquire, but only for the first caller of a period. The others learn that
 -- at once, and so do not wait for the lock into the next period.
-local function acquire_once(client, given, context, to_front, job)
+local function acquire_once(client, args, context, to_front, job)
   local console = context.console
-  local call, id = period.claim(client, given)
+  local call, id = period.claim(client, args)
   local signal = await(client, call, to_front)
   if signal then
-    period.give_back(client, given.name, id)
+    period.give_back(client, args.name, id)
     return nil, 128 + signal
   end
   local ok, claim, code = call:wait()
@@ -140,31 +140,31 @@ local function acquire_once(client, given, context, to_front, job)
   elseif not claim.is_yours then
     if console.is_terminal and console.is_terminal() then -- cron would mail it
       console.err(("luaraft lock: %s\n"):format(
-        period.describe(given.name, claim)))
+        period.describe(args.name, claim)))
     end
-    return nil, given.skip_code or SKIPPED
+    return nil, args.skip_code or SKIPPED
   end
   job.period = math.floor(claim.period / 1e6)
-  local lock, refusal = acquire(client, given, context, to_front)
+  local lock, refusal = acquire(client, args, context, to_front)
   if not lock then
-    period.give_back(client, given.name, id)
+    period.give_back(client, args.name, id)
   end
   return lock, refusal
 end
 
 --- Runs luaraft lock. It returns in both of its processes.
 ---@param console raft.cli.Console
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_lock.run(console, given, context)
+function cli_lock.run(console, args, context)
   if system.obstacle() then
     return context:fail("needs Linux, to stop all of the command's processes"
       .. " when the lock is lost")
   end
-  warn_of_taken_words(console, given, context.words)
+  warn_of_taken_words(console, args, context.words)
   local job = prepare()
-  given.owner = given.owner or ("%s:%d"):format(posix.gethostname(), job.pid)
+  args.owner = args.owner or ("%s:%d"):format(posix.gethostname(), job.pid)
   local front_end, holder_end = posix.socketpair()
   if not front_end then
     return context:fail("cannot make a socket: " .. holder_end)
@@ -179,14 +179,14 @@ function cli_lock.run(console, given, context)
   posix.close(front_end)
   local to_front = link.new(holder_end)
   return context:with_client(function(client)
-    warn_unless_answered(console, client, given)
-    local obtain = given.every and acquire_once or acquire
-    local lock, refusal = obtain(client, given, context, to_front, job)
+    warn_unless_answered(console, client, args)
+    local obtain = args.every and acquire_once or acquire
+    local lock, refusal = obtain(client, args, context, to_front, job)
     if not lock then
       return refusal --[[@as integer]]
     end
     local code, has_ended = command.run(console, job, to_front, lock,
-      given.words)
+      args.words)
     if has_ended then
       lock:release()
     end

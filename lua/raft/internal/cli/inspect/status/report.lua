@@ -287,14 +287,14 @@ end
 -- member's 'address' and an 'error', which has a 'code' and a 'text'.
 ---@return integer reached how many members answered
 ---@return table up { { "127.0.0.1:7101", true }, … }: whether each one answered
-function cli_status.each(client, given, context, fn)
+function cli_status.each(client, args, context, fn)
   local reached, up = 0, {}
-  for i, at in ipairs(given.to or { given.dir }) do
+  for i, at in ipairs(args.to or { args.dir }) do
     local ok, row, code
     if client then
-      ok, row, code = client:status(at, { timeout = given.timeout })
+      ok, row, code = client:status(at, { timeout = args.timeout })
     else
-      ok, row, code = target.status(given)
+      ok, row, code = target.status(args)
       for _, member in ipairs(ok and row.members or {}) do
         at = member.id == row.id and member.address or at
       end
@@ -316,20 +316,20 @@ end
 --- luaraft status
 ---@param console raft.cli.Console
 ---@param client raft.Client? nil with --dir
----@param given table the options
+---@param args table the options
 ---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_status.status(console, client, given, context)
-  local tell = given.json and function (row)
+function cli_status.status(console, client, args, context)
+  local tell = args.json and function (row)
     return json.encode(row) .. "\n"
-  end or given.long and page or status_line
+  end or args.long and page or status_line
   if tell == status_line then
     console.out(header_line())
   end
   local rows = {}
-  local reached = cli_status.each(client, given, context, function (row)
+  local reached = cli_status.each(client, args, context, function (row)
     rows[#rows + 1] = not row.error and row or nil
-    if given.json or not row.error then
+    if args.json or not row.error then
       console.out(tell(row))
     end
     if tell == status_line and row.role == "waiting" then
@@ -348,9 +348,9 @@ function cli_status.status(console, client, given, context)
           slow_text(row)))
       end
     end
-    clusters.name_unasked(console, rows, given.to or {})
+    clusters.name_unasked(console, rows, args.to or {})
   end
-  clusters.report(console, rows, given.json)
+  clusters.report(console, rows, args.json)
   return reached > 0 and 0 or 1
 end
 

@@ -209,32 +209,32 @@ end
 
 --- Runs one stage, or all.
 ---@param console raft.cli.Console
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param dir string with a slash at the end, or ""
 ---@param language LabLanguage? nil: the directory is none of the course
 ---@param only integer? the stage
 ---@return integer exit_code
-function check_command.run(console, given, dir, language, only)
+function check_command.run(console, args, dir, language, only)
   local reports, message = suite.open("luaraft lab",
-    { junit = given.junit, files = {} })
+    { junit = args.junit, files = {} })
   if not reports then
     console.err(("luaraft lab: %s\n"):format(message))
     return USAGE
   elseif not language then
     message = ("check: expected the files of the course in %s: go to its"
       .. " directory, or make one with luaraft lab new DIR"):format(
-      given.dir or "the current directory")
+      args.dir or "the current directory")
     console.err(("luaraft lab: %s\n"):format(message))
     return reports:close(console, USAGE, message)
   end
   local say = console.out
-  if given.json or given.junit and output.is_stdout(given.junit) then
+  if args.json or args.junit and output.is_stdout(args.junit) then
     say = console.err
   end
-  local job = { console = console, given = given, dir = dir, missed = 0,
+  local job = { console = console, given = args, dir = dir, missed = 0,
     language = language, suite = reports, say = reports:tee(say),
     is_reached = {}, -- by stage: whether a script has reached its situation
-    goes_on = given.json or given.junit, -- after a failure
+    goes_on = args.json or args.junit, -- after a failure
     complain = reports:tee(console.err) }
   local code = run_stages(job, only or 1, only or #course.stages)
   if code == OK then

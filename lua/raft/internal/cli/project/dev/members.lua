@@ -37,15 +37,15 @@ local PORTS = "/dev-ports"
 local ALL_STOPPED = "a command that stops the members stays in their log: fix"
   .. " the file, and erase the state (:reset)"
 
----@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,
+---@param args { scratch: string, dir: string, terminal: raft.dev.Terminal,
 --- messages: raft.dev.Messages } the logs go to 'scratch'
 ---@return raft.dev.Members
-function Members.new(given)
-  local self = setmetatable({ dir = given.dir, terminal = given.terminal,
-    scratch = given.scratch }, Members)
+function Members.new(args)
+  local self = setmetatable({ dir = args.dir, terminal = args.terminal,
+    scratch = args.scratch }, Members)
   for id = 1, COUNT do
-    self[id] = chaos_process.new { id = id, dir = given.scratch, options = {} }
-    self[id].dir = ("%s/%d"):format(given.dir, id)
+    self[id] = chaos_process.new { id = id, dir = args.scratch, options = {} }
+    self[id].dir = ("%s/%d"):format(args.dir, id)
   end
   self.records = chaos_records.new { member_count = COUNT, wall = 0, keep = 1,
     path = function(id) return self[id].log end,
@@ -55,7 +55,7 @@ function Members.new(given)
         if member.process then
           member:observe(record)
         end
-        given.messages:take(member.id .. "." .. member.starts, record)
+        args.messages:take(member.id .. "." .. member.starts, record)
       end
     end }
   return self

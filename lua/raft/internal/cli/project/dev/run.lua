@@ -85,11 +85,11 @@ end
 
 --- Runs luaraft dev.
 ---@param console raft.cli.Console
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_dev.run(console, given, context)
-  local terminal, machine, problem = Terminal.new(console), given.machine, nil
+function cli_dev.run(console, args, context)
+  local terminal, machine, problem = Terminal.new(console), args.machine, nil
   if not machine then
     machine, problem = Source.find()
   end
@@ -101,16 +101,16 @@ function cli_dev.run(console, given, context)
   if exit_code then
     return exit_code
   end
-  local options = given.machine_options and given.machine_options.value
+  local options = args.machine_options and args.machine_options.value
   return scratch.with(nil, function(dir)
     posix.handle(posix.PIPE, "ignore")
     posix.setenv("TMPDIR", dir) -- so that the guard removes all other files too
     local session = Session.new { scratch = dir, terminal = terminal,
-      dir = given.keep or dir .. "/data",
+      dir = args.keep or dir .. "/data",
       source = Source.new(machine, options,
-        given.variables and given.variables.value,
-        parsers.renames(given.rename)),
-      add_rollback = given.add_rollback }
+        args.variables and args.variables.value,
+        parsers.renames(args.rename)),
+      add_rollback = args.add_rollback }
     local ok, code, message = pcall(run, session)
     session:close()
     terminal:close()
@@ -118,7 +118,7 @@ function cli_dev.run(console, given, context)
       error(code, 0)
     elseif message then
       context:fail(message)
-    elseif given.strict and terminal.has_failed then
+    elseif args.strict and terminal.has_failed then
       return FAILED
     end
     return code

@@ -38,16 +38,16 @@ Session.__index = Session
 
 local TIMEOUT = "10s" -- of a call
 
----@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,
+---@param args { scratch: string, dir: string, terminal: raft.dev.Terminal,
 --- source: raft.dev.Source, add_rollback: boolean? }
 ---@return raft.dev.Session
-function Session.new(given)
-  local messages = Messages.new(given.terminal)
-  return setmetatable({ terminal = given.terminal, source = given.source,
-    add_rollback = given.add_rollback,
+function Session.new(args)
+  local messages = Messages.new(args.terminal)
+  return setmetatable({ terminal = args.terminal, source = args.source,
+    add_rollback = args.add_rollback,
     messages = messages, waiting = 0, caller = "", clients = {},
-    members = Members.new { scratch = given.scratch, dir = given.dir,
-      terminal = given.terminal, messages = messages } }, Session)
+    members = Members.new { scratch = args.scratch, dir = args.dir,
+      terminal = args.terminal, messages = messages } }, Session)
 end
 
 ---@param code string
@@ -112,13 +112,13 @@ end
 function Session:call_as(name)
   if not self.clients[name] then
     local at = self.members.addresses
-    local given = { at[1], at[2], at[3], timeout = TIMEOUT }
+    local args = { at[1], at[2], at[3], timeout = TIMEOUT }
     if name ~= "" then
-      given.tls = self.members:certify(name)
+      args.tls = self.members:certify(name)
       self.terminal:say("other clients call as %s with --tls %s", name,
-        given.tls)
+        args.tls)
     end
-    self.clients[name] = assert(client.new(given))
+    self.clients[name] = assert(client.new(args))
   end
   self.caller, self.client = name, self.clients[name]
 end

@@ -44,32 +44,32 @@ function Source.list()
       end
     end
   end
-  local found = {}
+  local paths = {}
   for _, name in ipairs(loaded) do
     if not is_part[name] then
-      found[#found + 1] = name
+      paths[#paths + 1] = name
     end
   end
   for name in pairs(is_part) do
     problems[name] = nil
   end
-  return found, problems
+  return paths, problems
 end
 
 --- Returns the only machine of the current directory.
 ---@return string? file
 ---@return string? message
 function Source.find()
-  local found, problems = Source.list()
+  local paths, problems = Source.list()
   local text = ""
   for _, message in ordered.pairs(problems) do
     text = text .. "\n  " .. message
   end
-  if #found == 1 then
-    return found[1]
-  elseif found[1] then
+  if #paths == 1 then
+    return paths[1]
+  elseif paths[1] then
     return nil, ("expected one machine here, found %s; name one: luaraft dev"
-      .. " FILE"):format(table.concat(found, ", "))
+      .. " FILE"):format(table.concat(paths, ", "))
   end
   return nil, "found no machine in this directory; name its file, or make a"
     .. " project: luaraft new DIR" .. text
@@ -86,11 +86,11 @@ function Source.new(machine, options, variables, renames)
 end
 
 -- Reads the Lua files in and below a directory, the upper ones first.
----@param folder string with a slash at the end
+---@param dir string with a slash at the end
 ---@param texts table<string, string|false> receives them
-local function read_below(folder, texts)
-  local folders, count = { folder }, 0
-  for _, at in ipairs(folders) do
+local function read_below(dir, texts)
+  local dirs, count = { dir }, 0
+  for _, at in ipairs(dirs) do
     for _, name in ipairs(core.file_list(at) or {}) do
       count = count + 1
       if count > LISTED_MAX then
@@ -98,7 +98,7 @@ local function read_below(folder, texts)
       elseif name:find "^[^.]" then
         local kind = core.file_look(at .. name)
         if kind == "directory" then
-          folders[#folders + 1] = at .. name .. "/"
+          dirs[#dirs + 1] = at .. name .. "/"
         elseif kind == "file" and name:find "%.lua$" then
           texts[at .. name] = input.read(at .. name) or false
         end

@@ -25,23 +25,23 @@ it a query, and ! a command. Saving a file upgrades the cluster.
   quit          ends the cluster, as Ctrl-C does
 A handler of your own wins over these words; :state is always this one.]]
 
----@param wanted raft.arguments.Type
-local function show_type(terminal, path, wanted)
-  local text = wanted.expected
-  if wanted.default ~= nil then
-    text = text .. "; default: " .. json.encode(wanted.default)
-  elseif wanted.is_optional then
+---@param schema raft.arguments.Type
+local function show_type(terminal, path, schema)
+  local text = schema.expected
+  if schema.default ~= nil then
+    text = text .. "; default: " .. json.encode(schema.default)
+  elseif schema.is_optional then
     text = text .. "; optional"
   end
   terminal:say("    %s: %s", path, text)
-  if wanted.key then
-    show_type(terminal, "a key of " .. path, wanted.key)
+  if schema.key then
+    show_type(terminal, "a key of " .. path, schema.key)
   end
-  if wanted.item then
-    show_type(terminal, path .. "[]", wanted.item)
+  if schema.item then
+    show_type(terminal, path .. "[]", schema.item)
   end
-  for _, name in ipairs(wanted.names or {}) do
-    show_type(terminal, path .. "." .. name, wanted.fields[name])
+  for _, name in ipairs(schema.names or {}) do
+    show_type(terminal, path .. "." .. name, schema.fields[name])
   end
 end
 
@@ -120,17 +120,17 @@ end
 
 function words.start(session, argument)
   local members, down = session.members, {}
-  local wanted = members ---@type table
+  local targets = members ---@type table
   if argument ~= "" then
-    wanted = { member_of(session, argument) }
+    targets = { member_of(session, argument) }
   end
-  for _, member in ipairs(wanted) do
+  for _, member in ipairs(targets) do
     if not member.process then
       down[#down + 1] = member
     end
   end
   members:start(down)
-  if wanted[1] then
+  if targets[1] then
     session.terminal:say("%d of 3 members run", #members:running())
     session:show_page()
   end

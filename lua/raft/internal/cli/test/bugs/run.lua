@@ -14,12 +14,12 @@ local bugs = {}
 
 -- Reads all patches. Returns a list with each bug's 'name' (such as
 -- "stale_vote"), its 'group' (such as "votes") and the 'text' of its patch.
-local function all(folder)
+local function all(dir)
   local list = {}
   local pipe = shell.open("cd -- %s 2> /dev/null && find . -name '*.patch'"
-    .. " | LC_ALL=C sort", folder)
+    .. " | LC_ALL=C sort", dir)
   for path in pipe:lines() do
-    local text = assert(input.read(folder .. "/" .. path))
+    local text = assert(input.read(dir .. "/" .. path))
     if text:find("^Bug: ") then
       list[#list + 1] = { name = path:match("([^/]+)%.patch$"),
                           group = path:match("^%./([^/]+)/"), text = text }
@@ -45,32 +45,32 @@ end
 --- Runs luaraft bugs, which lists the deliberate bugs or prints the patch of
 --- one.
 ---@param console table out and err, as for raft.cli
----@param given table the arguments
----@param folder string|nil folder of the patches; default: where they are
+---@param args table the arguments
+---@param dir string|nil folder of the patches; default: where they are
 --- installed
 ---@return integer code the exit code
-function bugs.run(console, given, folder)
-  folder = folder or files.path "bugs" or "spec/bugs"
-  local list, names = all(folder), {}
+function bugs.run(console, args, dir)
+  dir = dir or files.path "bugs" or "spec/bugs"
+  local list, names = all(dir), {}
   if #list == 0 then
     console.err(("luaraft bugs: expected patches in %s, got none; they are in"
-      .. " spec/bugs of luaraft's sources\n"):format(folder))
+      .. " spec/bugs of luaraft's sources\n"):format(dir))
     return 1
-  elseif not given.verb then
+  elseif not args.verb then
     return print_list(console, list)
-  elseif not given.name then
+  elseif not args.name then
     console.err("luaraft: bugs show: expected the NAME of a bug, got none\n")
     return 2
   end
   for i, one in ipairs(list) do
-    if one.name == given.name then
+    if one.name == args.name then
       console.out(one.text)
       return 0
     end
     names[i] = one.name
   end
-  local near = messages.nearest(given.name, names)
-  console.err(('luaraft: bugs show: there is no "%s"%s\n'):format(given.name,
+  local near = messages.nearest(args.name, names)
+  console.err(('luaraft: bugs show: there is no "%s"%s\n'):format(args.name,
     near and (', did you mean "%s"?'):format(near) or "; see luaraft bugs"))
   return 2
 end

@@ -23,27 +23,27 @@ local function text_of(label, rows)
   return (table.concat(lines, "\n") .. "\n"):gsub(" +\n", "\n")
 end
 
-local function rows_of(subject, given)
+local function rows_of(subject, args)
   if scenario.resolve(subject.scenario).program then
     error("--faults: expected members of luaraft or a driver, got a program", 0)
   end
-  return abilities.of(subject.scenario, { members = given.members,
-    namespaces = given.namespaces or nil })
+  return abilities.of(subject.scenario, { members = args.members,
+    namespaces = args.namespaces or nil })
 end
 
 --- Prints the faults of all scenarios.
 ---@param io { out: function, err: function }
 ---@param list table[] see cli/test/sim/subjects.lua
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return integer exit_code
-function faults.run(io, list, given)
+function faults.run(io, list, args)
   local code = 0
   for _, subject in ipairs(list) do
-    local ok, rows = pcall(rows_of, subject, given)
+    local ok, rows = pcall(rows_of, subject, args)
     if not ok then
       code = 1
       io.err(("luaraft chaos: %s: %s\n"):format(subject.label, tostring(rows)))
-    elseif given.json then
+    elseif args.json then
       io.out(json.encode { file = subject.label, faults = rows } .. "\n")
     else
       io.out((text_of(subject.label, rows)))

@@ -32,19 +32,19 @@ end
 
 -- Returns a function that runs a schedule and says whether it fails like the
 -- original run.
-local function runner(io, run, given)
+local function runner(io, run, args)
   local count, dir = 0, run.dir .. "/again"
   return function(plan)
     count = count + 1
     io.progress(("%s: shrinking: %d faults, run %d of %d"):format(
-      run.subject.label, #plan.faults, count, given.shrink))
+      run.subject.label, #plan.faults, count, args.shrink))
     assert(file_tree.remove(dir))
     assert(file_tree.create(dir))
     local ok, result = pcall(chaos.run,
       file.scenario(plan, run.subject.scenario), { dir = dir,
-        plain = given.plain, strict = given.strict,
-        port = given.port, namespaces = given.namespaces or nil,
-        tls = given.tls, level = run.level, owns_process = true })
+        plain = args.plain, strict = args.strict,
+        port = args.port, namespaces = args.namespaces or nil,
+        tls = args.tls, level = run.level, owns_process = true })
     if core.sim_interrupted() then
       error("interrupted", 0)
     end
@@ -52,10 +52,10 @@ local function runner(io, run, given)
   end
 end
 
-local function shrink(io, run, given)
+local function shrink(io, run, args)
   local plan, path = run.result.fault_schedule, nil
-  local ok, found = pcall(shorten.run, plan, { runs = given.shrink,
-    fails = runner(io, run, given),
+  local ok, result = pcall(shorten.run, plan, { runs = args.shrink,
+    fails = runner(io, run, args),
     on_better = function(better) -- at once, in case of Ctrl-C
       path = better ~= plan and write(run, SMALL, better) or nil
     end })
@@ -64,31 +64,31 @@ local function shrink(io, run, given)
     io.text(path and ("  shrunk so far: %s\n"):format(path) or "")
     return { file = path, interrupted = true }
   elseif not ok then
-    error(found, 0)
+    error(result, 0)
   end
-  local rate = ("fails again in %d of %d runs"):format(found.failed,
-    found.measured)
+  local rate = ("fails again in %d of %d runs"):format(result.failed,
+    result.measured)
   io.text(path and ("  shrunk to %d of %d faults, %.1f s of %.1f s, in %d"
-    .. " runs: %s; it %s\n"):format(#found.best.faults, #plan.faults,
-    found.best.duration_us / 1e6, plan.duration_us / 1e6, found.runs, path,
+    .. " runs: %s; it %s\n"):format(#result.best.faults, #plan.faults,
+    result.best.duration_us / 1e6, plan.duration_us / 1e6, result.runs, path,
     rate)
-    or ("  not shrunk in %d runs; %s %s\n"):format(found.runs, WHOLE,
+    or ("  not shrunk in %d runs; %s %s\n"):format(result.runs, WHOLE,
       rate))
-  return { file = path, faults = #found.best.faults, runs = found.runs,
-           measured = found.measured, failed = found.failed }
+  return { file = path, faults = #result.best.faults, runs = result.runs,
+           measured = result.measured, failed = result.failed }
 end
 
 --- Writes the files of a run that has been kept.
 ---@param io { text: function, progress: function }
 ---@param run { subject: table, result: SimResult, dir: string, kept: string,
 --- level: string, flags: string? } 'dir' is the temporary directory of the run
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return table? replay for --json; nil: the run had no nemesis
-function replay.save(io, run, given)
+function replay.save(io, run, args)
   local plan = run.result.fault_schedule
   local violation = run.result.violation
   -- An expectation is about the whole run, so a shorter one tests another.
-  local is_shrunk = given.shrink and violation
+  local is_shrunk = args.shrink and violation
     and violation.name ~= "expectation" and not violation.is_misuse
     and not run.result.interrupted
   if not plan then
@@ -97,9 +97,9 @@ function replay.save(io, run, given)
     end
     return nil
   end
-  run.flags = (given.namespaces and " --namespaces" or "")
-    .. (given.plain and " --plain" or "")
-    .. (given.tls and " --tls" or "") .. (given.strict and " --strict" or "")
+  run.flags = (args.namespaces and " --namespaces" or "")
+    .. (args.plain and " --plain" or "")
+    .. (args.tls and " --tls" or "") .. (args.strict and " --strict" or "")
   local saved = { file = write(run, WHOLE, plan), faults = #plan.faults }
   io.text(("  same faults: luaraft chaos %s%s\n"):format(
     shell.typed(saved.file), run.flags))
@@ -107,7 +107,7 @@ function replay.save(io, run, given)
     io.text "  not shrunk: the replay of a tour has only its bad cells\n"
     return saved
   end
-  saved.small = is_shrunk and shrink(io, run, given) or nil
+  saved.small = is_shrunk and shrink(io, run, args) or nil
   return saved
 end
 

@@ -36,27 +36,27 @@ end
 
 -- Returns the log level of the members: that of --level, or by default "info"
 -- for tours and runs longer than LONG_US, and "wire" for all others.
-local function level_of(subject, given)
-  local us = given.time or subject.duration or 0
-  return given.level or (subject.is_tour or us > LONG_US) and "info" or "wire"
+local function level_of(subject, args)
+  local us = args.time or subject.duration or 0
+  return args.level or (subject.is_tour or us > LONG_US) and "info" or "wire"
 end
 
 -- Returns the directory in which a run is saved. A single run uses the --keep
 -- directory if one is given. Otherwise each run gets a new directory.
-local function place_of(subject, one, given)
-  if given.keep and not given.several then
-    return given.keep
+local function place_of(subject, trial, args)
+  if args.keep and not args.several then
+    return args.keep
   end
-  local name = base_name(subject, one.seed)
-  return directory.new(given.keep and given.keep .. "/" .. name or name)
+  local name = base_name(subject, trial.seed)
+  return directory.new(args.keep and args.keep .. "/" .. name or name)
 end
 
 -- Saves the files of a run.
 ---@return string? directory nil: the files could not be saved
-local function keep(io, subject, one, given)
-  local to = place_of(subject, one, given)
-  local ok, message = directory.write { run = one.run, result = one.result,
-    head = one.head, from = one.dir, to = to }
+local function keep(io, subject, trial, args)
+  local to = place_of(subject, trial, args)
+  local ok, message = directory.write { run = trial.run, result = trial.result,
+    head = trial.head, from = trial.dir, to = to }
   if not ok then
     io.err("luaraft chaos: " .. tostring(message) .. "\n")
     return nil
@@ -67,10 +67,10 @@ end
 
 -- Saves what the members have written in a run that ended with an error, as
 -- when a service does not get ready.
-local function keep_logs(io, subject, one, given)
-  if given.keep and core.file_look(one.dir .. "/1.log") then
-    local to = place_of(subject, one, given)
-    if directory.copy_members(one.dir, to) then
+local function keep_logs(io, subject, trial, args)
+  if args.keep and core.file_look(trial.dir .. "/1.log") then
+    local to = place_of(subject, trial, args)
+    if directory.copy_members(trial.dir, to) then
       io.text(("  kept: %s/members\n"):format(to))
     end
   end
@@ -130,80 +130,81 @@ local function conclude(subject, result)
   end
 end
 
-local function run_in(io, dir, subject, seed, given)
-  local one = { dir = dir, seed = seed }
+local function run_in(io, dir, subject, seed, args)
+  local trial = { dir = dir, seed = seed }
   local endless = { violation = { name = "scenario", text = limits.CALL } }
-  limits.last_words(FAILED, given.json and describe.json(subject, endless, seed)
+  limits.last_words(FAILED, args.json and describe.json(subject, endless, seed)
     or scenario_result.headline(subject.label, seed,
       scenario_result.failure(endless)))
-  one.result = chaos.run(subject.scenario, {
-    dir = dir, seed = seed, members = given.members, bug = subject.bug,
-    duration = given.time and subject.duration
-      and ("%.0fus"):format(given.time), port = given.port,
-    level = level_of(subject, given), namespaces = given.namespaces or nil,
-    tls = given.tls or subject.tls, plain = given.plain, owns_process = true,
-    strict = given.strict, keeps_doubts = true,
+  trial.result = chaos.run(subject.scenario, {
+    dir = dir, seed = seed, members = args.members, bug = subject.bug,
+    duration = args.time and subject.duration
+      and ("%.0fus"):format(args.time), port = args.port,
+    level = level_of(subject, args), namespaces = args.namespaces or nil,
+    tls = args.tls or subject.tls, plain = args.plain, owns_process = true,
+    strict = args.strict, keeps_doubts = true,
     warn = function(text)
       io.err(("luaraft chaos: %s: %s\n"):format(subject.label, text))
     end,
     progress = describe.progress(io, subject, seed, subject.duration
-      and (given.time or subject.duration)),
+      and (args.time or subject.duration)),
     watch = function(handle, result, cluster)
       conclude(subject, result)
-      if given.keep or result.violation
+      if args.keep or result.violation
          or result.unknown and result.history then
-        one.run = evidence.collect(handle, result, cluster,
+        trial.run = evidence.collect(handle, result, cluster,
           { title = ("%s, seed %.0f"):format(subject.label, seed) })
       end
     end })
-  one.head = describe.text(subject, one.result, seed)
-  return one
+  trial.head = describe.text(subject, trial.result, seed)
+  return trial
 end
 
 -- Each cell of a tour is a test case, which is skipped if it has no verdict.
-local function add_cells(suite, subject, one)
-  for _, cell in ipairs(one.result.tour or {}) do
+local function add_cells(suite, subject, trial)
+  for _, cell in ipairs(trial.result.tour or {}) do
     local failure
     if cell.verdict ~= "ok" then
       failure = cell.is_bad and cell.verdict or "not applicable"
     end
-    suite:add(("%s, seed %.0f: %s %s"):format(subject.label, one.seed, cell.row,
-      cell.fault), failure, cell.text or cell.verdict)
+    suite:add(("%s, seed %.0f: %s %s"):format(subject.label, trial.seed,
+      cell.row, cell.fault), failure, cell.text or cell.verdict)
   end
 end
 
 -- Reports a run while its directory still exists, and returns the exit code.
-local function report(io, subject, one, given)
-  local failure = scenario_result.failure(one.result, one.seed)
+local function report(io, subject, trial, args)
+  local failure = scenario_result.failure(trial.result, trial.seed)
   local code, name, text = exit_code.OK, nil, nil
-  given.all.totals[1].seeds = given.all.totals[1].seeds + 1
+  args.all.totals[1].seeds = args.all.totals[1].seeds + 1
   if failure then
     code, name, text = failure.code, failure.name, failure.text
-    totals.add_failure(given.all, name, code ~= exit_code.UNKNOWN)
+    totals.add_failure(args.all, name, code ~= exit_code.UNKNOWN)
   end
-  io.text(one.head)
-  warnings.write(one.result.warning_details or {})
-  warnings.write_remarks(one.result.watched or {})
+  io.text(trial.head)
+  warnings.write(trial.result.warning_details or {})
+  warnings.write_remarks(trial.result.watched or {})
   if subject.is_over and not failure then
-    scenario_result.remark(subject.label, one.result)
+    scenario_result.remark(subject.label, trial.result)
   end
-  for _, warning in ipairs(one.result.warning_details or {}) do
-    given.all.warnings[warning.key] = true
+  for _, warning in ipairs(trial.result.warning_details or {}) do
+    args.all.warnings[warning.key] = true
   end
-  if given.traceback and one.result.traceback then
-    io.text(one.result.traceback .. "\n")
+  if args.traceback and trial.result.traceback then
+    io.text(trial.result.traceback .. "\n")
   end
-  local kept = one.run and keep(io, subject, one, given)
-  local saved = kept and replay.save(io, { subject = subject, dir = one.dir,
-    result = one.result, kept = kept, level = level_of(subject, given) }, given)
-  if one.run and not kept and code ~= FAILED then
+  local kept = trial.run and keep(io, subject, trial, args)
+  local saved = kept and replay.save(io, { subject = subject, dir = trial.dir,
+    result = trial.result, kept = kept, level = level_of(subject, args) }, args)
+  if trial.run and not kept and code ~= FAILED then
     code = math.max(code, FAILED)
     name, text = "cannot run", "the files of the run could not be kept"
   end
-  given.suite:add(("%s, seed %.0f"):format(subject.label, one.seed), name, text)
-  add_cells(given.suite, subject, one)
-  if given.json then
-    io.out(describe.json(subject, one.result, one.seed, kept, saved))
+  args.suite:add(("%s, seed %.0f"):format(subject.label, trial.seed), name,
+    text)
+  add_cells(args.suite, subject, trial)
+  if args.json then
+    io.out(describe.json(subject, trial.result, trial.seed, kept, saved))
   end
   if saved and saved.small and saved.small.interrupted then
     error("interrupted", 0) -- only now, so that the reports have the failure
@@ -215,20 +216,20 @@ end
 --- progress: function }
 ---@param subject table the scenario (cli/test/sim/subjects.lua)
 ---@param seed integer
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return integer exit_code
-function chaos_seed.run(io, subject, seed, given)
-  local claim = given.keep and directory.claim_of(given.keep)
+function chaos_seed.run(io, subject, seed, args)
+  local claim = args.keep and directory.claim_of(args.keep)
   return scratch.with(claim, function(dir)
-    local ok, one = pcall(run_in, io, dir, subject, seed, given)
+    local ok, trial = pcall(run_in, io, dir, subject, seed, args)
     io.progress(nil)
     if not ok then
-      keep_logs(io, subject, { dir = dir, seed = seed }, given)
-      error(one, 0)
-    elseif one.result.interrupted and not one.run then
+      keep_logs(io, subject, { dir = dir, seed = seed }, args)
+      error(trial, 0)
+    elseif trial.result.interrupted and not trial.run then
       error("interrupted", 0) -- there is nothing to report
     end
-    return report(io, subject, one, given)
+    return report(io, subject, trial, args)
   end)
 end
 

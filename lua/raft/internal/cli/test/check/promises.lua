@@ -14,13 +14,13 @@ local NAMES = { noun = "promises", example = "no-lost-writes,replicas-agree" }
 --- Gives each workload of a file, as its field 'promises', those of the option
 --- that its model can make. A workload without any must be linearizable.
 ---@param parts { history: History, promises: string[]? }[]
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return string? message the option is wrong
-function cli_promises.assign(parts, given)
-  local names, problem = list.read(given.promises, NAMES)
+function cli_promises.assign(parts, args)
+  local names, problem = list.read(args.promises, NAMES)
   if not names then
     return problem
-  elseif given.initial or given.isolation then
+  elseif args.initial or args.isolation then
     return "expected neither --initial nor --isolation with it"
   end
   for _, name in ipairs(names) do

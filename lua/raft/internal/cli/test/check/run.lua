@@ -92,11 +92,11 @@ end
 -- Reads a file and returns a list of histories: one for each workload that has
 -- recorded operations in the file. Returns nil, a message and a code if the
 -- file cannot be read.
-local function histories_of(io, path, given)
+local function histories_of(io, path, args)
   local show = progress_of(io, path)
   local h, message, code = history.read(path, {
-    bytes = given.limit_memory, order = given.order,
-    may_lack_calls = cli_transactions.ignores_time(given),
+    bytes = args.limit_memory, order = args.order,
+    may_lack_calls = cli_transactions.ignores_time(args),
     progress = function (done)
       show("MB read", done / 1e6)
     end,
@@ -111,14 +111,14 @@ local function histories_of(io, path, given)
   if h:count() == 0 then
     return nil, path .. ": expected operations of clients, got none"
   end
-  local several = not given.model and h:operation(1).f:find(".", 1, true)
+  local several = not args.model and h:operation(1).f:find(".", 1, true)
     and workload.parts(h)
-  h.model = given.model or h.model
-  if given.initial then
-    h.initial = given.initial.value
+  h.model = args.model or h.model
+  if args.initial then
+    h.initial = args.initial.value
   end
   local parts = several or { { history = h } }
-  message = given.promises and cli_promises.assign(parts, given)
+  message = args.promises and cli_promises.assign(parts, args)
   if message then
     return nil, ("%s: --promises: %s"):format(path, message)
   end
@@ -126,8 +126,8 @@ local function histories_of(io, path, given)
 end
 
 -- Reports that a history is too large to be read within the limits.
-local function report_unread(io, path, given)
-  if given.json then
+local function report_unread(io, path, args)
+  if args.json then
     io.out(json.encode { file = path, verdict = "unknown",
       reason = "memory" } .. "\n")
   else
@@ -175,19 +175,19 @@ local PRINTERS = {
 }
 
 -- Checks one history and prints the result. Returns the exit code.
-local function report(io, path, part, given)
-  local h, checker = part.history, checkers.find(given.model, part.promises)
-  if not (given.model or part.promises)
-     and (given.isolation or h:operation(1).f == "txn") then
+local function report(io, path, part, args)
+  local h, checker = part.history, checkers.find(args.model, part.promises)
+  if not (args.model or part.promises)
+     and (args.isolation or h:operation(1).f == "txn") then
     checker = checkers.transactions
   end
   local printer, started = PRINTERS[checker], os.clock()
   local result, message, culprit = try(checker, h, {
-    model = h.model, isolation = given.isolation, promises = part.promises,
+    model = h.model, isolation = args.isolation, promises = part.promises,
     is_foreign = part.promises and cli_promises.is_foreign(h),
-    partition = not given.no_partition, counterexample = true,
-    states = given.limit_states, bytes = given.limit_memory,
-    time = given.limit_time, progress = progress_of(io, path),
+    partition = not args.no_partition, counterexample = true,
+    states = args.limit_states, bytes = args.limit_memory,
+    time = args.limit_time, progress = progress_of(io, path),
   })
   io.progress(nil)
   local checked = { history = h, result = result,
@@ -201,7 +201,7 @@ local function report(io, path, part, given)
         h.model)
     end
     if checker == checkers.linearizability
-       and not (given.model or h.no_model) then
+       and not (args.model or h.no_model) then
       message = message .. "; no --model was given"
     end
     io.err("luaraft check: " .. message .. "\n")
@@ -215,7 +215,7 @@ local function report(io, path, part, given)
     io.err(("luaraft check: %s: %s; choose with --order time or --order file\n")
       :format(checked.place, result.warning))
   end
-  if given.json then
+  if args.json then
     local line = printer.json(checked)
     line.file, line.workload, line.verdict = path, part.name, result.verdict
     line.operations, line.notes = h:count(), h.notes
@@ -232,15 +232,15 @@ local function report(io, path, part, given)
       io.out("\n" .. explanation:gsub("[^\n]+", "  %0") .. "\n\n")
     end
   end
-  if given.strict and result.orders_disagree then
+  if args.strict and result.orders_disagree then
     return exit_code.UNKNOWN
   end
   return CODES[checkers.PASSES[result.verdict]] or exit_code.UNKNOWN
 end
 
-local function warn_of_ties(io, path, h, given)
-  if not (h.was_sorted or h.has_two_orders or given.order)
-     and not cli_transactions.ignores_time(given) and ties.exist(h) then
+local function warn_of_ties(io, path, h, args)
+  if not (h.was_sorted or h.has_two_orders or args.order)
+     and not cli_transactions.ignores_time(args) and ties.exist(h) then
     io.err(("luaraft check: %s: events of different processes have equal times,"
       .. " and the order of the file counts. If you have sorted the files of"
       .. " several clients, use --order time\n"):format(path))
@@ -250,32 +250,32 @@ end
 --- Checks whether the histories in the given files are linearizable, prints
 --- each verdict, and returns the exit code of the worst.
 ---@param io { out: function, err: function, progress: function? }
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return integer exit_code
-function cli_check.run(io, given)
+function cli_check.run(io, args)
   local worst = 0
   local function count(code)
     worst = exit_code.worse(worst, code)
   end
   io = { out = io.out, err = io.err, progress = io.progress
          or function () end }
-  local conflict = cli_transactions.conflict(given)
+  local conflict = cli_transactions.conflict(args)
   if conflict then
     io.err("luaraft check: " .. conflict .. "\n")
     return USAGE
   end
-  for _, path in ipairs(given.files) do
-    local parts, message, code = histories_of(io, path, given)
+  for _, path in ipairs(args.files) do
+    local parts, message, code = histories_of(io, path, args)
     if code == "too_large" then
-      count(report_unread(io, path, given))
+      count(report_unread(io, path, args))
     elseif not parts then
       io.err("luaraft check: " .. message .. "\n")
       count(USAGE)
     end
     for _, part in ipairs(parts or {}) do
-      local verdict = report(io, path, part, given)
+      local verdict = report(io, path, part, args)
       if verdict == exit_code.FAILED then
-        warn_of_ties(io, path, part.history, given)
+        warn_of_ties(io, path, part.history, args)
       end
       count(verdict)
     end

@@ -9,25 +9,25 @@ local transactions = require "raft.internal.checker.transactions"
 local cli_transactions = {}
 
 --- Returns whether the check has no use for the moments of invocations.
----@param given table
+---@param args table
 ---@return boolean
-function cli_transactions.ignores_time(given)
-  local level = levels.find(given.isolation)
-  return level ~= nil and level.order ~= "realtime" and not given.promises
+function cli_transactions.ignores_time(args)
+  local level = levels.find(args.isolation)
+  return level ~= nil and level.order ~= "realtime" and not args.promises
 end
 
 --- Returns a message if the options for transactions are wrong.
----@param given table
+---@param args table
 ---@return string?
-function cli_transactions.conflict(given)
-  local model = transactions.model_of(given.model)
-  local level, message = levels.find(given.isolation)
-  if given.isolation and not level then
+function cli_transactions.conflict(args)
+  local model = transactions.model_of(args.model)
+  local level, message = levels.find(args.isolation)
+  if args.isolation and not level then
     return "--isolation: " .. message
-  elseif given.isolation and given.model and not model then
+  elseif args.isolation and args.model and not model then
     return "--isolation: expected --model list-append beside it, got "
-      .. given.model
-  elseif given.initial and (model or given.isolation)
+      .. args.model
+  elseif args.initial and (model or args.isolation)
      and model ~= "rw-register" then
     return "--initial: the lists of list-append always begin empty; for"
       .. " registers, give --model rw-register"

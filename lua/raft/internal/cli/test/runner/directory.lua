@@ -38,28 +38,28 @@ function directory.is_project(path)
 end
 
 --- Runs luaraft test in the directory that the command line names.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return integer exit_code
-function directory.enter(given)
+function directory.enter(args)
   local function from_here(path)
     if path and path ~= "-" and path:find "^[^/]" then
       return absolute "." .. path
     end
     return path
   end
-  local words, options = jobs.command(), given.machine_options
-  words[#words], words.dir = from_here(words[#words]), given.files[1]
+  local words, options = jobs.command(), args.machine_options
+  words[#words], words.dir = from_here(words[#words]), args.files[1]
   table.insert(words, "test")
-  for flag, value in pairs { json = given.json, verbose = given.verbose,
-    time = given.time, seed = given.seed, jobs = given.jobs,
-    view = from_here(given.view), junit = from_here(given.junit),
-    ["upgrade-from"] = from_here(given.upgrade_from),
-    variables = given.variables and given.variables.text,
+  for flag, value in pairs { json = args.json, verbose = args.verbose,
+    time = args.time, seed = args.seed, jobs = args.jobs,
+    view = from_here(args.view), junit = from_here(args.junit),
+    ["upgrade-from"] = from_here(args.upgrade_from),
+    variables = args.variables and args.variables.text,
     ["machine-options"] = options and json.encode(options.value) } do
     local is_bare = value == true or value == ""
     table.insert(words, "--" .. flag .. (is_bare and "" or "=" .. value))
   end
-  for _, rename in ipairs(given.rename or {}) do
+  for _, rename in ipairs(args.rename or {}) do
     table.insert(words, "--rename=" .. rename.text)
   end
   core.sim_interrupt(true, true)
@@ -89,17 +89,17 @@ function directory.find(paths, options)
       table.insert(files, path)
     end
   end
-  local found = { kept = {}, specs = {}, machines = {}, scenarios = {},
+  local inventory = { kept = {}, specs = {}, machines = {}, scenarios = {},
     untested = {} }
   if files[1] or not prefixes[1] then
-    found = project.find(files, options)
+    inventory = project.find(files, options)
   end
   for _, prefix in ipairs(prefixes) do
     local all, names = project.find({}, options), {}
     for _, part in ipairs { "machines", "kept", "scenarios", "untested" } do
       for _, file in ipairs(all[part]) do
         if file.path:sub(1, #prefix) == prefix or names[file.machine] then
-          table.insert(found[part], file)
+          table.insert(inventory[part], file)
           names[project.name(file.path)] = part == "machines"
         end
       end
@@ -109,14 +109,15 @@ function directory.find(paths, options)
       if file.path:sub(1, #prefix) == prefix and is_run then
         table.insert(members, file.path)
       elseif file.path:sub(1, #prefix) == prefix then
-        table.insert(found.untested, untested.entry(file.path, "a spec"))
+        table.insert(inventory.untested, untested.entry(file.path, "a spec"))
       end
     end
     if is_run then
-      table.insert(found.specs, { path = prefix:sub(1, -2), members = members })
+      table.insert(inventory.specs,
+        { path = prefix:sub(1, -2), members = members })
     end
   end
-  return found
+  return inventory
 end
 
 return directory

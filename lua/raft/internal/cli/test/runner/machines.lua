@@ -205,10 +205,10 @@ local function needs_of(file, options, starts)
 end
 
 --- Adds each machine to found.machines or found.untested.
----@param found table<string, raft.cli.test.File[]>
+---@param inventory table<string, raft.cli.test.File[]>
 ---@param candidates raft.cli.test.Candidate[]
 ---@param options any for the machines
-function machines.add(found, candidates, options)
+function machines.add(inventory, candidates, options)
   local all, chosen, is_part, starts = {}, {}, {}, {}
   for _, file in ipairs(candidates) do
     open(file, options)
@@ -243,9 +243,9 @@ function machines.add(found, candidates, options)
       local entry = untested.entry(file.path, why, command)
       entry.is_unloaded = chosen[file] and not (file.loads or is_required)
         and file.named ~= "plain"
-      table.insert(found.untested, entry)
+      table.insert(inventory.untested, entry)
     elseif not why or rank_of(file) == 0 and not is_required then
-      table.insert(found.machines, { path = file.path,
+      table.insert(inventory.machines, { path = file.path,
         machine_options = options,
         verdict = file.problem and (chosen[file] and "error" or "skipped"),
         text = file.problem and "not a working machine: " .. file.problem })

@@ -113,20 +113,20 @@ function outline.of(path, own_text, goes_on)
   local env, depth, has_made = scenario_file.environment "./", 0, false
   local function use_host() self.needs_host = true end
   local scenario, service = stub { run = use_host, check = use_host }, stub {}
-  getmetatable(scenario).__call = function(_, given)
-    self.is_real = given.driver or has_commands(given.apps)
-      or given.program and not scenario_program.is_lua(given.program)
+  getmetatable(scenario).__call = function(_, args)
+    self.is_real = args.driver or has_commands(args.apps)
+      or args.program and not scenario_program.is_lua(args.program)
     return scenario
   end
   ---@type table<string, any>
   local loaded = { ["raft.scenario"] = scenario, ["raft.drive"] = scenario,
     raft = stub { scenario = scenario, node = use_host, client = use_host },
-    ["raft.lab"] = stub { scenario = function(_, given)
-      return scenario(given)
+    ["raft.lab"] = stub { scenario = function(_, options)
+      return scenario(options)
     end },
-    ["raft.maelstrom"] = function(given)
+    ["raft.maelstrom"] = function(args)
       self.is_maelstrom = true
-      return scenario { program = not given.simulate and given.bin }
+      return scenario { program = not args.simulate and args.bin }
     end,
     ["raft.services"] = service,
     ["raft.service"] = stub { new = function()

@@ -65,10 +65,10 @@ local function option(name, value)
 end
 
 -- Returns the options of sim for 'count' seeds, or those that --time allows.
-local function seed_words(given, count)
-  local range = given.seed and ("%.0f..%.0f"):format(given.seed,
-    given.time and seed_ranges.UNLIMITED or given.seed + count - 1)
-  return { option("--time", given.time), option("--seeds", range) }
+local function seed_words(args, count)
+  local range = args.seed and ("%.0f..%.0f"):format(args.seed,
+    args.time and seed_ranges.UNLIMITED or args.seed + count - 1)
+  return { option("--time", args.time), option("--seeds", range) }
 end
 
 ---@type raft.cli.test.Part
@@ -133,11 +133,11 @@ end
 --- One run of sim has both the seeds and the search.
 ---@type raft.cli.test.Part
 function parts.seeds(self, file)
-  local given = self.given
-  local is_alone = given.jobs == 1 and not given.time
+  local args = self.given
+  local is_alone = args.jobs == 1 and not args.time
   return waits_for_fix(self, file) or tools.sim(file, {
-    seed_words(given, MACHINE_SEEDS), option("--search", given.time),
-    option("--search-seed", given.seed), is_alone and { "--jobs", 1 } or {} })
+    seed_words(args, MACHINE_SEEDS), option("--search", args.time),
+    option("--search-seed", args.seed), is_alone and { "--jobs", 1 } or {} })
 end
 
 -- Returns the keys of the handlers that have never succeeded, unless the test
@@ -250,12 +250,12 @@ function parts.upgrade(self, file)
 end
 
 -- A scenario with one seed repeats its own failure, so nothing is saved.
-local function run_scenario(self, file, given, count)
-  local has_several = given.time or count > 1
+local function run_scenario(self, file, args, count)
+  local has_several = args.time or count > 1
   if count > 1 then
-    given = { seed = given.seed or 1, time = given.time }
+    args = { seed = args.seed or 1, time = args.time }
   end
-  return tools.sim(file, { seed_words(given, count),
+  return tools.sim(file, { seed_words(args, count),
     has_several and not self.failing[SCENARIOS] and {} or "--no-shrink" })
 end
 

@@ -43,13 +43,13 @@ local FOREIGN = { lua_modules = true, node_modules = true }
 local FOR_TESTS = { scenarios = true, spec = true, test = true, tests = true }
 
 -- 'above' has the directories that are being listed: a link may lead upwards.
-local function list_lua(folder, depth, paths, above)
-  local names = core.file_list(folder .. ".") or {}
-  local identity = select(2, core.file_look(folder .. ".")) or folder
+local function list_lua(dir, depth, paths, above)
+  local names = core.file_list(dir .. ".") or {}
+  local identity = select(2, core.file_look(dir .. ".")) or dir
   above[identity] = true
   table.sort(names)
   for _, name in ipairs(names) do
-    local path = folder .. name
+    local path = dir .. name
     local what, target = core.file_look(path)
     local top = path:match "^[^/]*"
     local is_lost = not what -- a broken link to a test is reported
@@ -74,11 +74,11 @@ function project.name(path)
 end
 
 -- Adds a spec or a scenario. Otherwise returns false, and any module it is.
-local function add_test(found, path)
+local function add_test(inventory, path)
   local name = project.name(path)
   if name:find "_spec[-%d]*$" then
     local machine = name:match "^(.*)_found_spec"
-    table.insert(machine and found.kept or found.specs,
+    table.insert(machine and inventory.kept or inventory.specs,
       { path = path, is_spec = true, machine = machine })
     return true
   end
@@ -89,7 +89,7 @@ local function add_test(found, path)
   ---@cast loaded any
   local own = loaded.options
   local is_kept = loaded.is_partial or own.schedule or own.of
-  table.insert(is_kept and found.kept or found.scenarios, { path = path,
+  table.insert(is_kept and inventory.kept or inventory.scenarios, { path = path,
     options = own, machine = loaded.is_partial and project.name(own.machine) })
   return true
 end
@@ -97,9 +97,9 @@ end
 ---@param path string
 ---@return boolean
 local function is_in_nested_repository(path)
-  for folder_end = 1, #path do
-    local folder = path:sub(1, folder_end)
-    if folder:find "/$" and core.file_look(folder .. ".git") then
+  for dir_end = 1, #path do
+    local dir = path:sub(1, dir_end)
+    if dir:find "/$" and core.file_look(dir .. ".git") then
       return true
     end
   end
@@ -135,7 +135,7 @@ local function obstacle_of(file, top, named, has_specs)
 end
 
 -- Adds a scenario. Returns any other file, since it may be a machine.
-local function add_scenario(found, path, named)
+local function add_scenario(inventory, path, named)
   local top, text = path:match "^(.-)/", source.read(path) or ""
   if #text > LARGE and words.is_data(text) then
     return nil
@@ -144,50 +144,52 @@ local function add_scenario(found, path, named)
     if not machines.is_scenario(file) then
       return file
     end
-    local why, command = obstacle_of(file, top, named, found.specs[1] ~= nil)
+    local why, command = obstacle_of(file, top, named,
+      inventory.specs[1] ~= nil)
     if why then
-      return table.insert(found.untested, untested.entry(path, why, command))
+      return table.insert(inventory.untested,
+        untested.entry(path, why, command))
     end
   else
     local verdict = script.verdict(path)
     if verdict then
-      return table.insert(found.scenarios, { path = path, text = SCRIPT,
+      return table.insert(inventory.scenarios, { path = path, text = SCRIPT,
         verdict = verdict })
     end
   end
-  local is_test, module = add_test(found, path)
+  local is_test, module = add_test(inventory, path)
   if is_test then
     return nil
   elseif kind.of(path) == "machine" and not machines.start_problem(path) then
-    table.insert(found.untested, untested.entry(path, "it is no scenario"))
+    table.insert(inventory.untested, untested.entry(path, "it is no scenario"))
   else -- sim says why a file does not load
-    table.insert(found.scenarios, { path = path, text = "it is no scenario",
+    table.insert(inventory.scenarios, { path = path, text = "it is no scenario",
       verdict = (module or kind.of(path)) and "skipped" or nil })
   end
 end
 
 -- Adds the specs and scenarios of the project, and returns its other files.
-local function add_tests(found, paths)
+local function add_tests(inventory, paths)
   local rest, others, named = {}, {}, {}
   for _, path in ipairs(paths) do
     local top = path:match "^(.-)/"
     if not path:find "_spec[-%d]*%.lua$" then
       table.insert(rest, path)
     elseif top ~= "scenarios" and not core.file_look(path) then
-      table.insert(found.untested, untested.entry(path, "a broken link"))
+      table.insert(inventory.untested, untested.entry(path, "a broken link"))
     elseif top == "spec" or top == "scenarios"
        or path:find "_spec%.lua$" and (not top or FOR_TESTS[top]) then
-      add_test(found, path)
+      add_test(inventory, path)
       words.add_names(named, source.read(path) or "")
     else
-      table.insert(found.untested,
+      table.insert(inventory.untested,
         untested.entry(path, "not where luaraft test looks for specs"))
     end
   end
   for _, path in ipairs(rest) do
-    others[#others + 1] = add_scenario(found, path, named)
+    others[#others + 1] = add_scenario(inventory, path, named)
   end
-  for _, file in ipairs(found.scenarios) do
+  for _, file in ipairs(inventory.scenarios) do
     words.add_names(named, source.read(file.path) or "")
   end
   for _, file in ipairs(others) do
@@ -200,15 +202,15 @@ local function add_tests(found, paths)
   return others
 end
 
-local function add_named(found, path, options)
+local function add_named(inventory, path, options)
   local machine, file = subject.find(path)
   local what, loaded = kind.of(machine and file or path, true, machine)
   if what == "options" then
-    return table.insert(found.scenarios, { path = path })
+    return table.insert(inventory.scenarios, { path = path })
   end
   local problem = not what and loaded
     or machines.start_problem(machine or path, options)
-  table.insert(found.machines, { path = path, machine_options = options,
+  table.insert(inventory.machines, { path = path, machine_options = options,
     verdict = problem and "error", text = problem })
 end
 
@@ -218,32 +220,32 @@ end
 ---@return table<string, raft.cli.test.File[]> found kept, specs, machines,
 --- scenarios and untested
 function project.find(paths, options)
-  local all, found = {}, {}
+  local all, inventory = {}, {}
   for _, part in ipairs(PARTS) do
-    all[part], found[part] = {}, {}
+    all[part], inventory[part] = {}, {}
   end
   if not paths[1] then
     machines.add(all, add_tests(all, list_lua("", DEPTH_MAX, {}, {})), options)
     return all
   end
   add_tests(all, list_lua("", 0, {}, {}))
-  for folder in ordered.pairs(FOR_TESTS) do
-    add_tests(all, list_lua(folder .. "/", DEPTH_MAX, {}, {}))
+  for dir in ordered.pairs(FOR_TESTS) do
+    add_tests(all, list_lua(dir .. "/", DEPTH_MAX, {}, {}))
   end
   for _, path in ipairs(paths) do
     if not project.name(path):find "_spec[-%d]*$" and script.verdict(path) then
-      table.insert(found.scenarios, { path = path, text = SCRIPT,
+      table.insert(inventory.scenarios, { path = path, text = SCRIPT,
         verdict = "error" })
-    elseif not add_test(found, path) then
-      add_named(found, path, options)
+    elseif not add_test(inventory, path) then
+      add_named(inventory, path, options)
       for _, file in ipairs(all.kept) do
         if file.machine == project.name(path) then
-          table.insert(found.kept, file)
+          table.insert(inventory.kept, file)
         end
       end
     end
   end
-  return found
+  return inventory
 end
 
 --- Moves a failure that sim or lint has saved to scenarios/ or spec/.
@@ -252,7 +254,7 @@ end
 ---@return string? kept its new path
 ---@return string? message
 function project.keep(path, comment)
-  local folder = path:find "%-small[-%d]*%.lua$" and "scenarios" or "spec"
+  local dir = path:find "%-small[-%d]*%.lua$" and "scenarios" or "spec"
   local text, message = input.read(path)
   if not text or path:find "^spec/" then
     return text and path, message
@@ -261,8 +263,8 @@ function project.keep(path, comment)
   for _, key in ipairs { "machine", "of", "upgrade_from" } do
     text = text:gsub("(\n  " .. key .. ' = ")([^/"][^"]*%.lua",)', "%1../%2")
   end
-  file_tree.make(folder) -- writing reports a failure
-  local kept, why = output.create(folder .. "/" .. path,
+  file_tree.make(dir) -- writing reports a failure
+  local kept, why = output.create(dir .. "/" .. path,
     (comment or "") .. text)
   if kept then
     os.remove(path)

@@ -129,38 +129,38 @@ local function add_untested(self)
   end
 end
 
-local function run_parts(self, found)
-  run_in_turn(self, "kept failures", found.kept, parts.kept)
-  run_in_turn(self, "specs", { parts.as_one(found.specs, self.given.files[1]) },
-    parts.specs)
-  run_machines(self, found.machines)
-  run_in_turn(self, "scenarios", found.scenarios, parts.scenario)
-  self.untested = untested.list(found, self.cases)
+local function run_parts(self, inventory)
+  run_in_turn(self, "kept failures", inventory.kept, parts.kept)
+  run_in_turn(self, "specs", { parts.as_one(inventory.specs,
+    self.given.files[1]) }, parts.specs)
+  run_machines(self, inventory.machines)
+  run_in_turn(self, "scenarios", inventory.scenarios, parts.scenario)
+  self.untested = untested.list(inventory, self.cases)
   add_untested(self)
   if not self.given.verbose then
     self.print(test_report.failures(self.cases))
   end
 end
 
-local function upgrade_problem(given, machines)
+local function upgrade_problem(args, machines)
   local count = 0
   for _, file in ipairs(machines) do
     count = count + (file.verdict == "skipped" and 0 or 1)
   end
-  if given.upgrade_from and count ~= 1 then
+  if args.upgrade_from and count ~= 1 then
     return ("--upgrade-from: expected one machine to upgrade to, got %d; name"
       .. " its file"):format(count)
   end
 end
 
 -- Beside a machine that was tested, such a file may well be an ordinary class.
-local function unloaded_problem(found)
-  for _, file in ipairs(found.machines) do
+local function unloaded_problem(inventory)
+  for _, file in ipairs(inventory.machines) do
     if not file.verdict then
       return nil
     end
   end
-  for _, file in ipairs(found.untested or {}) do
+  for _, file in ipairs(inventory.untested or {}) do
     if file.is_unloaded then
       return printable.line(("no machine was tested, and %s does not load; fix"
         .. " it, or name the tests to run"):format(file.path))
@@ -206,29 +206,29 @@ end
 
 --- Runs luaraft test.
 ---@param console raft.cli.Console
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return integer exit_code
-function cli_test.run(console, given)
-  local began, report, message = core.now(), suite.open("luaraft test", given)
+function cli_test.run(console, args)
+  local began, report, message = core.now(), suite.open("luaraft test", args)
   if not report then
     console.err("luaraft test: " .. message .. "\n")
     return VERDICTS.error.code
   end
   console.progress = console.progress or function(_) end
-  local self = { console = console, given = given, suite = report, cases = {},
-    print = given.json and console.err or console.out,
+  local self = { console = console, given = args, suite = report, cases = {},
+    print = args.json and console.err or console.out,
     failing = {} } -- kept failures that fail, by the name of their machine
   prints.mute(true)
-  local found = directory.find(given.files,
-    (given.machine_options or {}).value)
+  local inventory = directory.find(args.files,
+    (args.machine_options or {}).value)
   prints.mute(false)
-  message = upgrade_problem(given, found.machines)
+  message = upgrade_problem(args, inventory.machines)
   if message then
     console.err("luaraft test: " .. message .. "\n")
     return report:close(console, VERDICTS.error.code, message)
   end
   core.sim_interrupt(true, true)
-  run_parts(self, found)
+  run_parts(self, inventory)
   local verdict, problem = worst(self.cases), nil
   if core.sim_interrupted() then
     verdict = worst { { verdict = verdict }, { verdict = "inconclusive" } }
@@ -237,17 +237,17 @@ function cli_test.run(console, given)
     verdict, problem = "error", "found nothing to test; name a file, or make a"
       .. " project: luaraft new DIR"
   elseif verdict == "passed" then
-    problem = unloaded_problem(found)
+    problem = unloaded_problem(inventory)
     verdict = problem and "inconclusive" or verdict
   end
-  local page = given.view and draw(self, verdict) or nil
+  local page = args.view and draw(self, verdict) or nil
   core.sim_interrupt(false)
   local why = problem or test_report.culprits(self.cases)
   self.print(("%s after %.1f s%s%s%s\n"):format(verdict,
     (core.now() - began) / 1e6, why and ": " .. why or "",
     self.untested[1] and ("; %d not tested"):format(#self.untested) or "",
     search_advice(self, verdict)))
-  if given.json then
+  if args.json then
     console.out(json.encode { ok = verdict == "passed", verdict = verdict,
       text = problem, cases = json_cases(self.cases), page = page,
       untested = self.untested } .. "\n")

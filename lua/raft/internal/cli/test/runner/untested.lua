@@ -25,10 +25,10 @@ end
 
 --- Compares what was found with what has run. A .busted may select other files
 --- than luaraft expects, so only busted's own records count for a spec.
----@param found table<string, raft.cli.test.File[]>
+---@param inventory table<string, raft.cli.test.File[]>
 ---@param cases raft.cli.test.Case[] of all parts
 ---@return raft.cli.test.File[] entries sorted by path
-function untested.list(found, cases)
+function untested.list(inventory, cases)
   local list, is_told = {}, {}
   local function add(entry)
     if not is_told[identity(entry.path)] then
@@ -49,10 +49,10 @@ function untested.list(found, cases)
       add(untested.entry(path, "no test, or only pending or excluded ones"))
     end
   end
-  for _, entry in ipairs(found.untested or {}) do
+  for _, entry in ipairs(inventory.untested or {}) do
     add(entry)
   end
-  for _, file in ipairs(found.specs) do
+  for _, file in ipairs(inventory.specs) do
     for _, path in ipairs(file.members or { file.path }) do
       add(untested.entry(path, "busted reported no test of it"))
     end

@@ -98,12 +98,14 @@ local function gaps_line(known)
   local parts = {}
   if known.rare_commands[1] then
     table.insert(parts, "few successes: " .. listed(known.rare_commands,
-      function(one) return ("%s %d"):format(one.name, one.succeeded) end))
+      function(command)
+        return ("%s %d"):format(command.name, command.succeeded)
+      end))
   end
   if known.missed_refusals[1] then
     table.insert(parts, "refusals that the search never got: "
-      .. listed(known.missed_refusals, function(one)
-        return ("%s (%s:%d)"):format(one.code, one.file, one.line)
+      .. listed(known.missed_refusals, function(refusal)
+        return ("%s (%s:%d)"):format(refusal.code, refusal.file, refusal.line)
       end))
   end
   return parts[1] and table.concat(parts, "; ") .. "; cover that in a spec"

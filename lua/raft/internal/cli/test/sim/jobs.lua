@@ -38,12 +38,12 @@ jobs.command = command
 
 --- Returns --jobs, or else the number of cores. A luaraft that is embedded in
 --- another program cannot start itself.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return number
-function jobs.cores(given)
+function jobs.cores(args)
   local words = command()
-  if given.jobs or not (words[#words] or ""):find("luaraft$") then
-    return given.jobs or 1
+  if args.jobs or not (words[#words] or ""):find("luaraft$") then
+    return args.jobs or 1
   end
   local _, n = shell.finish "nproc 2> /dev/null || getconf _NPROCESSORS_ONLN"
   return tonumber(n) or 1
@@ -53,17 +53,17 @@ end
 --- --jobs, a single process is used if there are few seeds, if --time is given,
 --- if this process is itself a worker, or if luaraft is embedded in another
 --- program.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param seeds { first: integer, last: integer }
 ---@return number
-function jobs.count(given, seeds)
+function jobs.count(args, seeds)
   local count = seeds.last - seeds.first + 1
-  if given.jobs then
-    return math.min(given.jobs, count)
-  elseif count < SEEDS_MANY or given.time or given.lines then
+  if args.jobs then
+    return math.min(args.jobs, count)
+  elseif count < SEEDS_MANY or args.time or args.lines then
     return 1
   end
-  return jobs.cores(given)
+  return jobs.cores(args)
 end
 
 ---@class raft.cli.sim.Worker: raft.cli.test.Child
@@ -83,13 +83,13 @@ end
 --- Starts a worker that runs some seeds.
 ---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param seeds { first: integer, last: integer }
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return raft.cli.sim.Worker
-function jobs.start(subject, seeds, given)
+function jobs.start(subject, seeds, args)
   return start { subject.words,
     "--seeds", ("%.0f..%.0f"):format(seeds.first, seeds.last),
-    subjects.flags(given), given.strict and "--strict" or {},
-    given.twice and "--twice" or nil }
+    subjects.flags(args), args.strict and "--strict" or {},
+    args.twice and "--twice" or nil }
 end
 
 -- Waits for a worker, which Ctrl-C kills. Only a task of the pool calls this.
@@ -160,11 +160,11 @@ end
 -- Runs each seed range of 'parts' in its own worker process. Returns the
 -- failure of the lowest seed, or nil. Neither Ctrl-C nor the death of another
 -- worker hides that failure.
-local function run_parts(subject, parts, total, given)
+local function run_parts(subject, parts, total, args)
   local tasks, workers, dead = {}, {}, nil
   for i, part in ipairs(parts) do
     tasks[i] = { name = "seeds", run = function()
-      workers[i] = jobs.start(subject, part, given)
+      workers[i] = jobs.start(subject, part, args)
       await(workers[i])
     end }
   end
@@ -194,16 +194,16 @@ end
 ---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param seeds { first: integer, last: integer }
 ---@param total table see cli/test/sim/totals.lua
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param progress fun(total: table)
 ---@return table? failure of the lowest seed that fails
-function jobs.sweep(subject, seeds, total, given, progress)
+function jobs.sweep(subject, seeds, total, args, progress)
   local from, size, failure = seeds.first, SEEDS_FIRST, nil
-  local count = math.floor(jobs.count(given, seeds))
+  local count = math.floor(jobs.count(args, seeds))
   while not failure and from <= seeds.last
-        and not (given.ends and core.now() >= given.ends) do
+        and not (args.ends and core.now() >= args.ends) do
     local parts = jobs.parts({ first = from, last = seeds.last }, count, size)
-    failure = run_parts(subject, parts, total, given)
+    failure = run_parts(subject, parts, total, args)
     from = parts[#parts].last + 1
     size = math.min(size * 2, SEEDS_MAX)
     progress(total)

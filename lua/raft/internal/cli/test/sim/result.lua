@@ -17,9 +17,9 @@ local INCONCLUSIVE = { unknown = "unknown",
 
 -- Copies the counts that are not zero. JSON shows the copy as an object even if
 -- it is empty.
-local function counts(given)
+local function counts(by_name)
   local copy = {}
-  for name, count in pairs(given or {}) do
+  for name, count in pairs(by_name or {}) do
     copy[name] = count ~= 0 and count or nil
   end
   return core.map(copy)

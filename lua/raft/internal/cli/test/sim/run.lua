@@ -48,7 +48,7 @@ local function failure_of(result, seed)
 end
 
 -- Returns the command line that reproduces a failure.
-local function again(subject, failure, given)
+local function again(subject, failure, args)
   local seeds = { "--seed", ("%.0f"):format(failure.seed) }
   if failure.seeds then
     seeds = { "--seeds", failure.seeds, failure.search }
@@ -56,14 +56,14 @@ local function again(subject, failure, given)
     seeds = failure.search
   end
   return shell.line("%s", { "luaraft", "sim", subject.words, seeds,
-    subjects.flags(given), given.strict and "--strict" or {},
+    subjects.flags(args), args.strict and "--strict" or {},
     failure.is_twice and "--twice" or nil }).text
 end
 
 -- Describes a failure, with the command that repeats it.
-local function describe(subject, failure, given)
+local function describe(subject, failure, args)
   return scenario_result.headline(subject.label, failure.seed, failure)
-    .. again(subject, failure, given) .. "\n" .. scenario_result.stderr(failure)
+    .. again(subject, failure, args) .. "\n" .. scenario_result.stderr(failure)
     .. machine_warnings.indented(failure.machine_traceback)
 end
 
@@ -73,8 +73,9 @@ local function warnings_of(subject, total, failure)
 end
 
 -- Returns the line that --json prints.
----@param made { files: table?, story: raft.Story?, steps: string? } of views
-local function as_json(subject, total, failure, given, made)
+---@param artifacts { files: table?, story: raft.Story?, steps: string? } of
+--- views
+local function as_json(subject, total, failure, args, artifacts)
   local is_profile = subject.words[1] == "--profile"
   return results.line(failure, {
     file = not is_profile and subject.label or nil,
@@ -87,28 +88,28 @@ local function as_json(subject, total, failure, given, made)
     warnings = warnings_of(subject, total, failure),
     simulated_us = total.simulated, faults = total.faults,
     driven = total.driven, coverage = coverage.summary(total.line_hits),
-    nemeses = total.nemeses, files = core.map(made.files or {}),
-    command = failure and again(subject, failure, given), story = made.story,
-    search = total.search, upgrades = total.upgrades,
+    nemeses = total.nemeses, files = core.map(artifacts.files or {}),
+    command = failure and again(subject, failure, args),
+    story = artifacts.story, search = total.search, upgrades = total.upgrades,
     sometimes = next(total.sometimes) and total.sometimes,
-    steps_text = made.steps ~= "" and made.steps or nil,
+    steps_text = artifacts.steps ~= "" and artifacts.steps or nil,
   })
 end
 
 -- Sets the message to print if the process must exit because the user's code
 -- hangs in a C function such as string.find, which cannot be interrupted.
-local function prepare(subject, seed, given)
+local function prepare(subject, seed, args)
   local failure = { code = FAILED, name = "scenario", seed = seed,
                     text = limits.CALL, is_endless = true }
-  limits.last_words(FAILED, given.lines
+  limits.last_words(FAILED, args.lines
     and json.encode { failure = failure } .. "\n"
-    or given.json and as_json(subject, totals.new(), failure, given, {})
-    or describe(subject, failure, given))
+    or args.json and as_json(subject, totals.new(), failure, args, {})
+    or describe(subject, failure, args))
 end
 
-local function print_failure(print_text, subject, failure, given)
-  print_text(describe(subject, failure, given))
-  if given.traceback and failure.traceback then
+local function print_failure(print_text, subject, failure, args)
+  print_text(describe(subject, failure, args))
+  if args.traceback and failure.traceback then
     print_text(failure.traceback .. "\n")
   end
 end
@@ -128,9 +129,9 @@ local function run_twice(subject, seed)
   return result, failure
 end
 
-local function run_seed(subject, seed, given)
-  prepare(subject, seed, given)
-  if given.twice then
+local function run_seed(subject, seed, args)
+  prepare(subject, seed, args)
+  if args.twice then
     return run_twice(subject, seed)
   end
   local result = subject.run(seed)
@@ -139,11 +140,11 @@ end
 
 -- Runs the seeds of one scenario or profile, until one fails or the time is
 -- over. Returns the failure, or nil.
-local function sweep_here(subject, seeds, total, given, progress)
+local function sweep_here(subject, seeds, total, args, progress)
   local seed = seeds.first
-  while seed <= seeds.last and not (given.ends and core.now() >= given.ends)
+  while seed <= seeds.last and not (args.ends and core.now() >= args.ends)
   do
-    local result, failure = run_seed(subject, seed, given)
+    local result, failure = run_seed(subject, seed, args)
     totals.add(total, result, subject.start)
     if failure then
       return failure
@@ -168,10 +169,10 @@ local function failure_of_all(subject, seeds, total)
 end
 
 -- Ends the worker that runs the later seeds of a machine, if there is one.
-local function stop_ahead(given)
-  if given.ahead then
-    given.ahead.process:close()
-    given.ahead = nil
+local function stop_ahead(args)
+  if args.ahead then
+    args.ahead.process:close()
+    args.ahead = nil
   end
 end
 
@@ -179,51 +180,51 @@ end
 -- time than the others. A worker runs those meanwhile if a core is free, but
 -- they count only after the search has passed. Without the sandbox there is
 -- none, since such a machine may use files, which the two would share.
-local function sweep_and_search(io, subject, seeds, total, given)
-  local progress = totals.progress(io, subject, seeds, given.all)
+local function sweep_and_search(io, subject, seeds, total, args)
+  local progress = totals.progress(io, subject, seeds, args.all)
   local function run_seeds(first, last)
     local part = { first = first, last = last }
-    if jobs.count(given, part) > 1 then
-      return jobs.sweep(subject, part, total, given, progress)
+    if jobs.count(args, part) > 1 then
+      return jobs.sweep(subject, part, total, args, progress)
     end
-    return sweep_here(subject, part, total, given, progress)
+    return sweep_here(subject, part, total, args, progress)
   end
-  if not sim_search.is_wanted(subject, given) then
-    total.omits_search = subject.is_machine and not given.no_search
+  if not sim_search.is_wanted(subject, args) then
+    total.omits_search = subject.is_machine and not args.no_search
     return run_seeds(seeds.first, seeds.last)
   end
   local last = seeds.last
   if seeds == subject.seeds then
     last = seeds.first
-    if not given.search and not given.no_sandbox and jobs.cores(given) > 1 then
-      given.ahead = jobs.start(subject, { first = last + 1, last = seeds.last },
-        given)
+    if not args.search and not args.no_sandbox and jobs.cores(args) > 1 then
+      args.ahead = jobs.start(subject, { first = last + 1, last = seeds.last },
+        args)
     end
   end
   local failure = run_seeds(seeds.first, last)
   if not failure or failure.code == UNKNOWN then
-    failure = sim_search.run(subject, total, given, io.progress) or failure
+    failure = sim_search.run(subject, total, args, io.progress) or failure
   end
-  if failure or not given.ahead then
+  if failure or not args.ahead then
     return failure or run_seeds(last + 1, seeds.last)
-  elseif not jobs.adopt(given.ahead, total) then
+  elseif not jobs.adopt(args.ahead, total) then
     return sweep_here(subject, { first = last + 1, last = seeds.last }, total,
-      given, progress)
+      args, progress)
   end
 end
 
-local function sweep(io, subject, seeds, total, given)
-  local all, count = given.all, seeds.last - seeds.first + 1
+local function sweep(io, subject, seeds, total, args)
+  local all, count = args.all, seeds.last - seeds.first + 1
   if seeds.last == seed_ranges.UNLIMITED then
     count = math.huge
   end
   all.totals[#all.totals + 1], all.asked = total, all.asked + count
-  given.ends = given.time and core.now() + given.time
-  local failure = sweep_and_search(io, subject, seeds, total, given)
-  stop_ahead(given)
+  args.ends = args.time and core.now() + args.time
+  local failure = sweep_and_search(io, subject, seeds, total, args)
+  stop_ahead(args)
   io.progress(nil)
   all.is_late = all.is_late or not failure and total.seeds < count
-  if not failure and not given.lines then
+  if not failure and not args.lines then
     failure = failure_of_all(subject, seeds, total)
   end
   if failure then
@@ -234,8 +235,8 @@ end
 
 -- Returns the function that prints human-readable text. With --json or --trace
 -- json that text goes to stderr, so that stdout contains only JSON.
-local function text_output(io, given)
-  return (given.json or given.trace == "json") and io.err or io.out
+local function text_output(io, args)
+  return (args.json or args.trace == "json") and io.err or io.out
 end
 
 local function explain(problem)
@@ -247,16 +248,16 @@ end
 
 -- Prints the result of a subject, and then shrinks its failure. Returns why an
 -- output is missing, if one is.
-local function report(output_to, subject, total, failure, given)
+local function report(output_to, subject, total, failure, args)
   local print_text = output_to.print_text
   if failure then
-    print_failure(print_text, subject, failure, given)
+    print_failure(print_text, subject, failure, args)
   end
   print_text(totals.summary(total, subject, total.real_us))
   local list = warnings_of(subject, total, failure)
   machine_warnings.write(list)
   for _, warning in ipairs(list) do
-    given.all.warnings[warning.key] = true
+    args.all.warnings[warning.key] = true
   end
   machine_warnings.write_remarks(total.notes)
   if total.search then
@@ -269,24 +270,24 @@ local function report(output_to, subject, total, failure, given)
   prints.mute(true) -- the first run has already printed the scenario's output
   local ok, message =
     require("raft.internal.cli.test.sim.views").show(output_to,
-    subject, failure and failure.seed or seed_ranges.of(subject, given).first,
-    given, failure)
+    subject, failure and failure.seed or seed_ranges.of(subject, args).first,
+    args, failure)
   prints.mute(false)
   return not ok and message or nil
 end
 
-local function run_one(io, subject, given)
-  if given.lines and given.search then
+local function run_one(io, subject, args)
+  if args.lines and args.search then
     prints.mute(true)
     io.out("\n" .. totals.encode(
-      sim_search.here(subject, given, given.search_seed)) .. "\n")
+      sim_search.here(subject, args, args.search_seed)) .. "\n")
     return OK
   end
   local total, began = totals.new(), core.now()
-  local seeds = seed_ranges.of(subject, given)
-  local failure = sweep(io, subject, seeds, total, given)
+  local seeds = seed_ranges.of(subject, args)
+  local failure = sweep(io, subject, seeds, total, args)
   local code = failure and failure.code or OK
-  if given.lines then
+  if args.lines then
     totals.pack(total)
     io.out(json.encode { total = total, failure = failure } .. "\n")
     return code
@@ -295,11 +296,11 @@ local function run_one(io, subject, given)
     machine_warnings.refused_writes(total.notes))
   total.real_us = core.now() - began
   local output_to = { io = io, progress = io.progress, files = {},
-    print_text = given.suite:tee(text_output(io, given)),
+    print_text = args.suite:tee(text_output(io, args)),
     line_hits = total.line_hits }
   -- Ctrl-C ends the shrinking, but JUnit and JSON still get the failure.
   local is_done, message = xpcall(function()
-    return report(output_to, subject, total, failure, given)
+    return report(output_to, subject, total, failure, args)
   end, explain)
   local problem = failure
   if is_done and message then
@@ -307,9 +308,9 @@ local function run_one(io, subject, given)
     code = code == OK and FAILED or code
     problem = problem or { name = "cannot run", text = message }
   end
-  given.suite:add(subject.label, (problem or {}).name, (problem or {}).text)
-  if given.json then
-    io.out(as_json(subject, total, failure, given, output_to))
+  args.suite:add(subject.label, (problem or {}).name, (problem or {}).text)
+  if args.json then
+    io.out(as_json(subject, total, failure, args, output_to))
   end
   if not is_done then
     error(message, 0)
@@ -317,28 +318,28 @@ local function run_one(io, subject, given)
   return code
 end
 
-local function run_all(io, list, given)
+local function run_all(io, list, args)
   local code = OK
   for _, subject in ipairs(list) do
-    code = exit_code.worse(code, run_one(io, subject, given))
+    code = exit_code.worse(code, run_one(io, subject, args))
   end
   return code
 end
 
 -- Reports the lines of all subjects together. A failure ends the seeds early,
 -- so the share means little after one.
-local function conclude_lines(io, given, code)
-  local hits, print_text = {}, given.suite:tee(text_output(io, given))
-  for _, total in ipairs(given.all.totals) do
+local function conclude_lines(io, args, code)
+  local hits, print_text = {}, args.suite:tee(text_output(io, args))
+  for _, total in ipairs(args.all.totals) do
     coverage.add(hits, total.line_hits)
   end
   local summary = coverage.summary(hits)
-  local problem = cli_coverage.write(given, hits)
+  local problem = cli_coverage.write(args, hits)
   if code ~= FAILED then
     print_text(coverage.text(summary))
-    problem = problem or cli_coverage.shortfall(given, summary)
+    problem = problem or cli_coverage.shortfall(args, summary)
   end
-  if given.json and (given.min_coverage or given.lcov) then
+  if args.json and (args.min_coverage or args.lcov) then
     io.out(json.encode { type = "coverage", coverage = summary, text = problem,
       ok = code ~= FAILED and not problem } .. "\n")
   end
@@ -346,61 +347,61 @@ local function conclude_lines(io, given, code)
     return code
   end
   print_text("coverage: " .. problem .. "\n")
-  totals.add_failure(given.all, "coverage", true)
-  given.suite:add("coverage", "coverage", problem)
+  totals.add_failure(args.all, "coverage", true)
+  args.suite:add("coverage", "coverage", problem)
   return exit_code.worse(code, FAILED)
 end
 
 --- Runs luaraft sim, which plays scenarios or profiles in the simulator.
 ---@param io { out: function, err: function, progress: function? } the output
 --- functions
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return integer exit_code
-function cli_sim.run(io, given)
+function cli_sim.run(io, args)
   local list, message
-  given.suite, message = suite.open("luaraft sim", given)
-  if not given.suite then
+  args.suite, message = suite.open("luaraft sim", args)
+  if not args.suite then
     io.err("luaraft sim: " .. message .. "\n")
     return USAGE
   end
-  warnings.mute(given.lines == true)
-  list, message = subjects.of(given)
-  if given.json and given.trace == "text" then
+  warnings.mute(args.lines == true)
+  list, message = subjects.of(args)
+  if args.json and args.trace == "text" then
     list, message = nil, "expected --trace json beside --json, got text"
   end
-  if list and not given.lines then
+  if list and not args.lines then
     local _, why =
-      require("raft.internal.cli.test.sim.views").check_places(given)
-    message = why or sim_search.problem(list, given)
-      or cli_coverage.write(given)
+      require("raft.internal.cli.test.sim.views").check_places(args)
+    message = why or sim_search.problem(list, args)
+      or cli_coverage.write(args)
     list = not message and list or nil
   end
   if not list then
     io.err("luaraft sim: " .. message .. "\n")
-    return given.suite:close(io, USAGE, message)
+    return args.suite:close(io, USAGE, message)
   end
   local quiet = { out = io.out, err = io.err,
                   progress = io.progress or function(_) end }
-  given.all = totals.new_all()
+  args.all = totals.new_all()
   core.sim_interrupt(true)
   local ok, code = xpcall(function()
-    return run_all(quiet, list, given)
+    return run_all(quiet, list, args)
   end, explain)
-  stop_ahead(given)
+  stop_ahead(args)
   core.sim_interrupt(false)
   quiet.progress(nil)
   if not ok and code == processes.INTERRUPTED then
-    io.err("luaraft sim: interrupted; " .. totals.last_line(given.all))
-    code = next(given.all.failures) and FAILED or UNKNOWN
-    return given.suite:close(io, code, "interrupted")
+    io.err("luaraft sim: interrupted; " .. totals.last_line(args.all))
+    code = next(args.all.failures) and FAILED or UNKNOWN
+    return args.suite:close(io, code, "interrupted")
   elseif not ok then
     error(code, 0)
   end
-  if not given.lines then
-    code = conclude_lines(io, given, code)
-    text_output(io, given)(totals.last_line(given.all))
+  if not args.lines then
+    code = conclude_lines(io, args, code)
+    text_output(io, args)(totals.last_line(args.all))
   end
-  return given.suite:close(io, code)
+  return args.suite:close(io, code)
 end
 
 return cli_sim

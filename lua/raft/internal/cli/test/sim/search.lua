@@ -23,18 +23,18 @@ local OF_RUNS = { "seed", "seeds", "time", "shard", "upgrade_from", "twice",
   "bug" }
 local SEED_DISTANCE = 999983 -- between the searches of two processes
 
-local function is_asked(given)
-  return (given.search or given.search_steps or given.search_seed) ~= nil
+local function is_asked(args)
+  return (args.search or args.search_steps or args.search_seed) ~= nil
 end
 
 --- Returns what is wrong with the options of the search, or nil.
 ---@param list table[] the subjects
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return string?
-function sim_search.problem(list, given)
-  if not is_asked(given) then
+function sim_search.problem(list, args)
+  if not is_asked(args) then
     return nil
-  elseif given.no_search then
+  elseif args.no_search then
     return "expected --no-search or an option of the search, got both"
   end
   for _, subject in ipairs(list) do
@@ -46,28 +46,28 @@ function sim_search.problem(list, given)
 end
 
 ---@param subject table see subjects.lua
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return boolean
-function sim_search.is_wanted(subject, given)
+function sim_search.is_wanted(subject, args)
   for _, name in ipairs(OF_RUNS) do
-    if given[name] and not is_asked(given) then
+    if args[name] and not is_asked(args) then
       return false
     end
   end
-  return subject.is_machine == true and not given.no_search
+  return subject.is_machine == true and not args.no_search
 end
 
 --- Searches in this process.
 ---@param subject table
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param seed integer
 ---@param progress fun(text: string)?
 ---@return table report a raft.fuzz.SearchResult, with plain values of its
 --- raft.fuzz.Searched
-function sim_search.here(subject, given, seed, progress)
-  local options = { machine = subject.label, sandbox = not given.no_sandbox,
-    machine_options = given.machine_options and given.machine_options.value,
-    seed = seed, search = given.search, search_steps = given.search_steps,
+function sim_search.here(subject, args, seed, progress)
+  local options = { machine = subject.label, sandbox = not args.no_sandbox,
+    machine_options = args.machine_options and args.machine_options.value,
+    seed = seed, search = args.search, search_steps = args.search_steps,
     progress = progress }
   local result, searched = require("raft.internal.fuzz.search").run(options)
   local report, runner = tables.copy(result, searched), searched.runner
@@ -85,15 +85,15 @@ local function flags_of(seed, steps)
 end
 
 -- Returns the report of each process. A failure is in the last one.
-local function search_all(subject, given, seed, progress)
-  local count = given.search and jobs.cores(given) or 1
+local function search_all(subject, args, seed, progress)
+  local count = args.search and jobs.cores(args) or 1
   if count == 1 then
-    return { sim_search.here(subject, given, seed, progress) }
+    return { sim_search.here(subject, args, seed, progress) }
   end
   local lines, reports, began = {}, {}, core.now()
   for i = 1, count do
-    lines[i] = { subject.words, "--search", ("%.0fus"):format(given.search),
-      flags_of(seed + (i - 1) * SEED_DISTANCE, given.search_steps) }
+    lines[i] = { subject.words, "--search", ("%.0fus"):format(args.search),
+      flags_of(seed + (i - 1) * SEED_DISTANCE, args.search_steps) }
   end
   jobs.race(lines, function(text)
     reports[#reports + 1] = totals.decode(text)
@@ -128,12 +128,12 @@ local function add_report(total, report)
   end
 end
 
-local function failure_of(subject, report, given)
+local function failure_of(subject, report, args)
   local repeated =
     require("raft.internal.fuzz.save.finding").repeated(report.runner)
   local found = repeated or report.runner.failure
   local flags = flags_of(report.seed, report.calls)
-  local first = seed_ranges.of(subject, given).first
+  local first = seed_ranges.of(subject, args).first
   if first ~= subject.seeds.first then -- which has not run, and might fail
     flags = { "--seed", ("%.0f"):format(first), flags }
   end
@@ -145,18 +145,18 @@ end
 --- Searches. A failure is printed first, and views.lua shrinks it afterwards.
 ---@param subject table
 ---@param total table gets 'search' and 'search_us'
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param show fun(text: string?) shows the progress
 ---@return table? failure a RunFailure with the 'runner' that has failed, and
 --- the options that repeat it as 'search'
-function sim_search.run(subject, total, given, show)
+function sim_search.run(subject, total, args, show)
   local function progress(text)
     show(subject.label .. ": " .. text)
   end
-  local first = seed_ranges.of(subject, given).first
+  local first = seed_ranges.of(subject, args).first
   local seed = math.floor((first - 1) % SEED_DISTANCE + 1)
-  if given.search_seed then
-    seed = given.search_seed + (given.shard and given.shard.number - 1 or 0)
+  if args.search_seed then
+    seed = args.search_seed + (args.shard and args.shard.number - 1 or 0)
   end
   total.search = { seed = seed, calls = 0, handlers = core.map {},
     timers = core.map {}, refusals = core.map {}, invariants = 0,
@@ -166,10 +166,10 @@ function sim_search.run(subject, total, given, show)
   end
   local failure
   prints.mute(true)
-  for _, report in ipairs(search_all(subject, given, seed, progress)) do
+  for _, report in ipairs(search_all(subject, args, seed, progress)) do
     add_report(total, report)
     if report.runner then
-      failure = failure_of(subject, report, given)
+      failure = failure_of(subject, report, args)
     end
   end
   prints.mute(false)

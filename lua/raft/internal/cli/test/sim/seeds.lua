@@ -14,21 +14,21 @@ seeds.UNLIMITED = 2 ^ 53 - 1
 local SHARD_DISTANCE = 10000000000
 
 --- Returns what is wrong with the options that choose seeds, or nil.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return string?
-function seeds.problem(given)
-  if given.seed and given.seeds then
+function seeds.problem(args)
+  if args.seed and args.seeds then
     return "expected one of --seed and --seeds, got both"
-  elseif not given.shard then
+  elseif not args.shard then
     return nil
   end
   -- A shard without seeds would pass, and have tested nothing.
-  local range = given.seeds or given.seed
-  if not range and not given.time then
+  local range = args.seeds or args.seed
+  if not range and not args.time then
     return "expected --seeds or --time beside --shard, got neither"
-  elseif range and range.last - range.first + 1 < given.shard.count then
+  elseif range and range.last - range.first + 1 < args.shard.count then
     return ("expected at least %d seeds for %d shards, got %.0f"):format(
-      given.shard.count, given.shard.count, range.last - range.first + 1)
+      args.shard.count, args.shard.count, range.last - range.first + 1)
   end
 end
 
@@ -46,14 +46,14 @@ end
 
 --- Returns the seeds to run for a scenario or profile.
 ---@param subject table see cli/test/sim/subjects.lua
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return raft.cli.sim.Seeds
-function seeds.of(subject, given)
-  local range = given.seeds or given.seed
-  local shard = given.shard or { number = 1, count = 1 }
+function seeds.of(subject, args)
+  local range = args.seeds or args.seed
+  local shard = args.shard or { number = 1, count = 1 }
   if range then
     return part_of(range, shard)
-  elseif given.time then
+  elseif args.time then
     return { first = (shard.number - 1) * SHARD_DISTANCE + 1,
       last = seeds.UNLIMITED }
   end

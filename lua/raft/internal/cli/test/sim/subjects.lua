@@ -39,12 +39,12 @@ local TRACES, START_US = picture.TRACES, scenario_subject.START_US
 local MACHINE_SEEDS = { first = 1, last = 5 }
 
 --- Returns the command-line options that affect a run, as a list of arguments.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return string[]
-function subjects.flags(given)
+function subjects.flags(args)
   local words = {}
-  for _, pair in ipairs { { "--members", given.members },
-                          { "--bug", given.bug } } do
+  for _, pair in ipairs { { "--members", args.members },
+                          { "--bug", args.bug } } do
     if pair[2] then
       words[#words + 1] = pair[1]
       words[#words + 1] = tostring(pair[2])
@@ -53,17 +53,17 @@ function subjects.flags(given)
   return words
 end
 
-local function of_options(label, words, options, given)
-  local bug = given.bug or options.bug
+local function of_options(label, words, options, args)
+  local bug = args.bug or options.bug
   local function run(seed, watch, record)
-    local mixed = sim.mix(options, { seed = seed, members = given.members,
+    local mixed = sim.mix(options, { seed = seed, members = args.members,
       keep_traces = watch and TRACES or nil, record = record and 1 or nil,
       bug = bug })
     if not watch then
       return sim.run(mixed)
     end
     local simulation = sim.new(mixed)
-    if given.view then
+    if args.view then
       simulation.handle:keep_steps(picture.STEPS)
     end
     simulation:run()
@@ -81,31 +81,31 @@ local function of_options(label, words, options, given)
            is_plain = true, bug = bug }
 end
 
-local function of_profile(name, given)
+local function of_profile(name, args)
   if not rawget(sim.profiles, name) or name == "names" then
     local near = messages.nearest(name, profile_names)
     return nil, ('--profile: there is no "%s", %s'):format(name,
       near and ('did you mean "%s"?'):format(near)
         or "expected one of " .. table.concat(profile_names, ", "))
-  elseif (given.members or 1) > address.MEMBERS_MAX then
+  elseif (args.members or 1) > address.MEMBERS_MAX then
     return nil, ("--members: expected at most %d with a profile, got %d")
-      :format(address.MEMBERS_MAX, given.members)
+      :format(address.MEMBERS_MAX, args.members)
   end
   return of_options("profile " .. name, { "--profile", name },
-    sim.profiles[name], given)
+    sim.profiles[name], args)
 end
 
-local function of_scenario(path, loaded, given)
-  local ok, problem = pcall(loaded.validate, loaded, given.members)
+local function of_scenario(path, loaded, args)
+  local ok, problem = pcall(loaded.validate, loaded, args.members)
   if not ok then
     return nil, (tostring(problem):gsub("[\r\n]+", " "))
   end
-  return scenario_subject.of(path, loaded, given, true)
+  return scenario_subject.of(path, loaded, args, true)
 end
 
-local function of_machine(name, given)
-  local options, sandbox = given.machine_options, nil
-  if given.no_sandbox then
+local function of_machine(name, args)
+  local options, sandbox = args.machine_options, nil
+  if args.no_sandbox then
     sandbox = false
   end
   -- Only a plain machine can run without its code in the log.
@@ -118,29 +118,29 @@ local function of_machine(name, given)
   end
   local made = require("raft.drive").scenario { name = name, machine = name,
     machine_options = machine.options, sandbox = sandbox,
-    upgrade_from = given.upgrade_from,
-    renames = parsers.renames(given.rename),
-    variables = given.variables and given.variables.value }
+    upgrade_from = args.upgrade_from,
+    renames = parsers.renames(args.rename),
+    variables = args.variables and args.variables.value }
   made.place = ""
-  local subject, message = of_scenario(name, made, given)
+  local subject, message = of_scenario(name, made, args)
   if subject then
     subject.is_machine, subject.is_plain = true, true
     subject.seeds = MACHINE_SEEDS
-    if given.upgrade_from then
+    if args.upgrade_from then
       subject.is_upgrade = true
-      table.insert(subject.words, { "--upgrade-from", given.upgrade_from })
+      table.insert(subject.words, { "--upgrade-from", args.upgrade_from })
     end
-    for _, rename in ipairs(given.rename or {}) do
+    for _, rename in ipairs(args.rename or {}) do
       table.insert(subject.words, { "--rename", rename.text })
     end
-    if given.variables then
-      table.insert(subject.words, { "--variables", given.variables.text })
+    if args.variables then
+      table.insert(subject.words, { "--variables", args.variables.text })
     end
     if options then
       table.insert(subject.words, { "--machine-options",
         json.encode(options.value) })
     end
-    if given.no_sandbox then
+    if args.no_sandbox then
       table.insert(subject.words, "--no-sandbox")
     end
   end
@@ -148,44 +148,44 @@ local function of_machine(name, given)
 end
 
 -- Returns the kind of a file, or of a machine that is given as a module.
-local function kind_of(name, given)
+local function kind_of(name, args)
   if not files.is_path(name) and not core.file_look(name) then
     local machine, path = test_subject.find(name)
     if machine then
-      return kind.of(path, not given.no_sandbox, machine)
+      return kind.of(path, not args.no_sandbox, machine)
     end
   end
-  return kind.of(name, not given.no_sandbox)
+  return kind.of(name, not args.no_sandbox)
 end
 
-local function of_file(path, given)
-  local found, loaded = kind_of(path, given)
+local function of_file(path, args)
+  local found, loaded = kind_of(path, args)
   if not found then
     return nil, loaded
   elseif found == "scenario" then
-    return of_scenario(path, loaded, given)
+    return of_scenario(path, loaded, args)
   elseif found == "machine" then
-    return of_machine(path, given)
+    return of_machine(path, args)
   elseif found == "program" then
     return nil, ("%s is a program; run it in a scenario: return"
       .. " require(\"raft\").scenario { program = %q }"):format(path, path)
   end
   local ok, problem = pcall(function()
-    sim.check(sim.read_options(sim.mix(loaded, { members = given.members }),
+    sim.check(sim.read_options(sim.mix(loaded, { members = args.members }),
       1000000))
   end)
   if not ok then
     return nil, path .. ": " .. tostring(problem)
   end
-  return of_options(path, { path }, loaded, given)
+  return of_options(path, { path }, loaded, args)
 end
 
-local function upgrade_problem(given)
-  if given.profile or #given.files ~= 1 then
+local function upgrade_problem(args)
+  if args.profile or #args.files ~= 1 then
     return "expected one machine to upgrade to"
   end
-  for _, name in ipairs { given.upgrade_from, given.files[1] } do
-    local found, message = kind_of(name, given)
+  for _, name in ipairs { args.upgrade_from, args.files[1] } do
+    local found, message = kind_of(name, args)
     if not found then
       return message
     elseif found ~= "machine" then
@@ -196,47 +196,47 @@ local function upgrade_problem(given)
 end
 
 --- Loads the scenarios and profiles that the command line names.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return table[]? subjects
 ---@return string? message one line
-function subjects.of(given)
-  local list, problem = {}, seed_ranges.problem(given)
+function subjects.of(args)
+  local list, problem = {}, seed_ranges.problem(args)
   if problem then
     return nil, problem
   end
-  if given.bug then
-    local ok, message = bugs.check(given.bug)
+  if args.bug then
+    local ok, message = bugs.check(args.bug)
     if not ok then
       return nil, "--bug: " .. message
     end
   end
-  if given.upgrade_from then
-    problem = upgrade_problem(given)
+  if args.upgrade_from then
+    problem = upgrade_problem(args)
     if problem then
       return nil, "--upgrade-from: " .. problem
     end
-  elseif parsers.renames(given.rename) then
+  elseif parsers.renames(args.rename) then
     return nil, "--rename needs --upgrade-from"
-  elseif given.variables then
+  elseif args.variables then
     return nil, "--variables needs --upgrade-from"
   end
-  if given.profile then
-    local one, message = of_profile(given.profile, given)
+  if args.profile then
+    local one, message = of_profile(args.profile, args)
     if not one then
       return nil, message
     end
     list[1] = one
   end
-  for _, path in ipairs(given.files) do
-    local one, message = of_file(path, given)
-    if not one then
+  for _, path in ipairs(args.files) do
+    local subject, message = of_file(path, args)
+    if not subject then
       return nil, message
-    elseif not one.is_machine and (given.machine_options or given.no_sandbox)
+    elseif not subject.is_machine and (args.machine_options or args.no_sandbox)
     then
       return nil, ("expected a machine beside --machine-options and"
         .. " --no-sandbox, got %s"):format(path)
     end
-    list[#list + 1] = one
+    list[#list + 1] = subject
   end
   if #list == 0 then
     return nil, "expected a file or --profile NAME, got neither"

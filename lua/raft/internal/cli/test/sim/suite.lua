@@ -182,27 +182,27 @@ end
 
 --- Begins the reports that the command line asks for, which may be none.
 ---@param name string of the command
----@param given { junit: string?, tap: string?, files: string[] }
+---@param args { junit: string?, tap: string?, files: string[] }
 ---@return Suite? suite
 ---@return string? message
-function suite.open(name, given)
-  if given.junit and given.junit == given.tap then
+function suite.open(name, args)
+  if args.junit and args.junit == args.tap then
     return nil, "expected different files for --junit and --tap, got "
-      .. given.tap
+      .. args.tap
   end
   for _, format in ipairs(FORMATS) do
-    local path = given[format]
-    local ok, message = output.check(path or "-", format, given.files)
+    local path = args[format]
+    local ok, message = output.check(path or "-", format, args.files)
     if not ok then
       return nil, ("--%s: %s"):format(format, message)
     end
-    local folder = path and path:match "^(.+)/"
-    if folder and not core.file_look(folder) then
-      file_tree.make(folder) -- writing reports a failure
+    local dir = path and path:match "^(.+)/"
+    if dir and not core.file_look(dir) then
+      file_tree.make(dir) -- writing reports a failure
     end
   end
   local self = setmetatable({ name = name, cases = {}, printed = {},
-    paths = { junit = given.junit, tap = given.tap }, since = core.now() },
+    paths = { junit = args.junit, tap = args.tap }, since = core.now() },
     Suite)
   local ok, message = write_so_far(self)
   return ok and self or nil, message

@@ -44,9 +44,9 @@ local function write_history(print_text, result, path)
   return ok, message
 end
 
-local function show_trace(io, run, given)
+local function show_trace(io, run, args)
   local report = require "raft.report"
-  if given.trace == "text" then
+  if args.trace == "text" then
     io.out(report.text(run))
     return true
   end
@@ -57,11 +57,11 @@ local function show_trace(io, run, given)
   return ok, text
 end
 
-local function show_page(output_to, run, subject, seed, given)
+local function show_page(output_to, run, subject, seed, args)
   local print_text = output_to.print_text
   local report = require "raft.report"
   run.line_hits, run.story = output_to.line_hits, output_to.story
-  if given.view == "" then -- no name was given
+  if args.view == "" then -- no name was given
     local name, message = output.create(base_name(subject, seed) .. ".html",
       select(2, report.html(run)))
     if name then
@@ -70,12 +70,12 @@ local function show_page(output_to, run, subject, seed, given)
     end
     return name ~= nil, message
   end
-  local ok, message = output.keep(given.view, "page", function()
-    return report.html(run, given.view)
+  local ok, message = output.keep(args.view, "page", function()
+    return report.html(run, args.view)
   end)
   if ok then
-    output_to.files.page = given.view
-    print_text(("  page: %s%s\n"):format(given.view, message))
+    output_to.files.page = args.view
+    print_text(("  page: %s%s\n"):format(args.view, message))
   end
   return ok, message
 end
@@ -115,15 +115,15 @@ end
 
 --- Checks that all files named on the command line can be written, before
 --- anything runs.
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@return true? ok
 ---@return string? message
-function views.check_places(given)
+function views.check_places(args)
   for _, option in ipairs { { "view", "page" }, { "record", "schedule" },
     { "history", "history" } } do
     local name, kind = option[1], option[2]
-    if given[name] and given[name] ~= "" then
-      local ok, message = output.check(given[name], kind, given.files)
+    if args[name] and args[name] ~= "" then
+      local ok, message = output.check(args[name], kind, args.files)
       if not ok then
         return nil, ("--%s: %s"):format(name, message)
       end
@@ -137,7 +137,7 @@ end
 ---@return boolean? ok
 ---@return string? message
 ---@return Run? run
-local function show_run(output_to, subject, seed, given)
+local function show_run(output_to, subject, seed, args)
   output_to.progress(("%s: repeating seed %.0f with its trace"):format(
     subject.label, seed))
   local title = ("%s, seed %.0f"):format(subject.title or subject.label, seed)
@@ -150,25 +150,25 @@ local function show_run(output_to, subject, seed, given)
   output_to.progress(nil)
   print_counterexample(output_to.print_text, result)
   local ok, message = true, nil ---@type boolean?, string?
-  if given.history then
-    ok, message = write_history(output_to.print_text, result, given.history)
-    output_to.files.history = ok and given.history or nil
+  if args.history then
+    ok, message = write_history(output_to.print_text, result, args.history)
+    output_to.files.history = ok and args.history or nil
   end
-  if ok and given.trace then
-    ok, message = show_trace(output_to.io, run, given)
+  if ok and args.trace then
+    ok, message = show_trace(output_to.io, run, args)
   end
   output_to.story = result.story
-  if ok and given.view and not result.story then
-    ok, message = show_page(output_to, run, subject, seed, given)
+  if ok and args.view and not result.story then
+    ok, message = show_page(output_to, run, subject, seed, args)
   end
   return ok, message, run
 end
 
 -- The search has no cluster, so the outputs of one run show the scenario that
 -- repeats its failure. A recording needs the file of that scenario.
-local function show_searched(output_to, subject, given, failure)
+local function show_searched(output_to, subject, args, failure)
   local saved = require("raft.internal.fuzz.save.failure").of_search(subject,
-    failure.runner, given, function(text)
+    failure.runner, args, function(text)
       output_to.progress(subject.label .. ": " .. text)
     end)
   output_to.progress(nil)
@@ -178,11 +178,11 @@ local function show_searched(output_to, subject, given, failure)
   if saved.message then
     output_to.print_text("  " .. saved.message .. "\n")
   end
-  local is_asked = given.trace or given.view or given.history or given.record
-  if is_asked and saved.scenario and (saved.path or not given.record) then
+  local is_asked = args.trace or args.view or args.history or args.record
+  if is_asked and saved.scenario and (saved.path or not args.record) then
     return views.show(output_to, scenario_subject.of(saved.path
-      or subject.label, saved.scenario, { view = given.view }, true),
-      failure.seed, given)
+      or subject.label, saved.scenario, { view = args.view }, true),
+      failure.seed, args)
   end
   output_to.print_text(report_story.text(saved.story, "    "))
   return not is_asked,
@@ -198,38 +198,38 @@ end
 --- has failed.
 ---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param seed integer
----@param given table the parsed command line
+---@param args table the parsed command line
 ---@param failure table?
 ---@return boolean? ok
 ---@return string? message
-function views.show(output_to, subject, seed, given, failure)
+function views.show(output_to, subject, seed, args, failure)
   if failure and failure.runner then
-    return show_searched(output_to, subject, given, failure)
+    return show_searched(output_to, subject, args, failure)
   end
   local ok, message = true, nil ---@type boolean?, string?
   local run
   local has_failed = failure and failure.code == 1 and not failure.seeds
     and failure.name ~= "determinism"
     and not failure.is_endless -- it would only hang again
-  if given.trace or given.view or given.history then
-    ok, message, run = show_run(output_to, subject, seed, given)
+  if args.trace or args.view or args.history then
+    ok, message, run = show_run(output_to, subject, seed, args)
   elseif has_failed then -- nobody reads the trace
     run = subject.run(seed, function() end)
     print_counterexample(output_to.print_text, run)
     output_to.story = run.story
   end
-  if ok and given.record then
-    ok, message = record(output_to.print_text, subject, seed, given.record,
+  if ok and args.record then
+    ok, message = record(output_to.print_text, subject, seed, args.record,
       failure)
-    output_to.files.schedule = ok and given.record or nil
+    output_to.files.schedule = ok and args.record or nil
   end
-  if ok and has_failed and not given.no_shrink then
+  if ok and has_failed and not args.no_shrink then
     ok, message = shrink(output_to, subject, seed, failure)
   end
   if run and run.story then -- the page has waited for the shrunk run
     output_to.print_text(report_story.text(output_to.story, "    "))
-    if given.view then
-      local is_shown, why = show_page(output_to, run, subject, seed, given)
+    if args.view then
+      local is_shown, why = show_page(output_to, run, subject, seed, args)
       return ok and is_shown, ok and why or message
     end
   end

@@ -107,9 +107,9 @@ end
 ---@return string? code
 function Job:ask(at, method, params)
   if not self.clients[at] then
-    local folder = self.node.tls
+    local dir = self.node.tls
     local made, message, code = client.new { at, session = false,
-      tls = folder and tls.of_member(folder, self.id or 0) }
+      tls = dir and tls.of_member(dir, self.id or 0) }
     if not made then
       return nil, message, code
     end
@@ -130,23 +130,23 @@ end
 -- Returns the addresses to ask, the best first, and the id of the cluster if
 -- the member has one.
 local function known_addresses(self)
-  local own = pending.has_started(self.node) and self.node.handle:status()
+  local status = pending.has_started(self.node) and self.node.handle:status()
     or { members = {}, cluster = self.cluster }
-  local list = { own.leader_address }
-  self.id = own.id or self.id
+  local list = { status.leader_address }
+  self.id = status.id or self.id
   for _, at in ipairs(self.node.options.join or {}) do
     list[#list + 1] = at
   end
-  for _, member in ipairs(own.members) do
+  for _, member in ipairs(status.members) do
     list[#list + 1] = member.address
   end
   if self.greeter then
     list[#list + 1] = self.greeter
   end
-  if own.role == "leader" then -- a lone voter may have moved
+  if status.role == "leader" then -- a lone voter may have moved
     list[#list + 1] = self.node.options.advertise
   end
-  return list, own.cluster
+  return list, status.cluster
 end
 
 --- Returns an iterator that asks each address of 'queue' once for its status,

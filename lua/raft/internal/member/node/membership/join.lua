@@ -154,19 +154,19 @@ end
 -- Returns the member that has the joiner's address, or else a silent learner if
 -- the cluster is full. Where joiners are marked, an operator's learner stays.
 local function find_obstacle(status, listen, has_peers)
-  local found = find(status, "address", listen)
-  if found or #status.members < address.MEMBERS_MAX then
-    return found
+  local holder = find(status, "address", listen)
+  if holder or #status.members < address.MEMBERS_MAX then
+    return holder
   end
   for _, member in ipairs(status.members) do
     if member.learner and member.silent
        and (member.spare or member.joining
             or not (status.voters_wanted or has_peers))
-       and not (found and found.match <= member.match) then
-      found = member
+       and not (holder and holder.match <= member.match) then
+      holder = member
     end
   end
-  return found
+  return holder
 end
 
 local function stays_learner(o)
@@ -203,12 +203,12 @@ end
 -- Returns true and the first entry of the log.
 local function reserve(job, at, status)
   local o = job.node.options
-  local own = o.advertise or o.listen
+  local own_address = o.advertise or o.listen
   local doubt = proof.doubt(job)
   if doubt then
     return nil, doubt, "invalid"
   end
-  local old = find_obstacle(status, own, o.peers ~= nil)
+  local old = find_obstacle(status, own_address, o.peers ~= nil)
   if old and not (o.id and o.id <= status.used) then
     local ok, message, code = evict(job, at, old)
     if not ok then
@@ -222,7 +222,7 @@ local function reserve(job, at, status)
   job.id = o.id or status.used + 1
   local message
   local role = stays_learner(o) and "reader" or "learner"
-  ok, message, code = job:set_self(at, job.id, role, own)
+  ok, message, code = job:set_self(at, job.id, role, own_address)
   if ok then
     return true, first
   end
@@ -267,20 +267,21 @@ end
 -- Returns this member's row of the leader's status, once that row is committed
 -- and has the address 'advertise'. Asks the leader to change another address.
 local function own_row(job, at, status)
-  local own, advertised = find(status, "id", job.id), job.node.options.advertise
+  local own_entry, advertised = find(status, "id", job.id),
+    job.node.options.advertise
   if status.commit < status.configuration or job.id > status.used then
     return nil, "a change of members is in progress", "busy"
-  elseif not own then
+  elseif not own_entry then
     return nil, "this member was removed from the cluster", "removed"
-  elseif not advertised or own.address == advertised then
-    return own
+  elseif not advertised or own_entry.address == advertised then
+    return own_entry
   end
   local doubt = proof.doubt(job)
   if doubt then
     return nil, doubt, "denied"
   end
   local ok, message, code = job:set_self(at, job.id, "at", advertised)
-  return ok and own, message, code
+  return ok and own_entry, message, code
 end
 
 -- Repeats an attempt until it succeeds or this member is removed. Logs why it
@@ -343,12 +344,12 @@ end
 function join.become_voter(job, on_spare)
   local o, target, to_apply = job.node.options, nil, nil
   local function promote(_, at, status)
-    local wanted = target or status.commit
+    local goal = target or status.commit
     target = status.commit
     local own, message, code = own_row(job, at, status)
     if not own or own.voter then
       return own, message, code
-    elseif own.silent or own.match < wanted then
+    elseif own.silent or own.match < goal then
       return nil, ("the leader has replicated %.0f of %.0f entries to %s")
         :format(own.match, status.commit, own.address), "busy"
     elseif o.witness and not own.witness then
@@ -358,7 +359,7 @@ function join.become_voter(job, on_spare)
       return nil, ("the leader at %s replaces nobody: it needs the option"
         .. " voters"):format(at), "unsupported"
     end
-    to_apply = to_apply or wanted -- a busy machine never meets a moving target
+    to_apply = to_apply or goal -- a busy machine never meets a moving target
     local applied = (job.node.handle:status() or {}).applied or 0
     if applied < to_apply and not o.witness then
       return nil, ("the machine has applied %.0f of %.0f entries")

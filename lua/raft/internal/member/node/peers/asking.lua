@@ -50,10 +50,10 @@ end
 ---@param status table
 ---@return string? mismatch
 function Asking.mismatch(o, status)
-  local own, has_listed, voters = nil, false, 0
+  local own_entry, has_listed, voters = nil, false, 0
   for _, member in ipairs(status.members) do
     if member.id == status.id then
-      own = member.address
+      own_entry = member.address
     elseif tables.contains(o.peers, member.address) then
       has_listed = true
     end
@@ -64,10 +64,10 @@ function Asking.mismatch(o, status)
   if status.cluster_name ~= o.name then
     return ("this host expects the cluster %s, but its member is in %s: give it"
       .. " --name %s"):format(o.name, status.cluster_name, status.cluster_name)
-  elseif own and own ~= o.advertise then
+  elseif own_entry and own_entry ~= o.advertise then
     return ("this host is %s, but its member has the address %s")
-      :format(o.advertise, own)
-  elseif own and voters >= 3 and not has_listed then
+      :format(o.advertise, own_entry)
+  elseif own_entry and voters >= 3 and not has_listed then
     return "no other member has an address of --peers"
   end
 end

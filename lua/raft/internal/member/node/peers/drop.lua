@@ -16,7 +16,7 @@ local DROP_US = 1000 * 1000 -- between two looks for members to drop
 ---@param status table
 ---@return table? member an item of status.members
 function drop.choose(o, status)
-  local present, found = 0, nil
+  local present, candidate = 0, nil
   for _, member in ipairs(status.role == "leader" and status.members or {}) do
     if tables.contains(o.peers, member.address) then
       if member.voter and not member.silent then
@@ -24,10 +24,10 @@ function drop.choose(o, status)
       end
     elseif (member.voter or member.joining) and member.silent
            and member.heard_age_us >= o.drop_after then
-      found = found or member
+      candidate = candidate or member
     end
   end
-  return present == #o.peers and found or nil
+  return present == #o.peers and candidate or nil
 end
 
 --- Drops members whenever this one leads. It never returns.

@@ -34,20 +34,20 @@ function identity.among_peers(o)
   if tables.contains(o.peers, o.listen) then
     return o.listen, false
   end
-  local listen, found = o.listen and address.parse(o.listen), {}
+  local listen, matches = o.listen and address.parse(o.listen), {}
   local is_bound = listen and not address.is_wildcard(o.listen)
   for _, at in ipairs(o.peers) do
     local peer = assert(address.parse(at))
     local is_elsewhere = listen and (listen.port ~= peer.port
       or is_bound and is_ip(peer.host) and is_ip(listen.host))
     if not is_elsewhere and is_this_host(peer.host) then
-      found[#found + 1] = at
+      matches[#matches + 1] = at
     end
   end
-  if found[2] then
+  if matches[2] then
     return nil, true
   end
-  return found[1], false
+  return matches[1], false
 end
 
 --- Returns the address of an unlisted host: the one at which it listens, or
@@ -67,21 +67,21 @@ function identity.of_further_host(o)
     o.listen and address.parse(o.listen).port or first.port), true
 end
 
-local function is_newer(one, other)
-  return one.starts > other.starts
-    or one.starts == other.starts and one.expires > other.expires
+local function is_newer(first, other)
+  return first.starts > other.starts
+    or first.starts == other.starts and first.expires > other.expires
 end
 
 -- A newer certificate of another issuer never wins, because the other hosts may
 -- not trust that issuer yet.
-local function is_better(found, best)
-  if found.cluster ~= best.cluster then
+local function is_better(candidate, best)
+  if candidate.cluster ~= best.cluster then
     return false
-  elseif found.names_host == best.names_host then
-    return found.issuer == best.issuer and is_newer(found, best)
+  elseif candidate.names_host == best.names_host then
+    return candidate.issuer == best.issuer and is_newer(candidate, best)
   end
-  return found.names_host
-    and (found.issuer == best.issuer or is_newer(best, found))
+  return candidate.names_host
+    and (candidate.issuer == best.issuer or is_newer(best, candidate))
 end
 
 --- Finds a certificate for any id. Of those with the cluster and issuer of the

@@ -199,9 +199,9 @@ local function reserve(job, cluster, greeter)
   return ok or false, answer
 end
 
-local function make_log(job, room, action, argument)
+local function make_log(job, status_listener, action, argument)
   local o = job.node.options
-  if room:close() then
+  if status_listener:close() then
     job.node.handle:stop()
     return nil, "a signal has arrived", "closed"
   elseif action == "join" then
@@ -217,11 +217,11 @@ end
 
 --- Waits without a time limit, until the directory has a log. Closes the room.
 ---@param job raft.node.Job
----@param room raft.node.peers.StatusListener
+---@param status_listener raft.node.peers.StatusListener
 ---@return true?
 ---@return string? message
 ---@return string? code
-function waiting.run(job, room)
+function waiting.run(job, status_listener)
   local o = job.node.options
   local host, has_permit, veto = host_of(o, false), false, nil
   local state = bootstrap.new(files.offers(o.dir, o.advertise), core.now())
@@ -237,8 +237,8 @@ function waiting.run(job, room)
     end
     local shown = bootstrap.shown(host, state)
     shown.veto = veto
-    local ok, message, code = room:show(obstacle or "no peer is missing so far",
-      shown)
+    local ok, message, code = status_listener:show(obstacle
+      or "no peer is missing so far", shown)
     if not ok then
       return nil, message, code
     elseif obstacle and core.now() >= warn_at then
@@ -265,7 +265,7 @@ function waiting.run(job, room)
     end
     obstacle = reason_of(host, survey)
     local action, argument = bootstrap.decide(host, state, core.now(),
-      room:fresh())
+      status_listener:fresh())
     if action == "unreached" then
       obstacle = join.UNREACHED:format(o.advertise)
     elseif action == "store" then
@@ -275,13 +275,13 @@ function waiting.run(job, room)
       if ok then
         local has_id, answer = reserve(job, argument, state.greeter)
         if has_id then
-          return make_log(job, room, action, answer)
+          return make_log(job, status_listener, action, answer)
         end
         obstacle = "cannot join: " .. answer
         job:sleep(REFUSED_US)
       end
     elseif action then
-      return make_log(job, room, action, argument)
+      return make_log(job, status_listener, action, argument)
     end
     if not ok then
       return nil, message, code

@@ -39,18 +39,19 @@ end
 ---@param since integer? asks for the events from this entry on
 ---@return raft.story.Deeds
 function deeds.of(instance, since)
-  local own, events = private.of(instance), {}
-  local mirrors = own and own.mirrors or {}
-  for key, event in ordered.pairs(own and since and own.topics.events or {}) do
+  local library, events = private.of(instance), {}
+  local mirrors = library and library.mirrors or {}
+  for key, event in ordered.pairs(
+    library and since and library.topics.events or {}) do
     local topic = string.sub(key, NUMBER_BYTES + 1)
     -- The events of a mirror only repeat which records have changed.
     if event[2] >= since and #events < EVENTS_MAX and not mirrors[topic] then
       table.insert(events, { topic = topic, value = event[4] })
     end
   end
-  return { is_service = own ~= nil, events = events,
-    built_in = own and built_in_fields(instance),
-    fired = private.fired(own and instance["service.library"]) }
+  return { is_service = library ~= nil, events = events,
+    built_in = library and built_in_fields(instance),
+    fired = private.fired(library and instance["service.library"]) }
 end
 
 return deeds

@@ -9,13 +9,13 @@ local answers = {}
 
 local find, format = string.find, string.format
 
-local function is_within(wanted, number)
-  return type(number) == "number" and number >= wanted.min
-    and number <= wanted.max
+local function is_within(schema, number)
+  return type(number) == "number" and number >= schema.min
+    and number <= schema.max
 end
 
-local function is_whole(wanted, value)
-  return is_within(wanted, value) and value % 1 == 0
+local function is_whole(schema, value)
+  return is_within(schema, value) and value % 1 == 0
 end
 
 -- Each returns whether a value fits, apart from the values within it.
@@ -29,13 +29,13 @@ function FITS.boolean(_, value)
   return type(value) == "boolean"
 end
 
-function FITS.text(wanted, value)
-  return type(value) == "string" and is_within(wanted, #value)
-    and (not wanted.pattern or find(value, wanted.pattern))
+function FITS.text(schema, value)
+  return type(value) == "string" and is_within(schema, #value)
+    and (not schema.pattern or find(value, schema.pattern))
 end
 
-function FITS.choice(wanted, value)
-  for _, choice in ipairs(wanted.choices) do
+function FITS.choice(schema, value)
+  for _, choice in ipairs(schema.choices) do
     if choice == value then
       return true
     end
@@ -43,8 +43,8 @@ function FITS.choice(wanted, value)
   return false
 end
 
-function FITS.list(wanted, _, keys)
-  return keys and is_within(wanted, #keys)
+function FITS.list(schema, _, keys)
+  return keys and is_within(schema, #keys)
 end
 
 FITS.map = FITS.list
@@ -77,35 +77,35 @@ local function step_to(watcher, key)
   return "[" .. watcher.show(key) .. "]"
 end
 
-local function mismatch(watcher, wanted, value)
-  return format(": expected %s%s, got %s", wanted.expected,
-    wanted.kind == "duration" and " in microseconds" or "",
+local function mismatch(watcher, schema, value)
+  return format(": expected %s%s, got %s", schema.expected,
+    schema.kind == "duration" and " in microseconds" or "",
     value == watcher.host.null and "null" or watcher.show(value))
 end
 
 -- Returns the first problem. It begins with its path: "[2].id: expected …".
-local function problem_of(watcher, wanted, value)
+local function problem_of(watcher, schema, value)
   local keys
-  if value == nil and wanted.is_optional
-     or value == watcher.host.null and wanted.is_nullable then
+  if value == nil and schema.is_optional
+     or value == watcher.host.null and schema.is_nullable then
     return nil
-  elseif type(value) == "table" and (wanted.item or wanted.fields) then
-    keys = keys_of(watcher, value, wanted.kind == "list")
+  elseif type(value) == "table" and (schema.item or schema.fields) then
+    keys = keys_of(watcher, value, schema.kind == "list")
   end
-  if value == nil or not FITS[wanted.kind](wanted, value, keys) then
-    return mismatch(watcher, wanted, value)
+  if value == nil or not FITS[schema.kind](schema, value, keys) then
+    return mismatch(watcher, schema, value)
   end
   for _, key in ipairs(keys or {}) do
-    if wanted.fields and not wanted.fields[key] then
+    if schema.fields and not schema.fields[key] then
       return step_to(watcher, key) .. ": expected one of the fields "
-        .. table.concat(wanted.names, ", ")
-    elseif wanted.key and problem_of(watcher, wanted.key, key) then
+        .. table.concat(schema.names, ", ")
+    elseif schema.key and problem_of(watcher, schema.key, key) then
       return step_to(watcher, key) .. ": expected a key that is "
-        .. wanted.key.expected
+        .. schema.key.expected
     end
   end
-  for _, key in ipairs(wanted.names or keys or {}) do
-    local inner = wanted.item or wanted.fields[key]
+  for _, key in ipairs(schema.names or keys or {}) do
+    local inner = schema.item or schema.fields[key]
     local problem = problem_of(watcher, inner, value[key])
     if problem then
       return step_to(watcher, key) .. problem
@@ -113,7 +113,7 @@ local function problem_of(watcher, wanted, value)
   end
 end
 
-local function check(watcher, call, wanted)
+local function check(watcher, call, schema)
   local answer = call.result
   if call.value[1] ~= call.name then -- inside "line.try"
     if answer.ticket then
@@ -123,10 +123,10 @@ local function check(watcher, call, wanted)
   end
   -- As the whole answer, nil and null are the same to a client.
   if (answer == nil or answer == watcher.host.null)
-     and (wanted.is_optional or wanted.is_nullable) then
+     and (schema.is_optional or schema.is_nullable) then
     return
   end
-  local problem = problem_of(watcher, wanted, answer)
+  local problem = problem_of(watcher, schema, answer)
   if problem then
     watcher:warn { kind = "answer", subject = call.name, text = format(
       "the %s %s breaks its declaration: answer%s", call.kind, call.name,

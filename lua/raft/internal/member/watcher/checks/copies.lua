@@ -90,15 +90,15 @@ end
 
 -- Returns the items whose copy has a lost change, and sets their 'path'.
 local function with_losses(watcher, used, items)
-  local found = {}
+  local matches = {}
   for _, item in ipairs(items) do
     item.path = item.copy and lost_field(watcher, used, item.copy,
       decode(watcher.host, item.bytes), item.map[item.key])
     if item.path then
-      found[#found + 1] = item
+      matches[#matches + 1] = item
     end
   end
-  return found
+  return matches
 end
 
 local CULPRITS = { command = "a command", tick = "a timer",
@@ -106,18 +106,18 @@ local CULPRITS = { command = "a command", tick = "a timer",
 
 -- Returns the unread stores of the user's files, each with its 'place'.
 local function find_stores()
-  local found, links = {}, debug.getregistry()["raft.links"]
+  local matches, links = {}, debug.getregistry()["raft.links"]
   local stores = require "raft.machine.syntax.stores"
   for name, source in next, links and links.loader.sources or {} do
     local syntax = not string.find(name, "^raft%.")
       and require("raft.machine.syntax.parser").read(source)
     local file = string.sub(loading.chunk_of(links.loader, name), 2)
     for _, store in ipairs(syntax and stores.unread(syntax) or {}) do
-      found[#found + 1] = { name = store.name,
+      matches[#matches + 1] = { name = store.name,
         place = string.format(" %s:%d,", file, store.line) }
     end
   end
-  return found
+  return matches
 end
 
 -- Returns whether an unread store has changed this field of this copy.

@@ -103,7 +103,7 @@ end
 
 ---@return table<integer, raft.watch.Operand[]> operands by line
 local function find_operands(loader)
-  local found = {}
+  local operands = {}
   for name, source in next, loader.sources do
     if not string.find(name, "^raft%.") then
       local list = require("raft.machine.tokens").read(source)
@@ -111,13 +111,13 @@ local function find_operands(loader)
         local operand = list[at].kind == "name" and read_operand(list, at)
         if operand then
           operand.chunk, operand.source = loading.chunk_of(loader, name), source
-          found[operand.line] = found[operand.line] or {}
-          table.insert(found[operand.line], operand)
+          operands[operand.line] = operands[operand.line] or {}
+          table.insert(operands[operand.line], operand)
         end
       end
     end
   end
-  return found
+  return operands
 end
 
 -- 'span' is the statement that has the operand at list[at].
@@ -225,13 +225,14 @@ local function new_stop(check, operands)
   end
 end
 
-local function report(watcher, instance, found)
-  local operand = found.operand
+local function report(watcher, instance, finding)
+  local operand = finding.operand
   if operand.misses >= MISSES_MAX then
     return
   end
   local path = walk.tables(instance, function(place)
-    return rawequal(place.value, found.list) and walk.path(walk.keys_to(place))
+    return rawequal(place.value, finding.list)
+      and walk.path(walk.keys_to(place))
   end)
   if not path then
     operand.misses = operand.misses + 1
@@ -240,7 +241,7 @@ local function report(watcher, instance, found)
   if not operand.defined then
     locate(operand)
   end
-  if operand.defined and operand.defined ~= found.defined then
+  if operand.defined and operand.defined ~= finding.defined then
     operand.misses = operand.misses + 1 -- another function shares the line
     return
   end
@@ -250,7 +251,7 @@ local function report(watcher, instance, found)
     text = string.format("%s %s %s, which has a nil before item %.0f, so a"
       .. " restart may change its length; take items out with table.remove, or"
       .. " store the length", operand.user,
-      operand.is_certain and "got" or "may get", path, found.last) }
+      operand.is_certain and "got" or "may get", path, finding.last) }
 end
 
 --- Returns whether a length depends on the table's contents alone.

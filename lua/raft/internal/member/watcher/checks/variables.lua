@@ -215,14 +215,14 @@ local function report(watcher, instance, variable, value, key, constants)
 end
 
 -- init may have left a field of the state in a variable.
-local function check_init(watcher, instance, found, constants)
+local function check_init(watcher, instance, list, constants)
   local is_field = {}
   for _, value in watcher.host.next, instance do
     if type(value) == "table" and not constants[value] then
       is_field[value] = true
     end
   end
-  for _, variable in ipairs(found) do
+  for _, variable in ipairs(list) do
     if is_field[variable.value or false] then
       report(watcher, instance, variable, variable.value, nil, constants)
     end
@@ -235,7 +235,7 @@ end
 ---@param instance table
 ---@return fun(): string[]
 function variables.follow(instance)
-  local links, found = debug.getregistry()["raft.links"], {}
+  local links, list = debug.getregistry()["raft.links"], {}
   local library = private.of(instance) and instance["service.library"]
   local watcher = { library = library, host = { next = next,
     are_alike = links and links.host.are_alike } }
@@ -244,11 +244,11 @@ function variables.follow(instance)
     has_own = links and links.is_on and not links.is_standard
   end
   if links and not has_own and not (links.whole and links.whole.keeps_all) then
-    found = find(watcher, instance, links.constant_names, links.loader)
+    list = find(watcher, instance, links.constant_names, links.loader)
   end
   return function()
     local is_changed = {}
-    for _, variable in ipairs(found) do
+    for _, variable in ipairs(list) do
       if change_of(watcher, variable) then
         is_changed[variable.name] = true
       end
@@ -266,14 +266,14 @@ function variables.new(watcher, first)
     return {}
   end
   local constants = links and links.constant_names or {}
-  local found, count = find(watcher, first, constants, links and links.loader)
+  local list, count = find(watcher, first, constants, links and links.loader)
   local credit = FIRST_VALUES
   local earned = VALUES_PER_CALL
   if watcher.host.is_atomic then
     earned = math.max(earned, count / ATOMIC_CALLS)
   end
   if links and links.is_on then
-    check_init(watcher, first, found, constants)
+    check_init(watcher, first, list, constants)
   end
   local function after(instance)
     credit = credit + earned
@@ -281,10 +281,10 @@ function variables.new(watcher, first)
       return
     end
     credit = credit - count
-    for i = #found, 1, -1 do
-      local has_changed, value, key = change_of(watcher, found[i])
+    for i = #list, 1, -1 do
+      local has_changed, value, key = change_of(watcher, list[i])
       if has_changed then
-        report(watcher, instance, table.remove(found, i), value, key, constants)
+        report(watcher, instance, table.remove(list, i), value, key, constants)
       end
     end
   end

@@ -11,7 +11,7 @@ return function(options)
   local results = assert(io.open("/dev/fd/3", "w"))
   local path = require "pl.path" -- busted needs it too
   -- A .busted may choose another directory, and a spec may leave that.
-  local folder, has_run = path.currentdir(), {}
+  local dir, has_run = path.currentdir(), {}
   local top = os.getenv "LUARAFT_BUSTED_TOP" -- before a spec can stub that
   io.stdout:setvbuf "line" -- a remark on stderr then begins a line
 
@@ -55,7 +55,7 @@ return function(options)
     local files, idle = {}, {}
     for file, ran in pairs(has_run) do
       table.insert(ran and files or idle,
-        path.relpath(path.join(folder, file), top))
+        path.relpath(path.join(dir, file), top))
     end
     table.sort(files)
     return write("passed", table.concat(files, "\1"), table.concat(idle, "\1"),
