@@ -97,7 +97,7 @@ function cli.run(words, raft, given_console)
     command = assert(commands.load(args.command))
     prepare(command, console, args)
     return command.run(console, args, Context.new { command = command,
-      raft = raft, console = console, given = args, words = words })
+      raft = raft, console = console, args = args, words = words })
   end, function(message)
     return limits.is_interrupt(message) and INTERRUPT
       or debug.traceback("luaraft: internal error: " .. tostring(message))

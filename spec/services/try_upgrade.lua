@@ -40,7 +40,7 @@ return function(rig, source, given)
   end
   local report = { objections = {}, untried = {} }
   local attempt = { code = code, open_old = open_old, commands = commands,
-    time = rig.time, given = { is_test = true, on_step = tostring,
+    time = rig.time, options = { is_test = true, on_step = tostring,
       earlier = given.earlier } }
   local one = open_old()
   settings.compare_codes(report, given, { old = old.code, new = code })

@@ -282,7 +282,7 @@ describe("the export of a collection", function()
   it("is a list, whichever records exist", function()
     local rig = shop.open({}, { {}, {} })
     local function export(name)
-      local answer = replay.look({ player = rig },
+      local answer = replay.look({ replayer = rig },
         version.encode { steps = { { name } }, records = true })
       return answer.mistake or replay.value_of(answer)
     end

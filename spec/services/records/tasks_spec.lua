@@ -278,7 +278,7 @@ describe("a task", function()
     local rig = started(source_of(), 9)
     tick(rig)
     tick(rig)
-    local answer = replay.look({ player = rig },
+    local answer = replay.look({ replayer = rig },
       version.encode { steps = path.parse "_service.timers", explains = true })
     assert.same({ work = { ["(no key)"] = { done = 1 } } },
       replay.value_of(answer))

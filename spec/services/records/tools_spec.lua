@@ -163,7 +163,7 @@ describe("the readable state", function()
 
   local function look(text, limit)
     local rig = shop.open({ key = { "a", "b" } }, list)
-    local answer = replay.look({ player = rig },
+    local answer = replay.look({ replayer = rig },
       version.encode { steps = path.parse(text), explains = true,
         as_shown = limit ~= nil, limit = limit })
     return answer.mistake or replay.value_of(answer)
@@ -182,7 +182,7 @@ describe("the readable state", function()
   it("has only the records of a collection with a computed index", function()
     local rig = listed.open('indexes = { x = { records.from "a.b" } }',
       { { n = 1 } })
-    local answer = replay.look({ player = rig },
+    local answer = replay.look({ replayer = rig },
       version.encode { steps = path.parse "items" })
     assert.same({ { id = 1, n = 1 } }, replay.value_of(answer))
     assert.same({ '"a.b" of the index x of items' }, version.decode(

@@ -44,7 +44,7 @@ end
 local function add_flag(parser, flag, shell)
   local name, value = commands.split(flag)
   local add = parser.argument
-  local choices = flag.choices or shell and parsers.words_of[flag.read]
+  local choices = flag.choices or shell and parsers.words_of[flag.parse]
   if name:find "^%-" then
     add = value and parser.option or parser.flag
   elseif shell == "bash" then -- argparse completes no arguments there
@@ -55,7 +55,7 @@ local function add_flag(parser, flag, shell)
   return add(parser, name) {
     description = help_of(flag), argname = value, args = flag.args,
     count = flag.count, default = flag.default, choices = choices,
-    convert = flag.read and parsers.named(flag.label or name, flag.read),
+    convert = flag.parse and parsers.named(flag.label or name, flag.parse),
     hidden = flag.hidden, hidden_name = flag.short, target = flag.key,
     action = flag.action,
   }

@@ -11,8 +11,8 @@ local commands = {}
 ---@class raft.cli.Flag
 ---@field [1] string "--json", "--dir DIR", or an argument: "files FILE", "name"
 ---@field [2] string its meaning
----@field read (fun(text: string): any, string?)? see parsers.lua
----@field label string? begins the messages of 'read'; default: the name
+---@field parse (fun(text: string): any, string?)? see parsers.lua
+---@field label string? begins the messages of 'parse'; default: the name
 ---@field default string? is parsed if the flag is absent
 ---@field implied string? instead: describes the default that 'run' applies
 ---@field key string? its field in the parsed command line; default: the name

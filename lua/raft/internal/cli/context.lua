@@ -11,7 +11,7 @@ local target = require "raft.internal.cli.target"
 ---@field raft table the result of require "raft", or a test's replacement
 ---@field command raft.cli.Command
 ---@field console raft.cli.Console receives what the methods print
----@field given table the parsed command line
+---@field args table the parsed command line
 ---@field words string[] the command line
 local Context = {}
 Context.__index = Context
@@ -74,7 +74,7 @@ end
 ---@param fn fun(client: raft.Client): integer
 ---@return integer exit_code
 function Context:with_client(fn)
-  local wanted, message, code = target.client(self.given)
+  local wanted, message, code = target.client(self.args)
   local client
   if wanted then
     client, message, code = self.raft.client(wanted)

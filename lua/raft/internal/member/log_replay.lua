@@ -55,7 +55,7 @@ function log_replay.need(result, message, code)
     message = bare.reason(message) }, Failure), 0)
 end
 
---- Returns whether a raised value comes from player.need.
+--- Returns whether a raised value comes from log_replay.need.
 ---@param raised any
 ---@return boolean
 function log_replay.is_failure(raised)
@@ -245,7 +245,7 @@ function log_replay.new(directory, index, options, first, on_read)
   }, LogReplay)
 end
 
---- Makes a player without a log, which can only convert its state.
+--- Makes a replayer without a log, which can only convert its state.
 ---@param machine raft.core.Machine
 ---@param stored { code: string, number: integer } what the machine runs
 ---@param index integer the last entry that it has applied

@@ -71,8 +71,6 @@ local function path(value)
   return value
 end
 
--- A parser for each type in a schema. It takes a value and the option's entry
--- in the schema, and returns the parsed value, or nil and a message.
 local function variables(value)
   if type(value) ~= "table" then
     return expected('a table such as { last_id = "keep" }', value)
@@ -112,6 +110,8 @@ local function renames(value)
   return value
 end
 
+-- A parser for each type in a schema. It takes a value and the option's entry
+-- in the schema, and returns the parsed value, or nil and a message.
 local TYPES = {
   any = function (value)
     return value

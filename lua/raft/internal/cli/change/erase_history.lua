@@ -13,7 +13,7 @@ local command = {
   flags = {
     flags.ADMIN, flags.CLUSTER,
     { "--timeout TIME", "How long to wait for the members.",
-      read = parsers.duration, implied = "60s" },
+      parse = parsers.duration, implied = "60s" },
   },
   exit_codes = {
     [1] = "Refused, or a member may still hold earlier values.",

@@ -35,31 +35,31 @@ local command = {
   flags = {
     flags.ADMIN, flags.CLUSTER,
     { "--add MEMBERS", "Add these voters, or promote these learners:"
-      .. " `4=host:port`.", read = change.members },
+      .. " `4=host:port`.", parse = change.members },
     { "--learner", "With --add: add the members without a vote." },
-    { "--remove IDS", "Remove these members for good: `2,3`.", read = ids },
+    { "--remove IDS", "Remove these members for good: `2,3`.", parse = ids },
     { "--voters MEMBERS", "Change the voters to these: `1,2,4=host:port`. New"
-      .. " members need an address.", read = change.members },
+      .. " members need an address.", parse = change.members },
     { "--learners MEMBERS", "With --voters: all members without a vote, or"
       .. " `none`. A member that is in neither list is removed.",
-      read = change.members, implied = "none" },
+      parse = change.members, implied = "none" },
     { "--remove-several", "Do not wait 5 s on a terminal before several members"
       .. " are removed." },
     { "--force", "Do not wait until a majority of the new voters answers."
       .. " Without that majority, the cluster stops." },
     { "--priorities PRIORITIES", "Prefer members with high numbers as leader:"
       .. " `1=200,3=0`. A priority is from 0 to 1000.",
-      read = change.priorities, implied = "unchanged, at first 100" },
+      parse = change.priorities, implied = "unchanged, at first 100" },
     { "--expected INDEX", "Make the change only if the current configuration"
-      .. " has this index.", read = parsers.number() },
+      .. " has this index.", parse = parsers.number() },
     { "--lease TIME", "How long a leader may answer reads without asking the"
-      .. " others. `on` means 200ms, and `off` means never.", read = lease_time,
-      implied = "unchanged, at first off" },
+      .. " others. `on` means 200ms, and `off` means never.",
+      parse = lease_time, implied = "unchanged, at first off" },
     { "--drift PPM", "The largest error of a clock's speed that leases allow"
-      .. " for, in parts per million.", read = parsers.number(),
+      .. " for, in parts per million.", parse = parsers.number(),
       implied = "unchanged, at first 50000" },
     { "--timeout TIME", "How long to wait for the change.",
-      read = parsers.duration, implied = "10min" },
+      parse = parsers.duration, implied = "10min" },
     { "--json", "Print JSON." },
   },
   exit_codes = {

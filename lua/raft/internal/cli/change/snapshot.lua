@@ -13,7 +13,7 @@ local command = {
   flags = {
     flags.BARE_DIR, flags.ADMIN,
     { "--member N", "With --to: the member that takes the snapshot.",
-      read = address.id, implied = "the leader" },
+      parse = address.id, implied = "the leader" },
   },
   check = target.check_member,
 }

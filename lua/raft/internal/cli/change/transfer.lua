@@ -18,8 +18,8 @@ local command = {
   name = "transfer", group = "change",
   summary = "Transfer leadership to another member.",
   flags = {
-    flags.DIR, flags.with(flags.ADMIN_TO, { read = addresses }), flags.TLS,
-    { "--member N", "Id of the new leader.", read = address.id,
+    flags.DIR, flags.with(flags.ADMIN_TO, { parse = addresses }), flags.TLS,
+    { "--member N", "Id of the new leader.", parse = address.id,
       implied = "the leader chooses" },
   },
   check = target.check_admin,

@@ -23,36 +23,36 @@ local command = {
   flags = {
     flags.MACHINE, flags.ADMIN, flags.CLUSTER,
     { "--machine-options JSON", "Replace all options for the machine's"
-      .. " `new()`.", read = parsers.json, implied = "unchanged" },
+      .. " `new()`.", parse = parsers.json, implied = "unchanged" },
     { "--set-options JSON", "Change these machine options, and keep the others."
-      .. " The value `null` removes an option.", read = named_options },
+      .. " The value `null` removes an option.", parse = named_options },
     flags.NO_SANDBOX,
     { "--sandbox", "Run the machine in the sandbox.",
       implied = "as the running version" },
     { "--limits JSON", "New values for the limits `sessions`, `session_bytes`"
-      .. ' and `session_expire`: `{"sessions":10000}`.', read = parsers.limits,
+      .. ' and `session_expire`: `{"sessions":10000}`.', parse = parsers.limits,
       implied = "unchanged" },
     { "--replaces N", "Upgrade only if the running version has this number.",
-      read = parsers.number() },
+      parse = parsers.number() },
     flags.ACCEPT, flags.ADD_ROLLBACK, flags.REBUILD_INDEXES, flags.RENAME,
     flags.VARIABLES,
     { "--force", "Do not try the new code on a copy of the state first." },
     { "--close-first", "Free the old state before the new one is built. Use it"
       .. " if memory does not hold both." },
     { "--timeout TIME", "How long members may take to convert their state.",
-      read = parsers.duration, implied = "60s" },
+      parse = parsers.duration, implied = "60s" },
     { "--no-backup", "Do not save a backup of the state before the upgrade." },
     { "--backup-dir DIR", "Save the backup below this directory.",
-      read = parsers.directory, label = "directory",
+      parse = parsers.directory, label = "directory",
       implied = "in --dir, or with --to below `~/.local/state/luaraft`" },
     { "--dry-run", "Change nothing: convert a copy of the state, and show which"
       .. " answers would differ." },
     { "--commands N", "With --dry-run: how many of the latest commands to"
-      .. " compare.", read = parsers.number(), implied = "500" },
+      .. " compare.", parse = parsers.number(), implied = "500" },
     { "--limit-time TIME", "With --dry-run: CPU time limit for tasks and index"
-      .. " rebuilds.", read = parsers.duration, implied = "none" },
+      .. " rebuilds.", parse = parsers.duration, implied = "none" },
     { "--memory SIZE", "With --dry-run: memory limit for the copy of the"
-      .. " machine.", read = quantity.size, implied = "that of the member" },
+      .. " machine.", parse = quantity.size, implied = "that of the member" },
     { "--strict", "With --dry-run: count a warning as a failure." },
     { "--compatible", "With --dry-run: fail if a change of the service's"
       .. " handlers or indexes may break clients." },

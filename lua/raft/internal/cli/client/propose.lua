@@ -20,11 +20,11 @@ local command = {
     request.flags "command",
     flags.CLIENT,
     { "--wait TIME", "How long the command of a service may wait until it is"
-      .. " ready. The timeout counts on top.", read = parsers.duration,
+      .. " ready. The timeout counts on top.", parse = parsers.duration,
       implied = "no wait" },
     { "--key KEY", "An idempotency key: a repetition with it gets the first"
       .. " result. It has at most 255 bytes, or 240 with --wait.",
-      read = parsers.key },
+      parse = parsers.key },
     { "--index", "Also print a log index, for `luaraft query --index`." },
   },
   exit_codes = {

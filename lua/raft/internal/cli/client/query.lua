@@ -15,14 +15,14 @@ local command = {
     request.flags "query",
     flags.CLIENT,
     { "--read HOW", "Consistency: `linear`, `lease`, `follower` or `stale`.",
-      read = parsers.one_of { "linear", "lease", "follower", "stale" },
+      parse = parsers.one_of { "linear", "lease", "follower", "stale" },
       default = "linear" },
     { "--max-age TIME", "With `--read stale`: the oldest state to accept.",
-      read = parsers.duration, implied = "any age" },
+      parse = parsers.duration, implied = "any age" },
     { "--index INDEX", "With `--read stale`: a log entry that the member must"
-      .. " have applied.", read = parsers.number() },
+      .. " have applied.", parse = parsers.number() },
     { "--wait TIME", "How long the query may wait for a change. The timeout"
-      .. " counts on top.", read = parsers.duration, implied = "no wait" },
+      .. " counts on top.", parse = parsers.duration, implied = "no wait" },
     { "--follow", "Keep running, and print each changed answer on a line." },
   },
 }

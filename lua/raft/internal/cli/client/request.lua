@@ -31,10 +31,10 @@ end
 function request.flags(noun)
   return {
     { "json", ("The %s as JSON, or its name. `-` reads JSON from stdin.")
-      :format(noun), read = read_word },
+      :format(noun), parse = read_word },
     { "words WORD", "Its arguments, as in `book A3 ann`. Each is JSON, or else"
       .. " a string. A number that would be printed otherwise, such as `1.10`,"
-      .. " is refused.", args = "*", read = read_word },
+      .. " is refused.", args = "*", parse = read_word },
   }
 end
 

@@ -19,7 +19,7 @@ local command = {
     { "--drop", "Remove the failed timers. This needs KIND." },
     { "--tasks", "List the tasks that run or have failed, with their"
       .. " progress. With --drop, end them." },
-    { "--limit N", "List at most this many timers.", read = parsers.number(),
+    { "--limit N", "List at most this many timers.", parse = parsers.number(),
       implied = "1000" },
   },
   exclusive = { { "--retry", "--drop", "--limit" },

@@ -17,7 +17,7 @@ local command = {
   summary = "Show where the manual and the examples are.",
   flags = {
     { "name", "Print only this path: " .. table.concat(NAMES, ", ") .. ".",
-      args = "?", read = parsers.one_of(NAMES), label = "NAME" },
+      args = "?", parse = parsers.one_of(NAMES), label = "NAME" },
   },
 }
 

@@ -18,9 +18,9 @@ local command = {
   flags = {
     flags.CLIENT,
     { "--file FILE", "Replace this file instead of printing.",
-      read = parsers.directory, label = "file" },
+      parse = parsers.directory, label = "file" },
     { "--every TIME", "Repeat after this time, until interrupted.",
-      read = quantity.duration, implied = "only once" },
+      parse = quantity.duration, implied = "only once" },
   },
   exit_codes = {
     [0] = "At least one member has answered.",

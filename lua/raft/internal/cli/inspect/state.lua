@@ -39,17 +39,17 @@ local command = {
       .. ' `hosts["a.example"]`, `_service.timers`.', args = "?",
       implied = "all of it" },
     flags.STORED_DIR, flags.ADMIN_TO, flags.TLS,
-    { "--member N", "With --to: read this member.", read = address.id,
+    { "--member N", "With --to: read this member.", parse = address.id,
       implied = "the leader" },
     { "--backup FILE", "Instead of --dir: read a backup. `-` is stdin.",
-      read = parsers.directory, label = "file" },
+      parse = parsers.directory, label = "file" },
     { "--at WHEN", "Show the state after the entry with this index, or at a"
       .. " time: `'1h ago'`, `2031-05-17T09:30Z`. With --changes: the last"
-      .. " entry to look at.", read = index_or_time,
+      .. " entry to look at.", parse = index_or_time,
       implied = "the latest entry" },
     { "--changes", "List the entries that changed PATH, one per line." },
     { "--from WHEN", "With --changes: the first entry to look at, as an index"
-      .. " or a time.", read = index_or_time,
+      .. " or a time.", parse = index_or_time,
       implied = "as far back as the log reaches" },
     { "--check", "Run the machine's invariants on the state. The exit code is 1"
       .. " if one is broken." },
@@ -58,11 +58,11 @@ local command = {
     { "--fields", "Show the machine's fields as they are, not what its"
       .. " `snapshot()` returns." },
     { "--machine FILE", "The machine's file, if the log lacks its code.",
-      read = parsers.directory, label = "file" },
+      parse = parsers.directory, label = "file" },
     { "--no-sandbox", "With --machine: run it with all of Lua's libraries." },
     { "--machine-options JSON", "With --machine: the argument of its `new()`."
       .. " Never name a member's files in it, since the replay could write to"
-      .. " them.", read = parsers.json },
+      .. " them.", parse = parsers.json },
     flags.REPLAY_MEMORY,
   },
 }

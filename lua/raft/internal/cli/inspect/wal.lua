@@ -21,9 +21,9 @@ local command = {
   flags = {
     { "verb", "What to do.", args = "?", implied = "list", words = WORDS },
     flags.BARE_DIR, flags.STORED_DIR,
-    { "--from INDEX", "With dump: the first entry.", read = parsers.number(),
+    { "--from INDEX", "With dump: the first entry.", parse = parsers.number(),
       implied = "the first in the log" },
-    { "--to INDEX", "With dump: the last entry.", read = parsers.number(),
+    { "--to INDEX", "With dump: the last entry.", parse = parsers.number(),
       implied = "the last in the log" },
     { "--all", "With dump: also print entries that a leader has replaced." },
     { "--json", "With list and verify: print a JSON document." },

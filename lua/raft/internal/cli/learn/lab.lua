@@ -40,12 +40,12 @@ local command = {
   summary = "Write your own Raft, in ten stages.",
   flags = {
     { "verb", "What to do.", words = WORDS, label = "VERB",
-      read = parsers.one_of { "new", "check", "solution" } },
+      parse = parsers.one_of { "new", "check", "solution" } },
     { "what", "The directory DIR or the stage N.", args = "?" },
     { "--dir DIR", "With check and solution: the directory of the course.",
-      read = parsers.directory, implied = "the current one" },
+      parse = parsers.directory, implied = "the current one" },
     { "--seeds N", "With check: run this many seeds of each scenario.",
-      read = seed_count, implied = "each scenario has its own number" },
+      parse = seed_count, implied = "each scenario has its own number" },
     { "--installed", "With check: run the installed stage files, not the"
       .. " directory's copies." },
     { "--json", "With check: print JSON, one line per scenario." },

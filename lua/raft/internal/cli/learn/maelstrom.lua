@@ -47,11 +47,11 @@ local command = {
   name = "maelstrom", group = "learn",
   summary = "Test a program with a workload of Maelstrom.",
   flags = {
-    { "verb", "Always `test`.", read = parsers.one_of { "test" } },
+    { "verb", "Always `test`.", parse = parsers.one_of { "test" } },
     { "words ARGUMENT", "Arguments of the program.", args = "*" },
     { "--bin FILE", "The program.", count = 1 },
     OPTIONS,
-    { "--test-count N", "Run this many seeds.", read = parsers.number(),
+    { "--test-count N", "Run this many seeds.", parse = parsers.number(),
       default = "1" },
   },
   exit_codes = {

@@ -30,12 +30,12 @@ local command = {
     { "--challenge NAME", "Instead of FILE: begin with this challenge, such as"
       .. " `step_down`." },
     { "--members N", "How many members vote at the start, up to 15.",
-      read = parsers.number(15), implied = "as in the file, or 5" },
-    { "--seed N", "The seed of the run.", read = parsers.seed,
+      parse = parsers.number(15), implied = "as in the file, or 5" },
+    { "--seed N", "The seed of the run.", parse = parsers.seed,
       implied = "the file's seed or 1" },
     flags.BUG,
     { "--listen HOST:PORT", "Address at which the page is served.",
-      read = parse_listen, implied = "a free port of 127.0.0.1" },
+      parse = parse_listen, implied = "a free port of 127.0.0.1" },
     { "--no-open", "Only print the URL, and open no browser." },
   },
   exit_codes = {

@@ -38,12 +38,12 @@ So run it by hand, never from a unit or a manifest. After a loss, use restore.
 Usage: luaraft bootstrap (--dir DIR | --to ADDRESSES --tls DIR) [FLAGS]]=],
   flags = {
     { "--dir DIR", "The directory of the first host of --peers, which may"
-      .. " already wait.", read = parsers.directory, label = "directory" },
+      .. " already wait.", parse = parsers.directory, label = "directory" },
     flags.with(flags.ADMIN_TO, { [2] = "Instead of --dir: waiting hosts,"
       .. " `host:port,host:port`. This needs --tls and the role admin." }),
     flags.TLS,
     { "--timeout TIME", "How long to wait for the first host.",
-      read = parsers.duration, default = "30s" },
+      parse = parsers.duration, default = "30s" },
   },
   exit_codes = {
     [0] = "The first host has the permit. It bootstraps once all hosts run.",

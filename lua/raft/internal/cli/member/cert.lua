@@ -20,9 +20,9 @@ local function checked(parse)
 end
 
 local DIR = { "--tls DIR", "Directory of the certificate authority (CA).",
-  read = parsers.directory, label = "directory", default = "tls" }
+  parse = parsers.directory, label = "directory", default = "tls" }
 local VALID = { "--valid TIME", "How long the certificate is valid.",
-  read = checked(names.validity), implied = "365d" }
+  parse = checked(names.validity), implied = "365d" }
 
 ---@class raft.cli.command.cert: raft.cli.Command
 local command = {
@@ -34,18 +34,18 @@ local command = {
       flags = {
         DIR, flags.with(VALID, { implied = "3650d" }),
         { "--name NAME", "Name of the cluster, as for init.",
-          read = names.cluster, implied = "raft" },
+          parse = names.cluster, implied = "raft" },
         { "--from DIR", "Copy the CA in this directory, to use it for the"
-          .. " cluster --name.", read = parsers.directory,
+          .. " cluster --name.", parse = parsers.directory,
           label = "directory" },
       } },
     { name = "member", summary = "Make a key and certificate for a member.",
       flags = {
-        { "id", "Id of the member.", read = address.id },
+        { "id", "Id of the member.", parse = address.id },
         DIR, VALID,
         { "--host HOSTS", "Its names and IP addresses: `a.example,10.0.0.1`."
           .. " The flag may be repeated.", count = "*",
-          read = checked(names.hosts),
+          parse = checked(names.hosts),
           implied = "loopback, or unchanged with --renew" },
         { "--renew", "Replace the certificate, and keep the key." },
         { "--any-id", "Make it count for every id, for serve --peers. Its key"
@@ -54,10 +54,10 @@ local command = {
     { name = "client", summary = "Make a key and certificate for a client.",
       flags = {
         { "name", "The name that machines see as `entry.client`.",
-          read = names.client },
+          parse = names.client },
         DIR, VALID,
         { "--role ROLE", "`read`, `write`, `backup` or `admin`. Give either"
-          .. " --role or --renew.", read = parsers.one_of(names.ROLES) },
+          .. " --role or --renew.", parse = parsers.one_of(names.ROLES) },
         { "--renew", "Replace the certificate, and keep the key and the"
           .. " role." },
       } },
@@ -65,7 +65,7 @@ local command = {
       summary = "Lock out all certificates of a client or member.",
       flags = {
         { "name", "Name of a client, or id of a member.",
-          read = checked(names.stem) },
+          parse = checked(names.stem) },
         DIR,
       } },
   },

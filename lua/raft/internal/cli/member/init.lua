@@ -13,10 +13,10 @@ local command = {
   flags = {
     flags.ID,
     { "--dir DIR", "A directory that is empty or does not exist.", count = 1,
-      read = parsers.directory },
+      parse = parsers.directory },
     flags.MEMBERS,
     { "--name NAME", "Name of the cluster, the same for all members. It has at"
-      .. " most 63 bytes.", read = parsers.cluster_name, implied = "raft" },
+      .. " most 63 bytes.", parse = parsers.cluster_name, implied = "raft" },
   },
 }
 

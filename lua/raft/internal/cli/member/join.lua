@@ -20,17 +20,17 @@ local command = {
   flags = {
     flags.NEW_DIR,
     { "--id N", "Id of the new member. Ids cannot be reused.", count = 1,
-      read = address.id },
+      parse = address.id },
     flags.TO,
     flags.TLS,
     { "--admin DIR", "Also add the new member to the cluster. DIR is the"
-      .. " leader's directory.", read = parsers.directory,
+      .. " leader's directory.", parse = parsers.directory,
       label = "directory" },
     { "--listen HOST:PORT", "Address of the new member. serve listens there,"
-      .. " unless it gets another.", read = parsers.address },
+      .. " unless it gets another.", parse = parsers.address },
     { "--learner", "With --admin: add the member without a vote." },
     { "--timeout TIME", "With --admin: how long to wait for the change.",
-      read = parsers.duration, default = "10min" },
+      parse = parsers.duration, default = "10min" },
   },
 }
 

@@ -48,20 +48,20 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
       implied = "the version in the log" },
     { title = "Start a cluster",
       { "--dir DIR", "The member's data directory, which --peers, --create,"
-        .. " --join or init makes.", count = 1, read = parsers.directory },
+        .. " --join or init makes.", count = 1, parse = parsers.directory },
       { "--peers ADDRESSES", "3 to 14 hosts, the same list on each. An empty"
         .. " host joins their cluster under a new id. If all are empty, they"
         .. " wait for `luaraft bootstrap` or a restore.",
-        read = address.peers },
+        parse = address.peers },
       { "--bootstrap", "With --peers, for data that may be lost: make an empty"
         .. " cluster whenever all hosts are empty." },
       { "--no-bootstrap", "With --peers: refuse `luaraft bootstrap`." },
-      { "--listen HOST:PORT", "Address to listen at.", read = parsers.address,
+      { "--listen HOST:PORT", "Address to listen at.", parse = parsers.address,
         implied = "the member's own" },
       { "--advertise HOST:PORT", "Address at which others reach this member. A"
-        .. " restart announces it to the leader.", read = parsers.address },
+        .. " restart announces it to the leader.", parse = parsers.address },
       { "--name NAME", "With --peers or --create: the name of the cluster.",
-        read = parsers.cluster_name,
+        parse = parsers.cluster_name,
         implied = "raft, or with --peers that of the certificate" },
     },
     { title = "Security",
@@ -75,7 +75,7 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
     },
     { title = "The state machine",
       flags.MACHINE_OPTIONS,
-      { "--memory SIZE", "Memory limit for the machine.", read = quantity.size,
+      { "--memory SIZE", "Memory limit for the machine.", parse = quantity.size,
         implied = quantity.size_text(DEFAULT_MEMORY) },
       flags.NO_SANDBOX,
       { "--upgrade", "For development: upgrade the cluster to the file if it"
@@ -85,40 +85,41 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
     },
     { title = "HTTP and logging",
       { "--http HOST:PORT", "A further address to listen at, for HTTP only.",
-        read = parsers.address },
+        parse = parsers.address },
       { "--http-hosts NAMES", "Further names that HTTP clients use for this"
         .. " member: `a.example,b.example`." },
       { "--http-token-file FILE", "With --tls: a file with a token that gives"
         .. " access to `/metrics` and the live page.",
-        read = parsers.directory },
+        parse = parsers.directory },
       { "--forward", "As a follower, serve HTTP requests that arrive through a"
         .. " balancer or a tunnel, in place of a redirect." },
       { "--log FORM", "Format of the log on stderr: `text` or `json`.",
-        read = parsers.one_of { "text", "json" }, default = "text" },
+        parse = parsers.one_of { "text", "json" }, default = "text" },
       { "--level LEVEL", "Log level: `info`, `debug` or `wire`.",
-        read = parsers.one_of { "info", "debug", "wire" }, implied = "info" },
+        parse = parsers.one_of { "info", "debug", "wire" }, implied = "info" },
     },
     { title = "Replace dead hosts",
       { "--drop-after TIME", "With --peers: remove a host that is not among"
         .. " them, and has been silent for this long.",
-        read = parsers.duration, implied = "never" },
+        parse = parsers.duration, implied = "never" },
       { "--voters N", "With --peers or --admit: joiners beyond N voters wait as"
-        .. " spares.", read = parsers.number(address.MEMBERS_MAX - 1),
+        .. " spares.", parse = parsers.number(address.MEMBERS_MAX - 1),
         implied = "no limit" },
       { "--replace-after TIME", "With --voters: a spare replaces a voter that"
-        .. " has been silent for this long.", read = parsers.duration,
+        .. " has been silent for this long.", parse = parsers.duration,
         implied = "never" },
       { "--swap-after TIME", "With --voters: a voter lends its vote to a spare"
         .. " if it stops, or is silent, stalled or full for this long.",
-        read = parsers.duration, implied = "never" },
+        parse = parsers.duration, implied = "never" },
     },
     { title = "Set up members without --peers",
       { "--create", "Bootstrap a cluster of one member. This fails if the"
         .. " directory is in use, or if an address of --join answers." },
       { "--join ADDRESSES", "If the directory is empty, join the cluster of"
-        .. " these members: `host:port,host:port`.", read = address.list },
+        .. " these members: `host:port,host:port`.", parse = address.list },
       { "--id N", "With --create or --join: the id in the new member's"
-        .. " certificate.", read = address.id, implied = "the next unused id" },
+        .. " certificate.", parse = address.id,
+        implied = "the next unused id" },
       { "--admit", "As leader, let members join and leave by themselves."
         .. " Without TLS, anyone who reaches the port can then change the"
         .. " members." },
@@ -127,25 +128,25 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
     },
     { title = "Tuning",
       { "--limits JSON", "Limits of the member, such as"
-        .. ' `{"snapshot_bytes":"1GiB"}`.', read = parsers.limits },
+        .. ' `{"snapshot_bytes":"1GiB"}`.', parse = parsers.limits },
       { "--timings JSON", 'Timings of the member, such as `{"heartbeat":"50ms",'
-        .. ' "election_timeout":"250ms"}`.', read = parsers.timings },
+        .. ' "election_timeout":"250ms"}`.', parse = parsers.timings },
       { "--abandoned RULE", "For a waiting command whose caller has left:"
         .. " `drop` it if a later command has passed it, or `keep` all commands"
         .. " in their order of arrival.", implied = "drop",
-        read = parsers.one_of(ABANDONED.words) },
+        parse = parsers.one_of(ABANDONED.words) },
     },
     { title = "Updates and repairs",
       { "--hold-features", "While you try an update: the cluster enables no new"
         .. " feature, so its members can return to the previous luaraft. A"
         .. " new cluster refuses it." },
       { "--repair N", "Run the file in place of version N, whose code stops the"
-        .. " member.", read = parsers.number() },
+        .. " member.", parse = parsers.number() },
       { "--replace-state", "Discard the machine's state, and get the leader's"
         .. " state." },
       { "--addresses MEMBERS", "Where members are now, if the addresses in the"
         .. " log are outdated: `1=host:port,2=host:port`.",
-        read = address.members },
+        parse = address.members },
     },
   },
   exclusive = { { "--bootstrap", "--no-bootstrap" } },

@@ -31,7 +31,7 @@ local command = {
   flags = {
     { "folder DIR", "Its directory. No file in it is replaced. An existing"
       .. " `README.md` stays, and a `.gitignore` gets more lines.",
-      read = parsers.directory, label = "directory" },
+      parse = parsers.directory, label = "directory" },
   },
   exit_codes = {
     [1] = "A file of the project exists already, or cannot be written.",

@@ -11,9 +11,9 @@ local command = {
   summary = "Tell a stopped member the new addresses of its cluster.",
   flags = {
     { "--dir DIR", "Directory of the member.", count = 1,
-      read = parsers.directory },
+      parse = parsers.directory },
     { "--addresses MEMBERS", "New addresses: `1=host:port,2=host:port`.",
-      count = 1, read = address.members },
+      count = 1, parse = address.members },
   },
 }
 

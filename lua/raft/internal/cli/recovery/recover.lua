@@ -33,18 +33,19 @@ local command = {
   flags = {
     { "--dir DIR", "Directory of a remaining member, which must not run. Repeat"
       .. " the flag for each such member.", count = "+",
-      read = parsers.directory, label = "directory" },
+      parse = parsers.directory, label = "directory" },
     { "--into NEW", "Make this directory: the first member of a new cluster,"
       .. " with the most up-to-date log. This needs --lost and --accept-loss.",
-      read = parsers.directory, label = "directory", implied = "only compare" },
+      parse = parsers.directory, label = "directory",
+      implied = "only compare" },
     { "--lost IDS", "Ids of all voters that are lost permanently: `2,3`. It may"
       .. " include those whose log has lost applied entries.",
-      read = id_list },
+      parse = id_list },
     { "--accept-loss", "Accept that acknowledged writes may be lost." },
     { "--accept-second", "Make a new cluster although one was already made from"
       .. " another member." },
     { "--tls DIR", "Directory of certificates, to check that the lost members"
-      .. " are unreachable.", read = parsers.directory },
+      .. " are unreachable.", parse = parsers.directory },
     { "--json", "Print JSON." },
   },
   exit_codes = {

@@ -13,9 +13,9 @@ local command = {
   summary = "Make the directory of a member of a new cluster from a backup.",
   flags = {
     { "file", "The backup, the same for all members. `-` is stdin.",
-      read = parsers.directory },
+      parse = parsers.directory },
     flags.ID, flags.NEW_DIR, flags.MEMBERS,
-    { "--name NAME", "Name of the new cluster.", read = parsers.cluster_name,
+    { "--name NAME", "Name of the new cluster.", parse = parsers.cluster_name,
       implied = "the old name, followed by `-restored`" },
   },
 }

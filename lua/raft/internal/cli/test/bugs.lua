@@ -10,7 +10,7 @@ local command = {
   summary = "List known bugs of Raft implementations, or show one as a patch.",
   flags = {
     { "verb show", "Print the patch that adds the bug NAME.", args = "?",
-      read = parsers.one_of { "show" }, label = "VERB",
+      parse = parsers.one_of { "show" }, label = "VERB",
       implied = "list all bugs" },
     { "name", "Name of the bug.", args = "?" },
   },

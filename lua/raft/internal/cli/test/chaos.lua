@@ -13,22 +13,22 @@ local command = {
     { "files FILE", "Lua files that return a scenario or a machine.",
       args = "+" },
     { "--time TIME", "How long a workload or a machine runs. Another scenario"
-      .. " is repeated until this time is over.", read = parsers.time,
+      .. " is repeated until this time is over.", parse = parsers.time,
       implied = "as in the file, and 30s for a machine" },
-    { "--seed N", "Seed of the random faults.", read = parsers.seed,
+    { "--seed N", "Seed of the random faults.", parse = parsers.seed,
       implied = "the file's seed or 1" },
     { "--seeds A..B", "Run these seeds, one after the other: `1..5`.",
-      read = parsers.seed_range },
+      parse = parsers.seed_range },
     flags.SCENARIO,
     { "--keep DIR", "Keep all files in this directory, which must be new or"
       .. " empty. Each of several runs gets its own `DIR/FILE-SEED-chaos/`.",
-      read = parsers.directory, implied = "keep files only after a failure" },
+      parse = parsers.directory, implied = "keep files only after a failure" },
     { "--level LEVEL", "Log level of the members: `info`, `debug` or `wire`."
       .. " The last logs about 70 KB per second and member.",
-      read = parsers.one_of { "info", "debug", "wire" },
+      parse = parsers.one_of { "info", "debug", "wire" },
       implied = "wire, but info for a tour or a run of over an hour" },
     { "--port N", "Members listen at 127.0.0.1, from port N + 1 on.",
-      read = parsers.number(65000),
+      parse = parsers.number(65000),
       implied = "7100, at a random address in 127.0.0.0/8" },
     { "--plain", "Use the client in pure Lua, `raft.plain`. It needs LuaSocket,"
       .. " and LuaSec for --tls." },
@@ -38,7 +38,7 @@ local command = {
     { "--faults", "List the faults that the members can have on this host,"
       .. " and run nothing." },
     { "--shrink RUNS", "After a failure, search for fewer faults that fail too,"
-      .. " in at most this many runs.", read = parsers.number() },
+      .. " in at most this many runs.", parse = parsers.number() },
     { "--json", "Print JSON, one line per run." },
   },
   exit_codes = {

@@ -20,7 +20,7 @@ cli_coverage.FLAGS = {
     .. " genhtml.",
     is_output = true },
   { "--min-coverage PERCENT", "Fail if a smaller share of the lines ran.",
-    read = percent },
+    parse = percent },
 }
 
 --- Writes the file of --lcov, if there is one. A command first writes it

@@ -20,17 +20,17 @@ local command = {
   flags = {
     flags.MACHINE,
     { "--commands N", "How many random commands to apply. With --replay: how"
-      .. " many of the latest to compare.", read = parsers.number(),
+      .. " many of the latest to compare.", parse = parsers.number(),
       default = "500" },
-    { "--seed N", "Seed of the random commands.", read = parsers.number(),
+    { "--seed N", "Seed of the random commands.", parse = parsers.number(),
       default = "1" },
     { "--limit-time TIME", "CPU time for generating calls. Their checks always"
       .. " finish, and run `init` about 20 times. With --replay: the limit for"
       .. " tasks and index rebuilds.",
-      read = parsers.duration, default = "10s" },
+      parse = parsers.duration, default = "10s" },
     { "--replay DIR", "Instead of the tests: try the machine on the state and"
       .. " the latest commands in a member's directory.",
-      read = parsers.directory },
+      parse = parsers.directory },
     flags.ACCEPT, flags.ADD_ROLLBACK, flags.REBUILD_INDEXES, flags.RENAME,
     flags.VARIABLES,
     flags.with(flags.MACHINE_OPTIONS,

@@ -19,27 +19,27 @@ local command = {
       .. " options of `raft.sim.run`.", args = "*" },
     { "--profile NAME", "Run a built-in profile, such as `everything`." },
     { "--seeds A..B", "Run these seeds: `1..1000`. A single number is one"
-      .. " seed.", read = parsers.seed_range },
-    { "--seed N", "Run this seed.", read = parsers.seed_range,
+      .. " seed.", parse = parsers.seed_range },
+    { "--seed N", "Run this seed.", parse = parsers.seed_range,
       implied = "the file's seed or 1, and 1..5 for a machine" },
     { "--shard K/N", "Run the Kth of N parts of the seeds: `2/8`. N is at most"
-      .. " 100,000.", read = parsers.shard },
-    { "--jobs N", "Run this many processes at once.", read = parsers.number(),
+      .. " 100,000.", parse = parsers.shard },
+    { "--jobs N", "Run this many processes at once.", parse = parsers.number(),
       implied = "1; up to 2 for the default seeds of a machine; one per core"
         .. " for --search, and for 200 seeds or more without --time" },
     { "--time TIME", "Run further seeds until this time is over, for each"
-      .. " file.", read = parsers.time },
+      .. " file.", parse = parsers.time },
     { "--search TIME", "Search each machine for this much CPU time on each"
-      .. " core.", read = parsers.time,
+      .. " core.", parse = parsers.time,
       implied = "a few seconds, unless an option chooses the runs" },
     { "--search-seed N", "Seed of the search.",
-      read = parsers.number(1000000000000), implied = "the first seed" },
+      parse = parsers.number(1000000000000), implied = "the first seed" },
     { "--search-steps N", "Like --search, for this many calls.",
-      read = parsers.number() },
+      parse = parsers.number() },
     { "--no-search", "Run only the seeds of a machine." },
     flags.SCENARIO,
     { "--trace FORM", "Print the trace of the run: `text` or `json`.",
-      read = parsers.one_of { "text", "json" } },
+      parse = parsers.one_of { "text", "json" } },
     { "--view PAGE", "Write a page of HTML that shows the run. Without PAGE, it"
       .. " is named after the file and the seed.", args = "?",
       action = store_page, is_output = true },

@@ -13,14 +13,14 @@ local command = {
     { "files FILE", "Machines, scenarios, specs and directories. Default: all"
       .. " of this directory.", args = "*" },
     { "--time TIME", "Run the seeds this long for each file, and the search"
-      .. " for each machine.", read = parsers.duration },
+      .. " for each machine.", parse = parsers.duration },
     { "--seed N", "The first seed. A scenario's own seed holds.",
-      read = parsers.number(1000000000000), implied = "1" },
+      parse = parsers.number(1000000000000), implied = "1" },
     { "--upgrade-from FILE", "Also test an upgrade from this old version of the"
       .. " machine." },
     flags.RENAME, flags.VARIABLES,
     { "--jobs N", "Run this many tests of machines at once.",
-      read = parsers.number(), implied = "one per core" },
+      parse = parsers.number(), implied = "one per core" },
     { "--verbose", "Print all the output of each test that has not passed." },
     { "--view PAGE", "Draw the first failure, or else a run that has passed.",
       args = "?", action = function(args, _, words)

@@ -64,7 +64,7 @@ local function sync(call, copy, task, timeout)
       task:sleep(math.min(PAUSE_MIN_US + spent / 8, line.PAUSE_US))
     else
       local ok, answer, code, detail = task:send("query",
-        copy.question(shown.cursor), "follower", math.ceil(timeout - spent),
+        copy.query_of(shown.cursor), "follower", math.ceil(timeout - spent),
         nil, nil, 1)
       if ok or code == "position_lost" then
         asked, present = shown, ok and not answer.more and answer.cursor

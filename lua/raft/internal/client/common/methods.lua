@@ -118,7 +118,7 @@ local function is_repeated(cache, opts)
   if type(opts) ~= "table" or getmetatable(opts) then
     return false
   end
-  local last, count = cache.given, 0
+  local last, count = cache.options, 0
   for name, value in next, opts do
     if last[name] ~= value then
       return false
@@ -155,7 +155,7 @@ function methods.check_options(method, opts, level)
     for name, value in next, opts do
       last[name], count = value, count + 1
     end
-    method.last = { given = last, count = count, checked = checked }
+    method.last = { options = last, count = count, checked = checked }
   end
   return checked
 end

@@ -50,7 +50,7 @@ local SCALE_MAX = 8 -- then an answer has about 1 MB
 local WARNING_US, WARNING_SETBACKS = 10 * 1000 * 1000, 8
 
 ---@class raft.client.Mirror
----@field question fun(cursor: table?, scale: integer?): table
+---@field query_of fun(cursor: table?, scale: integer?): table
 ---@field unsupported string the message for a machine without that query
 ---@field view table<string, table> items by key, or records by row
 ---@field tree raft.client.Tree? of a collection
@@ -202,7 +202,7 @@ local function follow(self, task, o, fn)
       scale = nil
     end
     sent = task:now()
-    return self.question(self.cursor, self.cursor and scale)
+    return self.query_of(self.cursor, self.cursor and scale)
   end
   start_over(self)
   while true do
@@ -241,13 +241,13 @@ end
 local function new(prefix)
   if type(prefix) == "string" then
     return { view = {}, as_of = -math.huge,
-      question = function(...) return { "mirror", prefix, ... } end,
+      query_of = function(...) return { "mirror", prefix, ... } end,
       unsupported = "expected a store that can be mirrored; luaraft upgrade"
         .. " gives a service the installed library" }
   end
   local name = options.check("client:mirror", prefix, SOURCE, 3).collection
   return { view = {}, as_of = -math.huge, tree = records.new(),
-    question = function(...) return { name .. ".mirror", ... } end,
+    query_of = function(...) return { name .. ".mirror", ... } end,
     unsupported = "expected a service whose collection " .. name
       .. " has mirror = true" }
 end

@@ -4,9 +4,9 @@
 -- for a client. That scheduler need only be able to wait for one descriptor.
 --
 -- One of the waiting coroutines, the driver, runs the client's loop and waits
--- for the gate, which is readable when the client is. Each of the others waits
--- for a wakeup fd of its own. So no two coroutines wait for one descriptor, and
--- an answer wakes only its caller.
+-- for the wakeup fd, which is readable when the client is. Each of the others
+-- waits for a wakeup fd of its own. So no two coroutines wait for one
+-- descriptor, and an answer wakes only its caller.
 --
 -- Rule: no waiter relies on another, since the host may drop any. Each wakes by
 --       itself at times, and replaces a driver that has left work undone.
@@ -31,12 +31,12 @@ local shield = require("raft.internal.client.common.shield")
 ---@class raft.client.Scheduler
 ---@field client raft.Client
 ---@field poll raft.client.Poll
----@field gate raft.core.WakeupFd?
----@field driver raft.client.Waiter? is waiting for the gate
+---@field wakeup raft.core.WakeupFd?
+---@field driver raft.client.Waiter? is waiting for the wakeup fd
 ---@field driven_at number when the driver began to wait
 ---@field last_turn number the latest time at which a long waiter will look
 ---@field stepper thread? runs the callbacks, in a pcall
----@field is_rung boolean the gate has been rung since
+---@field is_rung boolean the wakeup fd has been rung since
 ---@field parked table<raft.client.Waiter, raft.core.WakeupFd>
 ---@field checked table<raft.client.Waiter, true> the waiters with 'check'
 ---@field spare raft.core.WakeupFd[]
@@ -57,7 +57,7 @@ local WEAK_KEYS = { __mode = "k" }
 local protect = shield.protect
 
 local function reset(self)
-  self.gate, self.driver, self.is_rung, self.spare = nil, nil, false, {}
+  self.wakeup, self.driver, self.is_rung, self.spare = nil, nil, false, {}
   self.parked = setmetatable({}, WEAK_KEYS)
   self.checked = setmetatable({}, WEAK_KEYS)
   return self
@@ -65,9 +65,9 @@ end
 
 --- Makes the driver run the client's loop again.
 function Scheduler:ring()
-  if self.driver and not self.is_rung and self.gate then
+  if self.driver and not self.is_rung and self.wakeup then
     self.is_rung = true
-    self.gate:ring()
+    self.wakeup:ring()
   end
 end
 
@@ -105,10 +105,10 @@ end
 
 local function drive(self, waiter)
   local client = self.client
-  if not (self.gate or client.handle:is_closed()) then
-    self.gate = core.wakeup_fd(client:fd())
+  if not (self.wakeup or client.handle:is_closed()) then
+    self.wakeup = core.wakeup_fd(client:fd())
   end
-  local wakeup = self.gate
+  local wakeup = self.wakeup
   self.driver, self.driven_at = waiter, core.now()
   local ok, message = await(self, wakeup, waiter, loop.idle_us(client))
   if self.driver == waiter then
@@ -122,13 +122,13 @@ local function drive(self, waiter)
   return ok, message
 end
 
--- The old driver may only be slow. So it is rung, and keeps its gate.
+-- The old driver may only be slow. So it is rung, and keeps its wakeup fd.
 local function depose_if_late(self)
   if self.driver and core.now() - self.driven_at >= LOOK_MIN_US
-     and (not self.gate or loop.idle_us(self.client) == 0
-          or core.poll({ self.gate:fd() }, {}, 0) ~= 0) then
+     and (not self.wakeup or loop.idle_us(self.client) == 0
+          or core.poll({ self.wakeup:fd() }, {}, 0) ~= 0) then
     self:ring()
-    self.gate, self.driver, self.is_rung = nil, nil, false
+    self.wakeup, self.driver, self.is_rung = nil, nil, false
   end
 end
 
@@ -172,9 +172,9 @@ function Scheduler:release()
     wakeup:close()
   end
   self.spare = {}
-  if self.gate and not self.driver then
-    self.gate:close()
-    self.gate = nil
+  if self.wakeup and not self.driver then
+    self.wakeup:close()
+    self.wakeup = nil
   end
 end
 
@@ -190,7 +190,7 @@ end
 -- callback is raised in the coroutine that drives at that moment.
 ---@param waiter raft.client.Waiter
 function Scheduler:wait(waiter)
-  if self.gate and not self.gate:fd() then
+  if self.wakeup and not self.wakeup:fd() then
     reset(self) -- in the child of a fork
   end
   local ok, message = true, nil

@@ -19,10 +19,10 @@ local steps = {}
 ---@field is_cancelled boolean?
 ---@field send fun(self, method: string, ...): any, any, any, any makes a
 --- request; the methods and their arguments are those of raft.core.Client
----@field join function? with 'share' and 'own', lets equal watches share their
---- requests; see task.lua
+---@field join function? with 'share' and 'private_copy', lets equal watches
+--- share their requests; see task.lua
 ---@field share function?
----@field own function?
+---@field private_copy function?
 ---@field sleep fun(self, us: number)
 ---@field now fun(self): number monotonic time, in microseconds
 ---@field copy fun(self, value: any): any
@@ -311,11 +311,11 @@ end
 -- One failure may be one member's fault. The cluster counts as lost if the next
 -- request fails too; that one does not wait, so it tells at once.
 --
--- question(is_in_doubt) returns the query for each request. A watch also
+-- query_of(is_in_doubt) returns the query for each request. A watch also
 -- returns its position.
 ---@param task raft.client.Steps
 ---@param o table a raft.client.Contact
----@return fun(question: function, may_wait: boolean, cursor: string?): ...
+---@return fun(query_of: function, may_wait: boolean, cursor: string?): ...
 function steps.new_asker(task, o)
   local is_in_doubt, is_lost = o.on_contact ~= nil, false
   local is_replacement = false
@@ -405,7 +405,7 @@ local function watch(task, topic, o, fn)
     for i = 1, #answer.events do
       local event = answer.events[i]
       if not task:is_over() then
-        fn(task.own and task:own(event) or event)
+        fn(task.private_copy and task:private_copy(event) or event)
       end
     end
     position = answer.position

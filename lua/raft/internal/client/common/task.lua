@@ -75,7 +75,7 @@ end
 
 --- Like send("query", ...), but waits for the group's request if that has the
 -- same position. So the answer may be from before this call, and the program
--- may get its events only through Task:own.
+-- may get its events only through Task:private_copy.
 ---@param position string
 ---@param ... any
 ---@return any ok, any result, string? code, table? detail
@@ -111,7 +111,7 @@ end
 --- Returns an event of the last answer, as a table that the program may change.
 ---@param event raft.client.Event
 ---@return raft.client.Event
-function Task:own(event)
+function Task:private_copy(event)
   local values, value = self.shared and self.shared.values, event.value
   if not values then
     return event

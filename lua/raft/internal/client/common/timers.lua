@@ -83,7 +83,7 @@ local function read_pages(client, listing, o)
 end
 
 -- Sends a command until it has covered the selection, and adds up its counts.
--- The question comes first, since another machine might act on the command.
+-- The query comes first, since another machine might act on the command.
 local function change(client, verb, o, sums)
   local selection = { kind = o.kind, key = o.key }
   local ok, answer, code, detail = ask(client, o.tasks and TASKS or FAILED,

@@ -14,7 +14,7 @@ wait_queue.PAUSE_US = 100 * 1000
 ---@field sleep fun(us: number)
 ---@field propose fun(command: any, attempt: integer?, left_us: number?): ...
 --- 'left_us' is what remains of the wait
----@field query fun(question: any, wait_us: number): any, any, any, any
+---@field query fun(query: any, wait_us: number): any, any, any, any
 ---@field may_repeat (fun(): boolean)? whether the command may be tried again
 --- although an earlier attempt may have run it, or has met a full disk
 ---@field resume (fun(): integer, string?)? the attempt to begin with, and its

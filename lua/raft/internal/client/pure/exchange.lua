@@ -363,7 +363,7 @@ function exchange.run(call, at, method, params_of)
   call.at, call.generation = at, at.generation
   local greeting, is_ready = is_new and GREETING or "", true
   local response, more
-  if is_new and (at.cluster or #members.list > members.given) then
+  if is_new and (at.cluster or #members.list > members.given_count) then
     is_ready, more, response = check_cluster(call, at, connection, greeting)
     greeting = ""
   end

@@ -41,7 +41,7 @@ local address = require "raft.internal.support.address"
 ---@class raft.plain.Members
 ---@field list raft.plain.Endpoint[] the given addresses, and then the learned
 --- ones, the newest first
----@field given integer how many were given
+---@field given_count integer how many were given
 ---@field cluster string? the id last met at a given address
 ---@field searches table<string, raft.plain.Search?> by role
 ---@field now fun(): number
@@ -107,14 +107,14 @@ end
 ---@param text any an address
 ---@return boolean
 function Members:is_given(text)
-  return position_of(self, text) <= self.given
+  return position_of(self, text) <= self.given_count
 end
 
 -- Returns the endpoint of an address. A learned one becomes the newest.
 local function learn(self, text)
   local position = position_of(self, text)
   local at = self.list[position]
-  if position <= self.given then
+  if position <= self.given_count then
     return at
   elseif at then
     table.remove(self.list, position)
@@ -122,8 +122,8 @@ local function learn(self, text)
     at = endpoint_of(text, self.cluster)
   end
   if at then
-    table.insert(self.list, self.given + 1, at)
-    self.list[self.given + LEARNED_MAX + 1] = nil
+    table.insert(self.list, self.given_count + 1, at)
+    self.list[self.given_count + LEARNED_MAX + 1] = nil
   end
   return at
 end
@@ -131,7 +131,7 @@ end
 --- Notes the cluster at a given address, and forgets the addresses of another.
 ---@param cluster string
 function Members:meet(cluster)
-  while cluster ~= self.cluster and #self.list > self.given do
+  while cluster ~= self.cluster and #self.list > self.given_count do
     local at = table.remove(self.list)
     self.searches = {}
     self:leave("leader", at)
@@ -141,7 +141,7 @@ function Members:meet(cluster)
 end
 
 local function next_given(self, role)
-  local now, count, best, soonest = self.now(), self.given, 1, math.huge
+  local now, count, best, soonest = self.now(), self.given_count, 1, math.huge
   local last = self.last[role] or math.floor(random(self) * count)
   for i = last, last + count - 1 do
     local at = self.list[i % count + 1]
@@ -157,12 +157,12 @@ end
 -- A call waits for each host that is gone. So while a given address answers,
 -- only one learned address is tried between two rounds.
 local function next_learned(self, search)
-  local count = #self.list - self.given
+  local count = #self.list - self.given_count
   search.position = search.position % count + 1
   if search.is_answered or search.position == count then
     search.tries, search.is_answered = 0, false
   end
-  return self.list[self.given + search.position]
+  return self.list[self.given_count + search.position]
 end
 
 --- Returns the member that the next attempt goes to.
@@ -173,7 +173,8 @@ function Members:choose(role)
     local search = self.searches[role] or { tries = 0, position = 0 }
     if search.alive and search.alive ~= search.chosen then
       search.chosen, search.alive = search.alive, nil
-    elseif search.tries >= self.given and #self.list > self.given then
+    elseif search.tries >= self.given_count
+      and #self.list > self.given_count then
       search.chosen = next_learned(self, search)
     else
       search.chosen, search.tries = next_given(self, role), search.tries + 1
@@ -325,8 +326,8 @@ end
 ---@return raft.plain.Members
 function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
-    chance = 1.0, current = {}, hops = 0, given = #addresses, searches = {},
-    trial_at = 0, forwarders = {}, probe_at = 0, trip_us = 0,
+    chance = 1.0, current = {}, hops = 0, given_count = #addresses,
+    searches = {}, trial_at = 0, forwarders = {}, probe_at = 0, trip_us = 0,
     refused_since = {}, left_at = -math.huge,
     last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
   for i, text in ipairs(addresses) do

@@ -57,7 +57,7 @@ function reconnect.on_response(call, connection, response)
        and take_turn(call, GAP_US) then
       reconnect.leave(call, connection)
     end
-  elseif call.is_slow and (call.forwards_to or members.given == 1) then
+  elseif call.is_slow and (call.forwards_to or members.given_count == 1) then
     if has_other and take_turn(call, SLOW_GAP_US) then
       reconnect.leave(call, connection)
     elseif not has_other and take_turn(call, GAP_US) then

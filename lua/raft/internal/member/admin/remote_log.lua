@@ -136,7 +136,7 @@ function Log:each(range, fn)
 end
 
 --- Returns the indexes of the member's snapshots after which its log lacks no
---- entry, like player.starts.
+--- entry, like log_replay.starts.
 ---@param status table the member's status
 ---@return integer[]
 function Log:starts(status)

@@ -99,7 +99,7 @@ end
 ---@return string? code
 function request.find(target)
   local result = search.run(target, "state")
-  local conn = result.found or result.relay
+  local conn = result.connection or result.relay
   result:close(conn)
   if conn then
     return conn
@@ -177,7 +177,8 @@ function request.send(target, method, params, timeout_us)
   local need = forward.METHODS[method] and "relay" or NEEDS[method]
   while true do
     local result = search.run(target, need)
-    local conn = result.found or result.relay or any_will_do and result.other
+    local conn = result.connection or result.relay
+      or any_will_do and result.other
     local is_last = target.member or core.now() >= ends
     result:close(conn or nil)
     if conn then

@@ -21,12 +21,13 @@ local PROBE_US = 2 * 1000 * 1000 -- for each answer
 --- The result of one search. The caller must close it.
 ---@class raft.admin.Search
 ---@field target raft.admin.Target
----@field found raft.admin.Connection? to the wanted member
+---@field connection raft.admin.Connection? to the wanted member
 ---@field relay raft.admin.Connection? instead: to a follower that reaches the
 --- leader
 ---@field other raft.admin.Connection? to the last other member that answered
----@field guide raft.admin.Connection? to the last one that named the wanted one
----@field now raft.admin.Members? the answer of 'informant'
+---@field informant raft.admin.Connection? to the last member that named the
+--- wanted one
+---@field membership raft.admin.Members? the answer of 'informant'
 ---@field opened raft.admin.Connection[]
 ---@field problems string[]
 ---@field is_denied boolean?
@@ -77,15 +78,15 @@ function Search:probe(address, is_given)
     self.is_denied = self.is_denied or code == "denied"
     return self:note(code == "timeout" and address .. ": no response"
       or membership)
-  elseif not is_given and differ_in_cluster(conn, self.guide) then
+  elseif not is_given and differ_in_cluster(conn, self.informant) then
     return self:note(address .. " belongs to another cluster")
   end
   conn.id = membership.id
   local wanted_id = self.target.member or membership.leader
-  self[membership.id == wanted_id and "found" or "other"] = conn
+  self[membership.id == wanted_id and "connection" or "other"] = conn
   local member = member_of(membership, wanted_id)
   if member then
-    self.guide, self.now = conn, membership
+    self.informant, self.membership = conn, membership
     return member.address
   end
 end
@@ -116,7 +117,8 @@ end
 --- Goes on after the wanted member has not answered at its own address.
 ---@param need raft.admin.Need
 function Search:go_around(need)
-  local informant, wanted_id = self.guide, self.target.member or self.now.leader
+  local informant, wanted_id =
+    self.informant, self.target.member or self.membership.leader
   ---@cast informant -nil
   if not self.target.member then
     -- A change that is passed to a dead leader would have an unknown outcome.
@@ -137,8 +139,9 @@ function Search:go_around(need)
       .. " this request"):format(wanted_id, informant.id))
   end
   local problem
-  self.found, problem = search.behind(self.target, self.now, wanted_id)
-  table.insert(self.opened, self.found)
+  self.connection, problem = search.behind(self.target, self.membership,
+    wanted_id)
+  table.insert(self.opened, self.connection)
   if problem then
     self:note(problem)
   end
@@ -156,7 +159,7 @@ function search.run(target, need)
     queue[i], is_given[address] = address, true
   end
   local skipped = need and route.silent
-  while queue[1] and not self.found do
+  while queue[1] and not self.connection do
     local address = table.remove(queue, 1)
     if not seen[address] and (is_given[address] or address ~= skipped) then
       seen[address] = true
@@ -166,11 +169,11 @@ function search.run(target, need)
       end
     end
   end
-  if self.guide and not self.found then
+  if self.informant and not self.connection then
     self:go_around(need)
   end
   route.silent = self.relay and (self.is_silent or skipped)
-    and self.now.leader_address
+    and self.membership.leader_address
   return self
 end
 

@@ -32,8 +32,8 @@ end
 ---@param client raft.Client
 ---@param on_stop fun(message: string, code: string)
 function hosts.attach(host, node, client, on_stop)
-  -- The host waits for the gate, and not for node:fd, because a descriptor must
-  -- stay open until 'poll' has returned.
+  -- The host waits for the wakeup fd, and not for node:fd, because a descriptor
+  -- must stay open until 'poll' has returned.
   local wakeup ---@type raft.core.WakeupFd?
   local is_attached = true
   client.scheduler = client.scheduler or scheduler.new(client, host.poll)

@@ -39,7 +39,7 @@ local function describe(run, entry, result, client)
     time_us = entry.time, kind = entry.kind, client = client,
     committed = entry.index <= run.source.committed }
   if not result then
-    change.kind, change.version = "upgrade", run.player.stored.number
+    change.kind, change.version = "upgrade", run.replayer.stored.number
   elseif entry.kind == "command" then
     change.command = replay.value_of { bytes = entry.payload }
     change.session = entry.session ~= 0 and entry.session or nil
@@ -83,13 +83,13 @@ function changes.each(run, o, steps, last, fn)
     stable = version.encode { steps = steps, fields = o.fields,
       follows = follows, is_stable = true }
   end
-  local before, stored = replay.look(run, query), run.player.stored
+  local before, stored = replay.look(run, query), run.replayer.stored
   local compared, count, cut = replay.look(run, stable).bytes, 0, 0
   replay.advance(run, last, function(entry, result, client)
-    if not result and run.player.stored == stored then
+    if not result and run.replayer.stored == stored then
       return
     end
-    stored = run.player.stored
+    stored = run.replayer.stored
     local after = replay.look(run, stable)
     if after.bytes ~= compared then
       compared, count = after.bytes, count + 1

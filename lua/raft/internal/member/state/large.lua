@@ -42,7 +42,7 @@ local function note(search, map, keys, fields)
   local name = path.text(steps, #steps)
   local copy, hash = search.host.freeze(map)
   search.frozen[name] = copy
-  table.insert(search.found, { keys = keys, name = name, fields = fields,
+  table.insert(search.matches, { keys = keys, name = name, fields = fields,
     count = ordered.count(map),
     differences = frozen[name] and search.host.compare(frozen[name], copy) })
   return hash
@@ -94,10 +94,10 @@ end
 ---@return any replaced
 ---@return raft.state.Large[] found
 function large.replace(host, value)
-  local search = { host = host, found = {}, frozen = {} }
+  local search = { host = host, matches = {}, frozen = {} }
   local replaced = replace(search, value, {})
   frozen = search.frozen
-  return replaced, search.found
+  return replaced, search.matches
 end
 
 local function by_name(list)

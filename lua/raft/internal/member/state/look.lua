@@ -19,7 +19,7 @@ local look = {}
 
 local NAMED_KEYS = 20 -- in the message about a wrong path
 
----@class raft.state.Question
+---@class raft.state.Query
 ---@field steps raft.state.Step[]
 ---@field fields boolean? reads the instance's fields, as they are
 ---@field as_shown boolean? asks for the first page of the shown form
@@ -47,7 +47,7 @@ local NAMED_KEYS = 20 -- in the message about a wrong path
 ---@field is_recurring table<string, true>? by the kind of a timer
 ---@field skips_restore boolean? a service's migrate has not called restore
 ---@field variables string[]? those that no snapshot has, and that have changed
---- since the first such question
+--- since the first such query
 ---@field invariants raft.state.Invariant[]?
 ---@field is_of_step true? the invariant has returned a function
 ---@field is_unchecked true? the invariant needs an index that is closed
@@ -120,7 +120,7 @@ local function with_readable(host, instance, state, query, steps)
       end
     end
   end
-  view[private.FIELD] = service.readable({ own = assert(private.of(state)),
+  view[private.FIELD] = service.readable({ library = assert(private.of(state)),
     map = host.map, verbs = instance.command or {},
     is_stable = query.is_stable }, steps)
   return view
@@ -207,8 +207,8 @@ end
 
 local list_changed -- from variables.follow
 
--- Answers the questions of an upgrade's trial.
----@param query raft.state.Question
+-- Answers the queries of an upgrade's trial.
+---@param query raft.state.Query
 ---@return raft.state.Answer
 local function for_trial(instance, query)
   local is_service = private.of(instance) ~= nil
@@ -234,10 +234,10 @@ local function for_trial(instance, query)
   return answer
 end
 
---- Answers a question about the state; called from C.
+--- Answers a query about the state; called from C.
 ---@param host table the functions of inspect.c, for this Lua state
 ---@param instance table the machine
----@param query raft.state.Question
+---@param query raft.state.Query
 ---@param is_sandboxed boolean
 ---@return raft.state.Answer|raft.story.Deeds|raft.state.Background
 function look.answer(host, instance, query, is_sandboxed)

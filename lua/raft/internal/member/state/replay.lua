@@ -23,7 +23,7 @@ local need = log_replay.need
 
 ---@class raft.state.Replay
 ---@field source raft.state.Source
----@field player raft.upgrade.LogReplay?
+---@field replayer raft.upgrade.LogReplay?
 ---@field time_us integer? of the last applied entry
 ---@field remarks string[]
 
@@ -114,14 +114,14 @@ local function start_at(self, o, start, last)
   for i = 1, math.max(#versions, 1) do
     check_version(versions[i], options)
   end
-  self.player = log_replay.new(source.directory, start, options, first,
+  self.replayer = log_replay.new(source.directory, start, options, first,
     function()
     source.directory.held, file.contents = nil, nil
     free_copies(bytes)
   end)
   self.time_us = file.time
   free_copies(bytes)
-  local vm = self.player.machine:status().vm
+  local vm = self.replayer.machine:status().vm
   if versions[1] and versions[#versions].vm ~= vm and last > start then
     table.insert(self.remarks, ("the code ran on %s and is replayed on %s,"
       .. " where values may differ"):format(versions[#versions].vm, vm))
@@ -165,9 +165,9 @@ end
 ---@param self raft.state.Replay
 ---@param last integer
 ---@param after_each fun(entry: table, result: table?, client: string?)? gets a
---- raw entry and the results of Player:apply
+--- raw entry and the results of LogReplay:apply
 function replay.advance(self, last, after_each)
-  local playing = assert(self.player)
+  local playing = assert(self.replayer)
   each_entry(self.source, playing.index, last, function(entry)
     local ok, result, client = pcall(playing.apply, playing, entry)
     if not ok then
@@ -184,13 +184,13 @@ end
 
 --- Asks look.lua about the state after the last applied entry.
 ---@param self raft.state.Replay
----@param query string an encoded raft.state.Question
+---@param query string an encoded raft.state.Query
 ---@return raft.state.Answer
 function replay.look(self, query)
-  local bytes, message, code = self.player.machine:look(query)
+  local bytes, message, code = self.replayer.machine:look(query)
   if not bytes then
     need(nil, ("%s, while the state at entry %.0f was read"):format(message,
-      self.player.index), code)
+      self.replayer.index), code)
   end
   return version.decode(bytes)
 end
@@ -201,9 +201,9 @@ end
 ---@return raft.state.Invariant[]
 ---@return integer broken how many do not hold
 function replay.check(self, on_step)
-  local list, broken = self.player:invariants(self.time_us, on_step), 0
+  local list, broken = self.replayer:invariants(self.time_us, on_step), 0
   need(list[1], ("expected a machine that calls service.invariant, but the code"
-    .. " at entry %.0f has no invariant"):format(self.player.index),
+    .. " at entry %.0f has no invariant"):format(self.replayer.index),
     "not_found")
   for _, one in ipairs(list) do
     if one.is_of_step then
@@ -252,8 +252,8 @@ end
 
 ---@param self raft.state.Replay
 function replay.close(self)
-  if self.player then
-    self.player.machine:close()
+  if self.replayer then
+    self.replayer.machine:close()
   end
 end
 

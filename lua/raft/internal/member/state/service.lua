@@ -19,7 +19,7 @@ local CLAIM = "line.claim" -- the kind of the library's own timers
 local NEW, STEADY, WALL, FAILED = "n", "s", "w", "f"
 
 ---@class raft.state.Reading
----@field own raft.service.State
+---@field library raft.service.State
 ---@field verbs table<string, any> has the names of the commands as its keys
 ---@field is_stable boolean? leaves out estimates, which every tick changes
 ---@field map fun(t: table): table
@@ -46,7 +46,7 @@ end
 -- ---- timers -----------------------------------------------------------------
 
 local function describe_timer(reading, place, timer)
-  local clock, timers = place:sub(1, 1), reading.own.timers
+  local clock, timers = place:sub(1, 1), reading.library.timers
   local due = tonumber(place:sub(2, 17)) --[[@as number]]
   if clock == FAILED then
     return { error = timer[3], index = timer[4], time = time.text(timer[5]) }
@@ -95,7 +95,7 @@ end
 
 -- Returns the timers that are set, or those that have failed, by kind and key.
 local function timers_of(reading, are_failed, kind_step, key_step)
-  local timers, kinds = reading.own.timers, reading.map {}
+  local timers, kinds = reading.library.timers, reading.map {}
   for _, id in ipairs(ids_of(timers, string_of(kind_step), key_step)) do
     local place = timers.places[id] or NEW
     local timer = timers.due[place] or timers.unstarted and timers.unstarted[id]
@@ -140,12 +140,12 @@ local function waiters_of(reading, topic_step)
     prefixes[1] = ""
   end
   for _, prefix in ipairs(prefixes) do
-    for key, command in starting_with(reading.own.lines.commands, prefix) do
+    for key, command in starting_with(reading.library.lines.commands, prefix) do
       local last = #key - TICKET_BYTES
       local topic = key:sub(last + 1 - tonumber(key:match "^%d+ (%d+)"), last)
       topics[topic] = topics[topic] or {}
       table.insert(topics[topic],
-        describe_waiter(reading.own, key:sub(last + 1), command))
+        describe_waiter(reading.library, key:sub(last + 1), command))
     end
   end
   for _, list in next, topics do
@@ -159,7 +159,7 @@ end
 -- ---- the whole field --------------------------------------------------------
 
 local function topics_of(reading, topic_step)
-  local all, wanted = reading.own.topics.counters, string_of(topic_step)
+  local all, wanted = reading.library.topics.counters, string_of(topic_step)
   local topics = reading.map {}
   for topic, own in ordered.pairs(wanted and { [wanted] = all[wanted] } or all)
   do
@@ -180,10 +180,11 @@ local SECTIONS = {
   waiters = waiters_of,
   topics = topics_of,
   tokens = function(reading)
-    return next(reading.own.tokens) and reading.own.tokens or reading.map {}
+    return next(reading.library.tokens) and reading.library.tokens
+      or reading.map {}
   end,
   maps = function(reading)
-    local maps = reading.own.maps
+    local maps = reading.library.maps
     return maps and next(maps) and maps or reading.map {}
   end,
 }

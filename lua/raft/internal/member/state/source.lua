@@ -28,7 +28,7 @@ local PART_BYTES = 1024 * 1024
 ---@class raft.state.Source
 ---@field directory raft.inspect.Directory
 ---@field copy_from fun(start: integer)? fetches the files that a replay needs
----@field folder string? temporary
+---@field scratch_dir string? temporary
 ---@field connection raft.admin.Connection?
 ---@field member integer
 ---@field starts integer[] ascending indexes of the snapshots from which the log
@@ -45,8 +45,8 @@ local PART_BYTES = 1024 * 1024
 ---@return string
 local function make_dir(self)
   local dir, message = file_tree.temporary()
-  self.folder = need(dir, message, "io")
-  return self.folder
+  self.scratch_dir = need(dir, message, "io")
+  return self.scratch_dir
 end
 
 -- Returns the status of a member once its disk has every command that was
@@ -246,8 +246,8 @@ function source.close(self)
   if self.connection then
     self.connection:close()
   end
-  if self.folder then
-    file_tree.remove(self.folder)
+  if self.scratch_dir then
+    file_tree.remove(self.scratch_dir)
   end
 end
 

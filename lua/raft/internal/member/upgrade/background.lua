@@ -36,7 +36,7 @@ background.UNFINISHED = { visits = "after ten visits for each record",
 
 ---@class raft.upgrade.Background
 ---@field machine raft.core.Machine
----@field given table as for rehearsal.run
+---@field options table as for dry_run.run
 ---@field jobs raft.upgrade.Job[]
 ---@field by_name table<string, raft.upgrade.Job>
 ---@field visits table<raft.upgrade.Job, table> how many it has 'used', the
@@ -88,10 +88,10 @@ local function id_of(task)
 end
 
 ---@param machine raft.core.Machine has the converted state
----@param options table as for rehearsal.run
+---@param options table as for dry_run.run
 ---@return raft.upgrade.Background
 function background.new(machine, options)
-  local self = setmetatable({ machine = machine, given = options, jobs = {},
+  local self = setmetatable({ machine = machine, options = options, jobs = {},
     by_name = {}, visits = {}, tasks = {}, has_run = {}, seconds = 0,
     had_failed = {}, failures = {}, bytes = 0 }, Background)
   for _, task in ipairs(read(self).tasks) do
@@ -208,7 +208,7 @@ local function add_time(self, running, ticks, seconds)
     job.duration_us = job.duration_us
       + math.max(ticks * PAUSE_US, math.floor(seconds * 1e6))
     if is_due then
-      self.given.on_step(("running %s: %.0f visits to %.0f records"):format(
+      self.options.on_step(("running %s: %.0f visits to %.0f records"):format(
         printable.line(background.name_of(job)), visits.used, job.records))
     end
   end
@@ -242,7 +242,7 @@ function Background:finish(tick)
     add_time(self, running, ticks, os.clock() - began)
     if not stop then
       running, count = survey(self)
-      if self.seconds * 1e6 >= (self.given.limit_time or math.huge) then
+      if self.seconds * 1e6 >= (self.options.limit_time or math.huge) then
         stop = "time"
       end
     end

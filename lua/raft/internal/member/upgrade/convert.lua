@@ -30,7 +30,7 @@ local LATER_US = 1000 * 1000 -- so that a migrate which stores the time differs
 ---@field commands raft.upgrade.Command[] the recent ones, oldest first
 ---@field sent table<string, raft.upgrade.Sent>? for a service: one of each form
 ---@field time integer of the upgrade
----@field given table as for rehearsal.run
+---@field options table as for dry_run.run
 ---@field fields raft.upgrade.Fields? from present.convert
 ---@field has_shared boolean? likewise: a table may have several places
 
@@ -61,7 +61,7 @@ local function object_to_return(report, attempt, number)
   local fields = assert(attempt.fields)
   local hashes = earlier.hashes_of(
     version.decode(version.without_choice(attempt.code)), {})
-  for _, one in ipairs(attempt.given.earlier or {}) do
+  for _, one in ipairs(attempt.options.earlier or {}) do
     local change = one.number == number - 1 and one.number > 1
       and hashes[one.hash] and repeated.change_of(fields)
     if change then
@@ -77,7 +77,7 @@ end
 ---@param attempt raft.upgrade.Attempt
 ---@param replayer raft.upgrade.LogReplay has the present state
 function convert.convert(report, attempt, replayer)
-  local machine, code, options = replayer.machine, attempt.code, attempt.given
+  local machine, code, options = replayer.machine, attempt.code, attempt.options
   local entry = { index = replayer.index + 1, time = attempt.time }
   options.on_step "trying the new code"
   local has_forked = not options.is_test
@@ -148,13 +148,13 @@ end
 ---@param new raft.upgrade.LogReplay has the converted state
 function convert.use_up(report, attempt, new)
   if new.machine:status().has_migrate and assert(attempt.fields).new then
-    attempt.given.on_step "running migrate a second time"
+    attempt.options.on_step "running migrate a second time"
     if not migrate_again(report, attempt, new) then
       new.machine:close()
       new = convert.convert_again(attempt)
     end
   end
-  attempt.given.on_step "trying the latest commands on the converted state"
+  attempt.options.on_step "trying the latest commands on the converted state"
   regressions.try_present(report, new, attempt, attempt.time + LATER_US)
 end
 

@@ -32,7 +32,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
   unknown = true, timeout = true, overloaded = true }
 
 ---@class raft.upgrade.Drift
----@field given table the options of raft.node
+---@field options table the options of raft.node
 ---@field pause_us number how long to wait before calling 'step' again
 ---@field due number
 ---@field seen table? the status at the previous step
@@ -50,7 +50,7 @@ Drift.__index = Drift
 ---@param options table the options of raft.node
 ---@return raft.upgrade.Drift
 function drift.new(options)
-  return setmetatable({ given = options, pause_us = FIRST_PAUSE_US, due = 0,
+  return setmetatable({ options = options, pause_us = FIRST_PAUSE_US, due = 0,
     is_holding = options.awaits_upgrade }, Drift)
 end
 
@@ -60,10 +60,10 @@ end
 ---@param text string?
 ---@param kind string? default: "machine.file"
 local function report(self, status, text, kind)
-  if not text or not self.given.is_reported then
+  if not text or not self.options.is_reported then
     return
   end
-  self.given.on_log(log_record.warning(status, kind or "machine.file", text))
+  self.options.on_log(log_record.warning(status, kind or "machine.file", text))
 end
 
 -- Returns why the upgrade must stop, if a trial on a copy finds a reason.
@@ -72,7 +72,7 @@ end
 ---@param now raft.upgrade.InForce
 ---@return string? message
 local function try_on_copy(self, code, now)
-  local options = self.given
+  local options = self.options
   local pass, message = preflight.pass(function(brief)
     return dry_run.run(options.dir, brief)
   end, { machine = options.machine, machine_options = options.machine_options,
@@ -92,7 +92,7 @@ end
 ---@param now raft.upgrade.InForce
 ---@return string? text a warning to log; nil if the file matches
 local function compare(self, ask, now)
-  local options = self.given
+  local options = self.options
   local code, message = version.collect(options, now)
   local text = difference.text(options.machine, code, now)
   if not code then
@@ -144,7 +144,7 @@ local function check_unversioned(self, status)
     self.warn_at = math.huge
     report(self, status, ("the log has no version of %s yet (%s): keep the"
       .. " file unchanged, or a restart applies earlier commands with the new"
-      .. " code"):format(self.given.machine,
+      .. " code"):format(self.options.machine,
       status.machine_version_pending or "starting"))
   end
 end
@@ -170,7 +170,7 @@ local function limit_hold(self, ask, status)
   elseif self.is_holding and core.now() > self.holds_until then
     admit(self, ask)
     report(self, status, ("%s is not known to be active yet; this member"
-      .. " serves clients meanwhile"):format(self.given.machine))
+      .. " serves clients meanwhile"):format(self.options.machine))
   end
 end
 
@@ -179,7 +179,7 @@ end
 ---@param status table
 ---@return boolean is_done
 local function propose(self, ask, status)
-  local options = self.given
+  local options = self.options
   local copy = backup.new { dir = options.dir, frees_at_once = true }
   local ok, result, code = copy:save(ask, self.pass.keeps_backup)
   if ok then

@@ -16,7 +16,7 @@
 --                                   answers are compared
 --
 -- The converted final state then gets the same commands again
--- (regressions.lua). That is the brief rehearsal, which precedes a real
+-- (regressions.lua). That is the brief dry run, which precedes a real
 -- upgrade. A dry run makes all its checks too, and also runs timers and tasks
 -- (recent_calls.lua).
 --
@@ -124,7 +124,7 @@ local SHARED_BYTES = 64 * 1024 * 1024
 
 ---@class raft.upgrade.Run
 ---@field directory raft.inspect.Directory
----@field given table
+---@field options table
 ---@field starts integer[] ascending indexes of the snapshots from which a
 --- replay can begin; 0 stands for the empty state before entry 1
 ---@field first raft.upgrade.Stored? the machine's first version, if the log
@@ -134,22 +134,22 @@ local SHARED_BYTES = 64 * 1024 * 1024
 --- upgrades have followed them
 ---@field clients table<integer, string> their names, by session
 ---@field sent table<string, raft.upgrade.Sent> the recent commands
----@field players raft.upgrade.LogReplay[] all log replayers created so far, so
---- that their machines can be closed at the end
+---@field replayers raft.upgrade.LogReplay[] all log replayers created so far,
+--- so that their machines can be closed at the end
 
 ---@param run raft.upgrade.Run
 ---@param after integer
 ---@param last integer
 ---@param fn fun(entry: table)
 local function each_entry(run, after, last, fn)
-  log_replay.each(run.directory, after, last, fn, run.given.on_progress)
+  log_replay.each(run.directory, after, last, fn, run.options.on_progress)
 end
 
 -- Scans the log for the machine's first version and for the latest commands of
 -- the active version. Sets run.first, run.starts, run.fork and run.recent.
 ---@param run raft.upgrade.Run
 local function survey(run)
-  local log, most = run.directory.log, run.given.commands or dry_run.COMMANDS
+  local log, most = run.directory.log, run.options.commands or dry_run.COMMANDS
   local latest, count, trusted, commands, all = {}, 0, 0, {}, 0
   run.starts = log_replay.starts(run.directory)
   each_entry(run, 0, log.last, function(entry)
@@ -185,14 +185,14 @@ end
 ---@param index integer
 ---@return raft.upgrade.LogReplay
 local function start(run, index)
-  local options = run.given
+  local options = run.options
   collectgarbage() -- here and below, the garbage is as large as a snapshot
   local made = log_replay.new(run.directory, index, {
     machine = options.machine, options = options.machine_options,
     sandbox = options.sandbox ~= false and not options.may_leave_sandbox,
     unversioned = true, memory = options.memory,
   }, run.first)
-  run.players[#run.players + 1] = made
+  run.replayers[#run.replayers + 1] = made
   collectgarbage()
   return made
 end
@@ -210,7 +210,7 @@ local function check_unversioned(run)
   local stored = need(log_replay.snapshot(run.directory, to):hash(),
     "the snapshot"
     .. " has no hash of all results: try another member", "not_found")
-  return { machine = run.given.machine, version = 0, first = from + 1,
+  return { machine = run.options.machine, version = 0, first = from + 1,
     last = to, commands = count, matches = old.sessions:hash() == stored }
 end
 
@@ -320,7 +320,7 @@ local function try_present(run, new, commands, report)
   recent_calls.run(new, pieces, commands, function()
     local again = replay_to(run, run.directory.log.last)
     return again, save(again.machine)
-  end, run.given, report)
+  end, run.options, report)
 end
 
 local function is_indexing(result)
@@ -345,7 +345,7 @@ end
 ---@param answers table<integer, table> of the old code, by index
 ---@param report raft.upgrade.Report
 local function compare_answers(run, codes, commands, answers, report)
-  run.given.on_step "replaying the log with the new code"
+  run.options.on_step "replaying the log with the new code"
   local errors = {} -- by index
   local new = find_fork(run, library.with_old_pace(codes), commands, report)
   if new then
@@ -399,12 +399,12 @@ local function compare_answers(run, codes, commands, answers, report)
   end
 end
 
--- Replays the log with the old code. Returns its player, the commands and ticks
--- after the fork, and their answers by index.
+-- Replays the log with the old code. Returns its replayer, the commands and
+-- ticks after the fork, and their answers by index.
 ---@param run raft.upgrade.Run
 local function replay_old(run)
   local last, answers, commands = run.directory.log.last, {}, {}
-  run.given.on_step "replaying the log with the old code"
+  run.options.on_step "replaying the log with the old code"
   local old = start_before(run, run.fork)
   blockers.changed_variables(old.machine)
   each_entry(run, old.index, last, function(entry)
@@ -450,12 +450,12 @@ end
 local function compare_versions(run)
   local last, old, commands, answers = run.directory.log.last, replay_old(run)
   local stored = assert(old.stored)
-  local code = need(version.collect(run.given, stored))
+  local code = need(version.collect(run.options, stored))
   local codes = { old = stored.code, new = code }
-  local report = { machine = run.given.machine, version = stored.number,
+  local report = { machine = run.options.machine, version = stored.number,
     last = old.index, commands = 0, differing = 0, failing = 0,
     differences = {}, untried = {}, objections = {} }
-  local attempt = { code = code, given = run.given,
+  local attempt = { code = code, options = run.options,
     commands = recent_commands(run, commands),
     time = math.max(core.wall(), commands[1] and commands[#commands].time or 0),
     open_old = function() return replay_to(run, last) end }
@@ -463,16 +463,16 @@ local function compare_versions(run)
     table.insert(report.untried, { kind = "commands",
       text = "any command, since the log no longer has one" })
   end
-  settings.compare_codes(report, run.given, codes)
+  settings.compare_codes(report, run.options, codes)
   blockers.add_rollback(report, codes)
   convert.convert(report, attempt, old)
-  run.given.on_step "checking the invariants on the converted state"
+  run.options.on_step "checking the invariants on the converted state"
   blockers.add_invariants(report, old, attempt.open_old)
   if version.decode(code).sources["raft.service"] then
     attempt.sent = run.sent
     blockers.add_forms(report, old, run.sent)
   end
-  if run.given.is_brief then
+  if run.options.is_brief then
     convert.use_up(report, attempt, old)
   else
     try_present(run, old, commands, report)
@@ -482,15 +482,15 @@ local function compare_versions(run)
       census.answering_indexes(attempt.fields.old))
   end
   if attempt.has_shared then
-    local is_small = not run.given.is_brief or report.bytes <= SHARED_BYTES
+    local is_small = not run.options.is_brief or report.bytes <= SHARED_BYTES
     unshared.note(report, codes, is_small and attempt.fields or nil, function()
-      run.given.on_step "converting the state with copies of shared tables"
+      run.options.on_step "converting the state with copies of shared tables"
       return replay_to(run, last)
     end)
   end
   compare_answers(run, codes, commands, answers, report)
-  findings.judge(report, run.given,
-    not version.is_change(code, run.given.limits, stored))
+  findings.judge(report, run.options,
+    not version.is_change(code, run.options.limits, stored))
   return report
 end
 
@@ -518,7 +518,7 @@ function dry_run.run(dir, options)
   return dry_run.run_on(directory --[[@as raft.inspect.Directory]], options)
 end
 
---- Like rehearsal.run, for a directory that is open. Closes the directory.
+--- Like dry_run.run, for a directory that is open. Closes the directory.
 ---@param directory raft.inspect.Directory
 ---@param options table
 ---@return true?
@@ -526,8 +526,8 @@ end
 ---@return string? code
 ---@return { objections: raft.upgrade.Objection[] }? detail
 function dry_run.run_on(directory, options)
-  local run = { directory = directory, given = options, starts = {},
-    players = {}, fork = 0, sent = {}, recent = {}, clients = {} }
+  local run = { directory = directory, options = options, starts = {},
+    replayers = {}, fork = 0, sent = {}, recent = {}, clients = {} }
   options.on_step = options.on_step or function(_) end
   local is_done, result = pcall(function()
     survey(run)
@@ -536,7 +536,7 @@ function dry_run.run_on(directory, options)
       or select(3, log_replay.snapshot(run.directory, run.starts[#run.starts]))
     return (has_version and compare_versions or check_unversioned)(run)
   end)
-  for _, one in ipairs(run.players) do
+  for _, one in ipairs(run.replayers) do
     one.machine:close()
   end
   if log_replay.fall_back(directory, result) then

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- preflight.lua - decides from a brief rehearsal whether a real upgrade goes
+-- preflight.lua - decides from a brief dry run whether a real upgrade goes
 -- on. Every path to such an upgrade passes here, except that of luaraft dev.
 
 local findings = require "raft.internal.member.upgrade.findings"
@@ -72,7 +72,7 @@ local function result_of(report)
 end
 
 --- Tries the new code on a copy of the state.
----@param run_dry fun(options: table): ... returns what rehearsal.run does
+---@param run_dry fun(options: table): ... returns what dry_run.run does
 ---@param options table the options of admin:upgrade, or of raft.node
 ---@param now raft.upgrade.InForce
 ---@param code string

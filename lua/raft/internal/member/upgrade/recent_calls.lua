@@ -268,7 +268,7 @@ local function try_old(self, groups, new_work)
   end)
   if next(new_work.failures) and not self.is_halted then
     reset(self, "none")
-    local work = background.new(self.machine, new_work.given)
+    local work = background.new(self.machine, new_work.options)
     try_timers(self, work, function() end)
     new_work:compare(work, is_expected)
   end
@@ -309,7 +309,7 @@ end
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
 ---@param open_old fun(): raft.upgrade.LogReplay, string[]? returns the old code
 --- with the present state, and its snapshot
----@param options table as for rehearsal.run, with 'on_step'
+---@param options table as for dry_run.run, with 'on_step'
 ---@param report table gets 'warnings', 'costly_invariants', 'tasks' and
 --- 'task_bytes', and more of 'untried'
 function recent_calls.run(new, pieces, commands, open_old, options, report)

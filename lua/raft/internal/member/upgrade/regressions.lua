@@ -134,7 +134,7 @@ function regressions.object(report, fault, command, where)
     call, command.index, where or "", fault.text)
 end
 
--- Applies the commands to the state of a player.
+-- Applies the commands to the state of a replayer.
 ---@return table<raft.upgrade.Command, raft.upgrade.Fault>
 local function try(replayer, groups, time)
   local machine, index, faults = replayer.machine, replayer.index + 4, {}

@@ -22,14 +22,14 @@ local state_diff = {}
 ---@field old table<string, string>? before a conversion
 ---@field new table<string, string>? after it
 ---@field entry table? of the conversion
----@field read function? that of its raft.upgrade.Before
+---@field reader function? that of its raft.upgrade.Before
 
 --- What is known of a state before its conversion.
 ---@class raft.upgrade.Before
 ---@field code string
 ---@field time integer of the conversion
----@field read fun(machine: raft.core.Machine, like: table?): table? returns the
---- encoded fields of a machine, or what stands for them
+---@field reader fun(machine: raft.core.Machine, like: table?): table? returns
+--- the encoded fields of a machine, or what stands for them
 ---@field fields table<string, string>?
 ---@field first table<string, string> the fields of a new instance
 ---@field shape string? see machine/links/shape.lua
@@ -70,7 +70,7 @@ end
 ---@param time integer of the conversion
 ---@return raft.upgrade.Before
 function state_diff.read(machine, code, time)
-  local before = { code = code, time = time, read = fields_of,
+  local before = { code = code, time = time, reader = fields_of,
     fields = fields_of(machine), first = read_first(code, fields_of),
     shape = machine:shape(), status = machine:status(),
     is_recurring = library_facts(machine).is_recurring or {} }
@@ -78,7 +78,7 @@ function state_diff.read(machine, code, time)
   if before.fields and is_same(before.fields, before.first) then
     local now, first = snapshot_of(machine), read_first(code, snapshot_of)
     if not (before.fields[private.FIELD] or is_same(now, first)) then
-      before.read, before.fields, before.first = snapshot_of, now, first
+      before.reader, before.fields, before.first = snapshot_of, now, first
     end
   end
   return before
@@ -89,7 +89,7 @@ end
 local function convert_blank(codes, before)
   return (bare.read({}, { code = codes.old }, function(machine)
     return machine:prepare { code = codes.new, number = 2, index = 1,
-      time = before.time } and machine:switch() and before.read(machine)
+      time = before.time } and machine:switch() and before.reader(machine)
   end))
 end
 
@@ -150,7 +150,8 @@ local function object_to_losses(report, before, machine, fields, first, open)
     blank = census.data(first.blank or {}), skips_restore = skips_restore,
     checked = (machine:costs() or {}).checked or {} }
   if open and not before.status.keeps_all and data_loss.find(balance)[1] then
-    balance.old = census.data(restarted_fields(open, before.read) or fields.old)
+    balance.old = census.data(restarted_fields(open, before.reader)
+      or fields.old)
   end
   data_loss.object_to_fields(report, balance)
   if is_service then
@@ -180,9 +181,9 @@ end
 ---@return raft.upgrade.Fields
 function state_diff.compare(report, before, machine, code, open_old)
   local codes = { old = before.code, new = code }
-  local fields = { old = before.fields, read = before.read,
-    new = before.read(machine, before.fields) }
-  local first = { old = before.first, new = read_first(code, before.read) }
+  local fields = { old = before.fields, reader = before.reader,
+    new = before.reader(machine, before.fields) }
+  local first = { old = before.first, new = read_first(code, before.reader) }
   if next(first.old) and next(first.new) then
     first.blank = convert_blank(codes, before)
   end

@@ -25,7 +25,7 @@ local SHUT_OUT = { posix.TSTP, posix.TTIN, posix.TTOU, posix.PIPE }
 ---@field job raft.cli.lock.Job
 ---@field link raft.cli.lock.Link
 ---@field lock raft.Lock
----@field family raft.cli.lock.ProcessTree
+---@field tree raft.cli.lock.ProcessTree
 ---@field relay raft.cli.lock.Relay
 ---@field has_term boolean? whether another sender has given TERM to all of them
 ---@field scope raft.cli.lock.Scope which processes must end before the release
@@ -108,7 +108,7 @@ end
 
 ---@param run raft.cli.lock.Run
 local function tend_terminal(run)
-  local members, foreground = run.family, posix.tcgetpgrp(run.job.terminal)
+  local members, foreground = run.tree, posix.tcgetpgrp(run.job.terminal)
   if not foreground then
     -- The system does this for a stopped job whose shell has ended, but here
     -- it takes the holder for another shell.
@@ -128,7 +128,7 @@ end
 ---@param run raft.cli.lock.Run
 local function take_terminal_back(run)
   local terminal = run.job.terminal
-  if terminal and run.family.groups[posix.tcgetpgrp(terminal)] then
+  if terminal and run.tree.groups[posix.tcgetpgrp(terminal)] then
     posix.tcsetpgrp(terminal, run.job.group)
   end
 end
@@ -145,8 +145,8 @@ local function pass_signals(run)
       run.relay:arrival(number).front = word
     end
   end
-  for number, word in pairs(run.relay:take(run.family)) do
-    run.family:signal(run.scope, number, function(group)
+  for number, word in pairs(run.relay:take(run.tree)) do
+    run.tree:signal(run.scope, number, function(group)
       return word == "all" or word == "shared" and group == run.job.shared
     end)
     if word == "all" and number == posix.TERM then
@@ -165,8 +165,8 @@ end
 -- A script that a signal has ended cannot end its jobs in other process groups.
 ---@param run raft.cli.lock.Run
 local function on_command_ended(run)
-  local members = run.family
-  run.relay:end_witness(members)
+  local members = run.tree
+  run.relay:end_probe(members)
   run.ends = core.now() + run.lock.ttl
   if members.is_signalled and not run.is_lost then
     run.scope = "session"
@@ -184,13 +184,13 @@ end
 local function end_jobs(run)
   local is_late = core.now() >= run.ends - run.lock.ttl / 2
   local due = {}
-  for _, process in ipairs(run.family:list "session") do
+  for _, process in ipairs(run.tree:list "session") do
     if run.jobs[process.group]
        and (is_late or process.parent == posix.getpid()) then
       due[process.group], run.jobs[process.group] = true, nil
     end
   end
-  run.family:signal("session", posix.TERM, function(group)
+  run.tree:signal("session", posix.TERM, function(group)
     return not due[group]
   end)
 end
@@ -202,11 +202,11 @@ end
 local function supervise(run, client)
   local ttl, next_look = run.lock.ttl / 1e6, 0
   while run.lock:left() > ttl / 20 do
-    run.family:reap()
+    run.tree:reap()
     pass_signals(run) -- also the one that has just ended the command
     if run.link.is_closed then
       return "orphaned"
-    elseif run.family.code and not run.ends and not next(run.relay.arrivals)
+    elseif run.tree.code and not run.ends and not next(run.relay.arrivals)
     then
       on_command_ended(run)
       next_look = 0
@@ -216,7 +216,7 @@ local function supervise(run, client)
       if next(run.jobs) and not run.has_term then
         end_jobs(run)
       end
-      if run.family:has_ended(run.scope) and run.ends then
+      if run.tree:has_ended(run.scope) and run.ends then
         return run.is_lost and "lost" or "done"
       elseif run.ends and core.now() >= run.ends then
         return run.is_lost and "lost" or "late"
@@ -226,7 +226,7 @@ local function supervise(run, client)
     end
     if not run.is_lost and run.lock:left() < ttl / 6 then
       run.is_lost, run.scope = true, "all"
-      run.family:signal("all", posix.TERM)
+      run.tree:signal("all", posix.TERM)
     end
     client:step(STEP)
   end
@@ -256,14 +256,14 @@ function command.run(console, job, link, lock, words)
     say(("cannot start %s: %s"):format(words[1], message))
     return NOT_STARTED, true
   end
-  run.family = process_tree.new(pid, job.is_listed, job.shared)
+  run.tree = process_tree.new(pid, job.is_listed, job.shared)
   run.relay = Relay.new(job)
   local outcome = supervise(run, lock.client)
-  run.relay:end_witness(run.family)
+  run.relay:end_probe(run.tree)
   if outcome == "lost" or outcome == "orphaned" then
     run.scope = "all"
   end
-  local has_ended = run.family:kill(run.scope)
+  local has_ended = run.tree:kill(run.scope)
   take_terminal_back(run)
   link:send("ended", 0)
   if outcome == "lost" then
@@ -277,7 +277,7 @@ function command.run(console, job, link, lock, words)
   if outcome == "lost" then
     return LOST, has_ended
   end
-  return run.family.code or LOST, has_ended
+  return run.tree.code or LOST, has_ended
 end
 
 return command

@@ -18,7 +18,7 @@ local EXIT_US = 1000 -- the pause while a process exits
 ---@class raft.cli.lock.Front
 ---@field job raft.cli.lock.Job
 ---@field link raft.cli.lock.Link
----@field witness raft.cli.lock.SignalProbe?
+---@field probe raft.cli.lock.SignalProbe?
 ---@field command integer? the command's pid, once it has started
 ---@field has_ended boolean? whether the holder has dealt with the command's end
 ---@field is_interrupted boolean? whether INT has arrived
@@ -47,7 +47,7 @@ end
 ---@param self raft.cli.lock.Front
 local function pass_signals(self)
   local arrived = take_signals {}
-  local shared = self.witness and self.witness:take() or {}
+  local shared = self.probe and self.probe:take() or {}
   if next(shared) then
     take_signals(arrived) -- it may have arrived since the first look
   end
@@ -80,7 +80,7 @@ end
 
 -- Process 1 of a container may not reap what this process leaves behind.
 ---@param idle raft.cli.lock.SignalProbe
-local function end_witness(idle)
+local function end_probe(idle)
   local pid = idle:close()
   while pid do
     local reaped = posix.reap()
@@ -102,7 +102,7 @@ function front.run(job, link, holder)
   -- A job that waits for the terminal has to stop as a whole, or the shell
   -- would not continue it with fg. The holder renews the lock meanwhile.
   if job.shared then
-    self.witness = signal_probe.new(job.caught)
+    self.probe = signal_probe.new(job.caught)
     signals.catch { posix.TSTP }
   else
     signals.catch { posix.TSTP, posix.TTIN, posix.TTOU }
@@ -117,8 +117,8 @@ function front.run(job, link, holder)
     code = reap(holder)
     pass_signals(self)
   until code
-  if self.witness then
-    end_witness(self.witness)
+  if self.probe then
+    end_probe(self.probe)
   end
   if self.command and not self.has_ended then
     local left = process_tree.new(self.command, job.is_listed and job.is_alone)

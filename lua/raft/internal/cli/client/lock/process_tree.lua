@@ -3,11 +3,11 @@
 -- process_tree.lua - finds and signals the processes that a command has
 -- started.
 --
--- A family is a command and its descendants. They may share a process group
--- with the user's shell script and pipeline, so that group is never signalled.
--- Instead this process adopts their orphans, and /proc lists its descendants.
--- Where that is impossible, the command has a process group of its own, and the
--- family is that group.
+-- A process tree is a command and its descendants. They may share a process
+-- group with the user's shell script and pipeline, so that group is never
+-- signalled. Instead this process adopts their orphans, and /proc lists its
+-- descendants. Where that is impossible, the command has a process group of its
+-- own, and the process tree is that group.
 
 local core = require "raft.core"
 local input = require "raft.internal.support.input"
@@ -36,7 +36,8 @@ local PAUSE_US = 2000
 ---@field pid integer the command
 ---@field is_listed boolean whether all descendants of this process belong to it
 ---@field shared integer? luaraft's process group, if the command began in it
----@field groups table<integer, boolean> the groups that were seen in the family
+---@field groups table<integer, boolean> the groups that were seen in the
+--- process tree
 ---@field code integer? the command's exit code, once it has ended
 ---@field is_signalled boolean? whether a signal has ended the command
 local ProcessTree = {}

@@ -3,7 +3,7 @@
 -- relay.lua - decides to whom the holder passes a signal on.
 --
 -- One signal may arrive three times: at the front, at the holder, and at a
--- witness. The witness is a sibling of the command in a process group of its
+-- probe. The probe is a sibling of the command in a process group of its
 -- own. So it gets only what is sent to every process, as when systemd stops a
 -- unit. Then the command has the signal already.
 
@@ -17,10 +17,10 @@ local posix = core.posix
 ---@field time number
 ---@field front string? the word of the front's message
 ---@field holder true?
----@field witness true?
+---@field probe true?
 
 ---@class raft.cli.lock.Relay
----@field witness raft.cli.lock.SignalProbe?
+---@field probe raft.cli.lock.SignalProbe?
 ---@field arrivals table<integer, raft.cli.lock.Arrival> by signal
 ---@field next_look number
 local Relay = {}
@@ -34,7 +34,7 @@ local FRONT_US = 1000 * 1000 -- for the front to report what all others have got
 function Relay.new(job)
   local self = setmetatable({ arrivals = {}, next_look = 0 }, Relay)
   if job.is_listed then
-    self.witness = signal_probe.new(job.caught, true)
+    self.probe = signal_probe.new(job.caught, true)
   end
   return self
 end
@@ -60,17 +60,17 @@ end
 ---@return table<integer, string>
 function Relay:take(members)
   local now, due = core.now(), {}
-  if self.witness and (next(self.arrivals) or now >= self.next_look) then
+  if self.probe and (next(self.arrivals) or now >= self.next_look) then
     self.next_look = now + SPREAD_US
-    for number in pairs(self.witness:take()) do
-      self:arrival(number).witness = true
+    for number in pairs(self.probe:take()) do
+      self:arrival(number).probe = true
     end
   end
   for number in posix.take_signal do
     self:arrival(number).holder = true
   end
   for number, at in pairs(self.arrivals) do
-    if at.holder and at.witness and is_in_unit(members) then
+    if at.holder and at.probe and is_in_unit(members) then
       if at.front or now >= at.time + FRONT_US then
         due[number], self.arrivals[number] = "all", nil
       end
@@ -84,15 +84,15 @@ function Relay:take(members)
   return due
 end
 
---- Ends the witness, which would count as a process that the command has left.
+--- Ends the probe, which would count as a process that the command has left.
 ---@param members raft.cli.lock.ProcessTree
-function Relay:end_witness(members)
-  if self.witness then
-    local pid = self.witness:close()
+function Relay:end_probe(members)
+  if self.probe then
+    local pid = self.probe:close()
     while pid and members:reap() and posix.kill(pid, 0) do
       core.poll({}, {}, 1000)
     end
-    self.witness = nil
+    self.probe = nil
   end
 end
 

@@ -8,7 +8,7 @@
 -- the first. A signal does not say whether it was sent to a group. So an idle
 -- process in the group blocks these signals, and /proc shows them as pending.
 -- It runs cat, because pkill would take a mere fork for luaraft. Without cat,
--- no signal counts as sent to the group. relay.lua has a second witness.
+-- no signal counts as sent to the group. relay.lua has a second probe.
 
 local process_tree = require "raft.internal.cli.client.lock.process_tree"
 local posix = require("raft.core").posix
@@ -58,7 +58,7 @@ function signal_probe.new(numbers, is_apart)
   return self
 end
 
--- The pid of a witness that has ended may belong to another process by now.
+-- The pid of a probe that has ended may belong to another process by now.
 ---@param self raft.cli.lock.SignalProbe
 ---@return integer?
 local function living_pid(self)

@@ -42,13 +42,13 @@ end
 
 -- Returns the file that stands for a scenario, relative to the directory.
 local function file_of(job, name)
-  if not job.given.installed and core.file_look(job.dir .. name) then
+  if not job.args.installed and core.file_look(job.dir .. name) then
     return name
   end
   local ok, message = install(job.dir, job.language, name)
   if ok then
     return "." .. name
-  elseif job.given.installed then
+  elseif job.args.installed then
     return nil, message
   end
   return name -- a read-only directory of an earlier release; see check.load
@@ -149,7 +149,7 @@ local function add_case(job, line)
   else
     job.suite:add(line.scenario)
   end
-  if job.given.json then
+  if job.args.json then
     line.ok = not line.failure
     job.console.out(json.encode(line) .. "\n")
   end
@@ -159,7 +159,7 @@ local function run_stage(job, number)
   local worst, missed_before = OK, job.missed
   job.say(("Stage %d: %s\n"):format(number, course.stages[number].title))
   for _, row in ipairs(course.stages[number]) do
-    local line = { stage = number, seeds = job.given.seeds or row[2],
+    local line = { stage = number, seeds = job.args.seeds or row[2],
       scenario = course.folder(number) .. row[1] .. ".lua" }
     worst = math.max(worst, run_scenario(job, line))
     add_case(job, line)
@@ -231,7 +231,7 @@ function check_command.run(console, args, dir, language, only)
   if args.json or args.junit and output.is_stdout(args.junit) then
     say = console.err
   end
-  local job = { console = console, given = args, dir = dir, missed = 0,
+  local job = { console = console, args = args, dir = dir, missed = 0,
     language = language, suite = reports, say = reports:tee(say),
     is_reached = {}, -- by stage: whether a script has reached its situation
     goes_on = args.json or args.junit, -- after a failure

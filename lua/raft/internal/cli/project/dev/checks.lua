@@ -58,7 +58,7 @@ local function find_broken(session, leader)
   if not session.copy then
     start_copy(session, leader.dir, ends)
   end
-  local playing = assert(session.copy.player)
+  local playing = assert(session.copy.replayer)
   playing.machine:forget() -- the complaint of the last call
   while playing.index < last do
     local entries = leader:operate("read_log", { playing.index + 1 })
@@ -80,7 +80,7 @@ end
 -- printed, since later commands merely move the value.
 local function check_saving(session)
   local ends = os.clock() + SECONDS_MAX
-  local ok, failure = pcall(log_replay.save, session.copy.player.machine,
+  local ok, failure = pcall(log_replay.save, session.copy.replayer.machine,
     function(bytes) limit(bytes, ends) end)
   if not ok and not log_replay.is_failure(failure) then
     error(failure, 0)
@@ -97,7 +97,7 @@ local function check(session, leader, is_idle)
   if broken then
     session.terminal:say("invariant: %s", printable.line(broken))
   end
-  if is_idle or session.copy.player.machine:status().bytes <= QUICK_BYTES then
+  if is_idle or session.copy.replayer.machine:status().bytes <= QUICK_BYTES then
     check_saving(session)
   else
     session.is_saving_due = true

@@ -127,13 +127,13 @@ end
 ---@type raft.cli.test.Part
 function parts.lint(self, file)
   return waits_for_fix(self, file)
-    or tools.lint(file, option("--seed", self.given.seed))
+    or tools.lint(file, option("--seed", self.args.seed))
 end
 
 --- One run of sim has both the seeds and the search.
 ---@type raft.cli.test.Part
 function parts.seeds(self, file)
-  local args = self.given
+  local args = self.args
   local is_alone = args.jobs == 1 and not args.time
   return waits_for_fix(self, file) or tools.sim(file, {
     seed_words(args, MACHINE_SEEDS), option("--search", args.time),
@@ -237,16 +237,16 @@ end
 
 ---@type raft.cli.test.Part
 function parts.upgrade(self, file)
-  local words = { "--upgrade-from", self.given.upgrade_from }
-  for _, rename in ipairs(self.given.rename or {}) do
+  local words = { "--upgrade-from", self.args.upgrade_from }
+  for _, rename in ipairs(self.args.rename or {}) do
     table.insert(words, "--rename=" .. rename.text)
   end
-  if self.given.variables then
+  if self.args.variables then
     table.insert(words, "--variables")
-    table.insert(words, self.given.variables.text)
+    table.insert(words, self.args.variables.text)
   end
   return waits_for_fix(self, file) or remember(self, file,
-    tools.sim(file, { words, seed_words(self.given, MACHINE_SEEDS) }), words)
+    tools.sim(file, { words, seed_words(self.args, MACHINE_SEEDS) }), words)
 end
 
 -- A scenario with one seed repeats its own failure, so nothing is saved.
@@ -267,12 +267,12 @@ function parts.scenario(self, file)
   if own.seed then
     case = run_scenario(self, file, {}, 1)
   elseif own.has_workers then
-    case = run_scenario(self, file, self.given, SCENARIO_SEEDS)
+    case = run_scenario(self, file, self.args, SCENARIO_SEEDS)
   else
-    case = run_scenario(self, file, self.given, 1)
+    case = run_scenario(self, file, self.args, 1)
     if case.result.sometimes and case.verdict ~= "failed"
-       and not (self.given.time or core.sim_interrupted()) then
-      case = run_scenario(self, file, self.given, SCENARIO_SEEDS)
+       and not (self.args.time or core.sim_interrupted()) then
+      case = run_scenario(self, file, self.args, SCENARIO_SEEDS)
     end
   end
   local seeds = case.result.seeds

@@ -72,7 +72,7 @@ local function add_part(self, name, files, cases)
       self.suite:add(name .. ": " .. failure.name, "failed", failure.text)
     end
   end
-  self.print(test_report.part(cases, worst(cases), self.given.verbose))
+  self.print(test_report.part(cases, worst(cases), self.args.verbose))
 end
 
 local function run_in_turn(self, name, files, test)
@@ -86,7 +86,7 @@ end
 -- --time, the search of one machine takes all cores.
 local function run_machines(self, files)
   local together, in_turn = {}, {}
-  local simulated = add_tasks(self, self.given.time and in_turn or together,
+  local simulated = add_tasks(self, self.args.time and in_turn or together,
     "seeds", files, parts.seeds)
   local linted = add_tasks(self, together, "lint", files, parts.lint)
   local machines, seeds, searches = {}, {}, {}
@@ -99,19 +99,19 @@ local function run_machines(self, files)
       end })
     end
   end
-  pool.run(together, math.min(jobs.cores(self.given), TOGETHER_MAX),
+  pool.run(together, math.min(jobs.cores(self.args), TOGETHER_MAX),
     self.console.progress)
   pool.run(in_turn, 1, self.console.progress)
   add_part(self, "lint", files, linted)
   add_part(self, "seeds", machines, seeds)
   add_part(self, "search", machines, searches)
-  if self.given.upgrade_from then
+  if self.args.upgrade_from then
     run_in_turn(self, "upgrade", machines, parts.upgrade)
   end
 end
 
 local function add_untested(self)
-  local has_case, most = {}, self.given.verbose and math.huge or NAMED_MAX
+  local has_case, most = {}, self.args.verbose and math.huge or NAMED_MAX
   for _, case in ipairs(self.cases) do
     has_case[case.file or ""] = true
   end
@@ -132,12 +132,12 @@ end
 local function run_parts(self, inventory)
   run_in_turn(self, "kept failures", inventory.kept, parts.kept)
   run_in_turn(self, "specs", { parts.as_one(inventory.specs,
-    self.given.files[1]) }, parts.specs)
+    self.args.files[1]) }, parts.specs)
   run_machines(self, inventory.machines)
   run_in_turn(self, "scenarios", inventory.scenarios, parts.scenario)
   self.untested = untested.list(inventory, self.cases)
   add_untested(self)
-  if not self.given.verbose then
+  if not self.args.verbose then
     self.print(test_report.failures(self.cases))
   end
 end
@@ -184,7 +184,7 @@ local function draw(self, verdict)
   if not run or core.sim_interrupted() then
     return self.console.err "luaraft test: there is no run to draw\n"
   end
-  local view, case = self.given.view, {}
+  local view, case = self.args.view, {}
   pool.run({ { name = "drawing " .. run.file.path, run = function()
     case = tools.sim(run.file, { run.words or {}, "--no-shrink", "--no-search",
       view == "" and "--view" or "--view=" .. view })
@@ -197,7 +197,7 @@ end
 -- A short search misses deep bugs, and none of its figures shows that.
 local function search_advice(self, verdict)
   for _, case in ipairs(self.cases) do
-    if case.worth and verdict == "passed" and not self.given.time then
+    if case.worth and verdict == "passed" and not self.args.time then
       return "; the search was short: add --time 1min for a longer one"
     end
   end
@@ -215,7 +215,7 @@ function cli_test.run(console, args)
     return VERDICTS.error.code
   end
   console.progress = console.progress or function(_) end
-  local self = { console = console, given = args, suite = report, cases = {},
+  local self = { console = console, args = args, suite = report, cases = {},
     print = args.json and console.err or console.out,
     failing = {} } -- kept failures that fail, by the name of their machine
   prints.mute(true)

@@ -67,7 +67,7 @@ function upgrade_trial.run(versions, record, kept)
   local report = { objections = {}, untried = {} }
   local attempt = { code = code, open_old = open_old, commands = commands,
     time = entries[1] and entries[#entries].time or before.time,
-    given = { is_test = true, is_brief = true, on_step = tostring,
+    options = { is_test = true, is_brief = true, on_step = tostring,
       variables = version.decode(code).variables } }
   local ok, failure = pcall(function()
     local one = open_old()

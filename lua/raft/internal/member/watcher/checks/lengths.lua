@@ -217,7 +217,7 @@ local function new_stop(check, operands)
         check.looks[operand], check.lists[operand] = looks + 1, list
         check.functions[operand] = running.linedefined
         if last then
-          table.insert(check.found, { operand = operand, list = list,
+          table.insert(check.findings, { operand = operand, list = list,
             last = last, defined = running.linedefined })
         end
       end
@@ -268,7 +268,7 @@ function lengths.new(watcher)
   if lengths.are_steady(watcher) then
     return {}
   end
-  local check, stops = { found = {} }, nil
+  local check, stops = { findings = {} }, nil
   function check.before()
     if not watcher.has_hole then
       return
@@ -285,8 +285,8 @@ function lengths.new(watcher)
     end
   end
   function check.after(instance)
-    while check.found[1] do
-      report(watcher, instance, table.remove(check.found, 1))
+    while check.findings[1] do
+      report(watcher, instance, table.remove(check.findings, 1))
     end
   end
   return check

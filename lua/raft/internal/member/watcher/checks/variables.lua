@@ -77,7 +77,7 @@ local function search_function(search, user)
     if name ~= "_ENV" then
       local variable = { name = name, user = user, file = info.short_src,
         number = number, value = value }
-      search.found[#search.found + 1] = variable
+      search.variables[#search.variables + 1] = variable
       add(search, value, name, variable)
     end
   end
@@ -88,7 +88,7 @@ local function search_table(search, item)
   for key, value in search.next, item.value do
     copy[key], search.count = value, search.count + 1
   end
-  item.copy, search.found[#search.found + 1] = copy, item
+  item.copy, search.variables[#search.variables + 1] = copy, item
   for i = 1, #keys do
     add(search, copy[keys[i]], item.name .. walk.step(keys[i]), item)
   end
@@ -101,8 +101,8 @@ end
 -- Returns the variables that the machine's functions reach, and how many values
 -- they have. The tables of the state are left out, unless they are constants.
 local function find(watcher, instance, constants, loader)
-  local search = { found = {}, queue = {}, count = 0, next = watcher.host.next,
-    is_full = watcher.host.is_atomic,
+  local search = { variables = {}, queue = {}, count = 0,
+    next = watcher.host.next, is_full = watcher.host.is_atomic,
     files = loader and files_of_modules(loader) or {},
     seen = { [instance] = true } }
   if watcher.library then
@@ -127,7 +127,7 @@ local function find(watcher, instance, constants, loader)
     end
     at = at + 1
   end
-  return search.found, search.count
+  return search.variables, search.count
 end
 
 -- ---- finding changes --------------------------------------------------------
