@@ -37,14 +37,14 @@ need_packages() {
 # need_conda DIR PACKAGE...: installs packages of conda-forge into DIR, once, or
 # skips the script.
 need_conda() {
-  folder=$1
+  dir=$1
   shift
-  [ "$*" != "$(cat "$folder.packages" 2> /dev/null)" ] || return 0
+  [ "$*" != "$(cat "$dir.packages" 2> /dev/null)" ] || return 0
   [ $setup = yes ] && command -v micromamba > /dev/null ||
     skip "needs $* from conda-forge; install micromamba and run $0"
-  rm -rf "$folder"
-  micromamba create -q -y -p "$folder" --override-channels -c conda-forge "$@"
-  echo "$*" > "$folder.packages"
+  rm -rf "$dir"
+  micromamba create -q -y -p "$dir" --override-channels -c conda-forge "$@"
+  echo "$*" > "$dir.packages"
 }
 
 # Sets 'mirror' to MIRROR, or to the Debian mirror that apt uses.
@@ -59,34 +59,34 @@ find_mirror() {
 # and the libraries of luaraft, into DIR. No program of that architecture runs.
 # Keeps a root that has the same packages.
 unpack_root() {
-  folder=$1 architecture=$2
+  dir=$1 architecture=$2
   shift 2
   packages="$* libc6-dev libuv1-dev libssl-dev libmicrohttpd-dev libmsgpack-dev"
   packages="$packages libxxhash-dev lua-argparse lua-luassert"
   packages="$packages busybox-static coreutils dash"
-  [ "$packages" != "$(cat "$folder.packages" 2> /dev/null)" ] || return 0
+  [ "$packages" != "$(cat "$dir.packages" 2> /dev/null)" ] || return 0
   [ $setup = yes ] || skip "there is no root for $architecture yet"
   find_mirror
-  rm -rf "$folder" "$folder.packages"
-  mkdir -p "$folder"
+  rm -rf "$dir" "$dir.packages"
+  mkdir -p "$dir"
   mmdebstrap --quiet --variant=extract --arch="$architecture" \
-    --include="$packages" bookworm "$folder" "$mirror"
+    --include="$packages" bookworm "$dir" "$mirror"
   # The cross linker would follow absolute links to this computer's libraries.
-  find "$folder/usr/lib" -type l -lname '/*' | while IFS= read -r link; do
-    ln -sfr "$folder$(readlink "$link")" "$link"
+  find "$dir/usr/lib" -type l -lname '/*' | while IFS= read -r link; do
+    ln -sfr "$dir$(readlink "$link")" "$link"
   done
-  echo "$packages" > "$folder.packages"
+  echo "$packages" > "$dir.packages"
 }
 
 # build DIR VERSION OPTION...: builds the modules for a Lua version in DIR, with
 # warnings as errors. Only what changed since the last run is compiled.
 build() {
-  folder=$1 version=$2
+  dir=$1 version=$2
   shift 2
-  cmake -S . -B "$folder" -G Ninja -DRAFT_JOINED=ON -DRAFT_OPTIMIZE=-O1 \
+  cmake -S . -B "$dir" -G Ninja -DRAFT_JOINED=ON -DRAFT_OPTIMIZE=-O1 \
     -DRAFT_LUA="$version" -DCMAKE_C_COMPILER_LAUNCHER=ccache \
     -DRAFT_WERROR=ON "$@" > /dev/null
-  ninja -k 0 -C "$folder"
+  ninja -k 0 -C "$dir"
 }
 
 # cross_build DIR VERSION ROOT COMPILER: as build, for the libraries in ROOT.

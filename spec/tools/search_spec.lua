@@ -14,7 +14,7 @@ local DRIVER = [[
 package.path = "./?.lua;lua/?.lua"
 local shell = require "raft.internal.support.shell"
 local time, chosen = 0, {}
-local given = { time = 400, from = 5, jobs = 1, folder = %q,
+local given = { time = 400, from = 5, jobs = 1, dir = %q,
   shard = { number = 1, count = 1 } }
 local function method(name, text, share, limit)
   table.insert(chosen, { name = name, share = share or 1,
@@ -65,7 +65,7 @@ end
 -- Runs one slice of a real method.
 local function slice_of(name, subject)
   local plan = method_of(name).plan(turn_of(subject),
-    { build = os.getenv "RAFT_BUILD", folder = dir })
+    { build = os.getenv "RAFT_BUILD", dir = dir })
   local status, log = Cluster.sh(plan.command.text)
   return require("scripts.lib.search.slice").judge(
     { status = status, log = log }, plan, false), log
@@ -125,7 +125,7 @@ describe("the search #once", function ()
 
   it("ends the processes that a crashed slice has left", function ()
     search [[given.time = 200
-      local lock = given.folder .. "/lock"
+      local lock = given.dir .. "/lock"
       method("a", "exec 9> " .. lock .. "; flock 9; sleep 999 & exit 1")
       method("b", "flock -w 60 " .. lock .. " true || exit 1;" .. PASS)]]
     assert.equal("failed passed", column(VERDICT))

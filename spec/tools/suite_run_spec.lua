@@ -51,7 +51,7 @@ describe("a run of scripts/test #once", function ()
     local lines = {}
     Cluster.sh(": > " .. dir .. "/ran")
     local is_passed = run.stages(assert(plan.choose(stages, given)), {
-      folder = dir .. "/logs", command = "test", cores = 1,
+      dir = dir .. "/logs", command = "test", cores = 1,
       is_whole = #given == 0, resume = given.resume, seed = given.seed,
       commit = given.commit or "aaa", repeats = given.repeats,
       goal = given.goal,

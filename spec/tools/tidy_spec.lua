@@ -414,9 +414,9 @@ describe("tidy: objects", function ()
   end)
 
   it("finds the folder of a checkout in an object", function ()
-    assert.same({}, object.folder("a.o", "\0log.c\0core/raft\0", "/a/b"))
+    assert.same({}, object.directory("a.o", "\0log.c\0core/raft\0", "/a/b"))
     assert.equal("a.o",
-      object.folder("a.o", "\0/a/b/core/raft/log.c\0", "/a/b")[1].path)
+      object.directory("a.o", "\0/a/b/core/raft/log.c\0", "/a/b")[1].path)
   end)
 
   it("lets a module export only its luaopen function", function ()

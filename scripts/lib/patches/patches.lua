@@ -155,9 +155,9 @@ local function rows_of(list)
   return text_of(rows)
 end
 
---- Copies the sources into a folder, and applies all patches to the copy.
+--- Copies the sources into a directory, and applies all patches to the copy.
 -- @return complaints; nothing was written when there are any
-function patches.copy(root, folder)
+function patches.copy(root, dir)
   local list = patches.list(root)
   local made, found = make_all(root, list)
   if #found > 0 then
@@ -172,25 +172,25 @@ function patches.copy(root, folder)
     wanted[path] = made[path] and text_of(made[path]) or read(root .. "/"
       .. path)
   end
-  shell.run("mkdir -p -- %s", folder)
-  local old = paths(folder, "find . -type f")
-  if old[1] and not read(folder .. "/core/base/bug_list.h") then
-    return { { path = folder, text = "expected a new folder, or a copy made"
+  shell.run("mkdir -p -- %s", dir)
+  local old = paths(dir, "find . -type f")
+  if old[1] and not read(dir .. "/core/base/bug_list.h") then
+    return { { path = dir, text = "expected a new folder, or a copy made"
       .. " before, got one with " .. old[1]:sub(3) } }
   end
   for _, path in ipairs(old) do
     path = path:sub(3)
     if not wanted[path] then
-      os.remove(folder .. "/" .. path)
+      os.remove(dir .. "/" .. path)
     end
   end
-  local folders = {}
+  local dirs = {}
   for path, text in pairs(wanted) do
-    local name = folder .. "/" .. path
+    local name = dir .. "/" .. path
     if read(name) ~= text then
       local above = name:match("^(.*)/")
-      if not folders[above] then
-        folders[above] = shell.run("mkdir -p -- %s", above)
+      if not dirs[above] then
+        dirs[above] = shell.run("mkdir -p -- %s", above)
       end
       write(name, text)
     end

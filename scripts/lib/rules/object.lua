@@ -150,8 +150,8 @@ end
 --- Checks that an object does not contain the path of its checkout, so that two
 -- checkouts give equal objects.
 -- @param bytes the contents of the object file
-function object.folder(path, bytes, folder)
-  if bytes:find(folder, 1, true) then
+function object.directory(path, bytes, dir)
+  if bytes:find(dir, 1, true) then
     return { { path = path, text = "names the folder of the checkout: is there"
       .. " a __FILE__?" } }
   end

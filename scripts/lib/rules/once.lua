@@ -46,8 +46,8 @@ local READERS = {
   ["lua/raft/internal/chaos/records.lua"] = true,
 }
 
-local function is_ours(file, folder)
-  return file.path:find("^" .. folder) ~= nil
+local function is_ours(file, dir)
+  return file.path:find("^" .. dir) ~= nil
     and (file.path:find "%.lua$" or file.text:find "^#![^\n]*lua") ~= nil
 end
 

@@ -135,7 +135,7 @@ local CAPITALS = { "TO" .. "DO", "FIX" .. "ME", "XX" .. "X", "HA" .. "CK" }
 local PHRASES = { "place" .. "holder", "not " .. "implemented",
   "for " .. "now" }
 -- Path prefixes that are specific to one developer's computer.
-local FOLDERS = { "/ho" .. "me/", "/wo" .. "rk/", "/Us" .. "ers/",
+local DIRS = { "/ho" .. "me/", "/wo" .. "rk/", "/Us" .. "ers/",
   "/ro" .. "ot/" }
 
 -- Tests whether 'line' contains 'word' as a whole word. A plain substring
@@ -156,9 +156,9 @@ local function banned_in(line)
       return phrase
     end
   end
-  for _, folder in ipairs(FOLDERS) do
-    if line:find(folder, 1, true) then
-      return folder
+  for _, dir in ipairs(DIRS) do
+    if line:find(dir, 1, true) then
+      return dir
     end
   end
   return nil

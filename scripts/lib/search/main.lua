@@ -23,7 +23,7 @@ local shell = require "raft.internal.support.shell"
 ---@field profile string[]?
 ---@field bug string?
 ---@field no_setup boolean?
----@field folder string of the record
+---@field dir string of the record
 ---@field build string the directory of the modules without sanitizers
 ---@field is_built boolean whether the user has provided that directory
 
@@ -98,7 +98,7 @@ end
 local function parse(words)
   local given = { from = random_seed(), jobs = 2,
     shard = { number = 1, count = 1 },
-    folder = os.getenv "SEEDS_FOLDER" or "build/seeds" }
+    dir = os.getenv "SEEDS_FOLDER" or "build/seeds" }
   for at, word in ipairs(words) do
     local name = word:match "^%-%-(.*)"
     if name == "no-setup" then

@@ -138,7 +138,7 @@ local function fuzz(turn, given)
   return { subject = fuzzer, seed = turn.short_seed,
     limit = turn.seconds + HANG,
     command = shell.line("scripts/lib/search/fuzz %s %s %d %d", fuzzer,
-      given.folder, math.ceil(turn.seconds), turn.short_seed) }
+      given.dir, math.ceil(turn.seconds), turn.short_seed) }
 end
 
 -- ---- the table ------------------------------------------------------------

@@ -17,15 +17,15 @@ end
 
 local function append_row(self, name, ...)
   local row = { os.date "!%FT%TZ", self.commit, ... }
-  append(self.folder .. "/" .. name, table.concat(row, "\t") .. "\n")
+  append(self.dir .. "/" .. name, table.concat(row, "\t") .. "\n")
 end
 
----@param folder string
+---@param dir string
 ---@param chosen search.Method[]
-function Record.new(folder, chosen)
-  assert(shell.run("mkdir -p %s/found", folder))
+function Record.new(dir, chosen)
+  assert(shell.run("mkdir -p %s/found", dir))
   local is_known, commit = shell.finish "git describe --always --dirty"
-  local self = { folder = folder, commit = is_known and commit or "unknown",
+  local self = { dir = dir, commit = is_known and commit or "unknown",
     chosen = chosen, sums = {}, groups = {}, by_key = {}, subjects = {},
     doubts = {} }
   for _, method in ipairs(chosen) do
@@ -56,7 +56,7 @@ end
 
 -- Keeps the slice's output if it has the first failure of a group.
 local function add_failures(self, name, plan, ended, result)
-  local log = ("%s/found/%s-%d.txt"):format(self.folder, name, plan.seed)
+  local log = ("%s/found/%s-%d.txt"):format(self.dir, name, plan.seed)
   local has_news = false
   for _, failure in ipairs(result.failures) do
     append_row(self, "failures.tsv", name, (failure.text:gsub("\t", " ")),

@@ -152,7 +152,7 @@ function run.search(chosen, given, now)
   local mark = tree.new_mark()
   local self = { given = given, now = now or uptime, accounts = {}, turns = 0,
     running = {}, random = random.new(given.from), is_over = false,
-    record = Record.new(given.folder, chosen),
+    record = Record.new(given.dir, chosen),
     workers = Workers.new(given.jobs + 1, shell.line(
       "unset RAFT_FULL; export %s;", mark)),
     seconds = math.min(SLICE, given.time / ROUNDS),
@@ -164,7 +164,7 @@ function run.search(chosen, given, now)
     end
   end
   self.scratch = select(2, assert(shell.finish("mktemp -d %s/running.XXXXXX",
-    given.folder)))
+    given.dir)))
   print(("commit %s, first seed %d, shard %d/%d"):format(self.record.commit,
     given.from, given.shard.number, given.shard.count))
   self.ends = self.now() + given.time

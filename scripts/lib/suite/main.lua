@@ -5,7 +5,7 @@
 
 package.path = "./?.lua;lua/?.lua"
 
-local Folder = require "scripts.lib.suite.folder"
+local Directory = require "scripts.lib.suite.directory"
 local input = require "raft.internal.support.input"
 local plan = require "scripts.lib.suite.plan"
 local run = require "scripts.lib.suite.run"
@@ -105,7 +105,7 @@ local function give_verdict(since)
       and git("merge-base", "--is-ancestor", other, "HEAD")
   end
   print("commit=" .. commit .. (since and " since=" .. since or ""))
-  return verdict.judge(stages.of("full", false), Folder.at "build/test/full",
+  return verdict.judge(stages.of("full", false), Directory.at "build/test/full",
     { excuses = read_excuses(), accepts = accepts, is_dirty = is_dirty }, print)
 end
 
@@ -125,7 +125,7 @@ if level == "full" and is_dirty then
   print "git status lists changes, so --verdict will not accept these results"
 end
 local is_passed = run.stages(chosen, {
-  folder = "build/test/" .. level,
+  dir = "build/test/" .. level,
   command = level == "default" and "scripts/test" or "scripts/test --" .. level,
   is_whole = #options.names == 0,
   resume = options.resume,

@@ -2,7 +2,7 @@
 --
 -- run.lua - runs stages in the order that they require, and reports on them.
 
-local Folder = require "scripts.lib.suite.folder"
+local Directory = require "scripts.lib.suite.directory"
 local Workers = require "scripts.lib.suite.workers"
 local plan = require "scripts.lib.suite.plan"
 local result = require "scripts.lib.suite.result"
@@ -12,7 +12,7 @@ local verdict = require "scripts.lib.suite.verdict"
 local run = {}
 
 ---@class suite.Options
----@field folder string for logs and results
+---@field dir string for logs and results
 ---@field command string the command that runs this level, for messages
 ---@field is_whole boolean whether the stages are all those of the level
 ---@field resume boolean? whether what has passed is left out
@@ -76,7 +76,7 @@ end
 -- Prints what a stage has left out. Returns how much of that is a failure.
 local function print_omissions(self, stage)
   local excuses, failed = stage.part and self.options.excuses, 0
-  for _, omission in ipairs(self.folder:outcome(stage.name).omissions) do
+  for _, omission in ipairs(self.dir:outcome(stage.name).omissions) do
     local line = ("skipped %s: %s"):format(stage.name, omission.text)
     if omission.file then
       line = ("pending in %s: %s: %s"):format(stage.name, omission.file,
@@ -95,13 +95,13 @@ end
 -- Prints what else a stage's "ok" would hide.
 local function print_caveats(self, stage)
   local print = self.options.print
-  for commit in pairs(self.folder:outcome(stage.name).commits) do
+  for commit in pairs(self.dir:outcome(stage.name).commits) do
     if commit ~= self.options.commit then
       print(("from commit %s: results of %s"):format(commit, stage.name))
     end
   end
   for i, job in ipairs(stage.jobs) do
-    local log = self.folder:flaky(stage.name, i)
+    local log = self.dir:flaky(stage.name, i)
     if log then
       print(("flaky: %s in %s; first log: %s"):format(job.file, stage.name,
         log))
@@ -146,7 +146,7 @@ local function print_total(self, passed, seconds)
     options.print(("to repeat what failed: %s %s"):format(options.command,
       table.concat(names, " ")))
   end
-  options.print(("seconds: %d; logs: %s"):format(seconds, options.folder))
+  options.print(("seconds: %d; logs: %s"):format(seconds, options.dir))
   options.print(("%d passed, %d failed"):format(passed, failed))
   return failed == 0
 end
@@ -156,7 +156,7 @@ end
 local function finish(self, state, sum)
   state.result = sum
   self.left = self.left - 1
-  self.folder:finish(state.stage.name, sum, state.commits,
+  self.dir:finish(state.stage.name, sum, state.commits,
     state.began or os.time())
   print_stage(self, state)
 end
@@ -197,7 +197,7 @@ local function advance(self, state)
     finish(self, state, result.of(stage.name, state.ended))
   else
     for i, job in ipairs(stage.jobs) do
-      local base = self.folder:file(stage.name, i)
+      local base = self.dir:file(stage.name, i)
       if not state.started[i]
          and self.workers:start(job, base, { state = state, number = i }) then
         state.started[i] = true
@@ -219,7 +219,7 @@ local function advance_all(self)
 end
 
 local function log_job(self, state, ended)
-  self.folder:log(state.stage.name, ("$ %s\n%s\nexit code %d, %.1f s CPU\n\n")
+  self.dir:log(state.stage.name, ("$ %s\n%s\nexit code %d, %.1f s CPU\n\n")
     :format(self.workers:command_of(ended.job), ended.log, ended.status,
       ended.cpu))
 end
@@ -235,9 +235,9 @@ local function count_job(self, ended)
   if result.has_passed_specs(ended) then
     local name, number = state.stage.name, ended.owner.number
     if ended.owner.first_log then
-      self.folder:keep_flaky(name, number, ended.owner.first_log)
+      self.dir:keep_flaky(name, number, ended.owner.first_log)
     end
-    self.folder:keep_job(name, number, self.workers:command_of(ended.job),
+    self.dir:keep_job(name, number, self.workers:command_of(ended.job),
       commit, ended.log)
   end
 end
@@ -254,7 +254,7 @@ local function start_repeat(self, failed)
   local owner = failed.owner
   owner.first_log = failed.log
   self.workers:start(failed.job,
-    self.folder:file(owner.state.stage.name, owner.number), owner)
+    self.dir:file(owner.state.stage.name, owner.number), owner)
 end
 
 -- Runs all stages. Returns false after Ctrl-C. A repeat waits until no other
@@ -287,10 +287,10 @@ end
 -- Returns the stages that a resumed run still has to run, and the number of
 -- specs that passed in the others. The builds that a stage needs run again,
 -- because the sources may have changed.
-local function remaining(stages, folder, print)
+local function remaining(stages, dir, print)
   local wanted, is_run, passed = {}, {}, 0
   for _, stage in ipairs(stages) do
-    wanted[stage.name] = not folder:passed(stage.name)
+    wanted[stage.name] = not dir:passed(stage.name)
   end
   local chosen = plan.with_needs(stages, wanted)
   for _, stage in ipairs(chosen) do
@@ -298,7 +298,7 @@ local function remaining(stages, folder, print)
   end
   for _, stage in ipairs(stages) do
     if not is_run[stage.name] then
-      passed = passed + folder:passed(stage.name)
+      passed = passed + dir:passed(stage.name)
       print(("%-17s passed in an earlier run"):format(stage.name))
     end
   end
@@ -310,9 +310,9 @@ end
 local function open_stage(self, stage)
   local state = { stage = stage, started = {}, ended = {}, commits = {},
     shown = 0 }
-  self.folder:forget(stage.name)
+  self.dir:forget(stage.name)
   for i, job in ipairs(stage.jobs) do
-    local log, commit = self.folder:kept_job(stage.name, i,
+    local log, commit = self.dir:kept_job(stage.name, i,
       self.workers:command_of(job))
     if log and self.options.resume and #result.pending_in(log) == 0 then
       local ended = { job = job, status = 0, log = log, cpu = 0 }
@@ -320,7 +320,7 @@ local function open_stage(self, stage)
       table.insert(state.ended, ended)
       log_job(self, state, ended)
     else
-      self.folder:forget_job(stage.name, i)
+      self.dir:forget_job(stage.name, i)
     end
   end
   return state
@@ -332,18 +332,18 @@ end
 ---@return boolean is_passed
 function run.stages(stages, options)
   local began, passed = os.time(), 0
-  local folder = Folder.open(options.folder,
+  local dir = Directory.open(options.dir,
     options.is_whole and not options.resume, options.commit)
-  local stored_seed = folder:seed(options.seed or 1)
+  local stored_seed = dir:seed(options.seed or 1)
   local seed = options.seed or stored_seed
   options.print(("seed=%s commit=%s"):format(seed, options.commit))
   local due = stages
   if options.resume then
-    due, passed = remaining(stages, folder, options.print)
+    due, passed = remaining(stages, dir, options.print)
   end
 
   local variables = shell.line("SPEC_SEED=%s", seed)
-  local self = { options = options, folder = folder, states = {}, by_name = {},
+  local self = { options = options, dir = dir, states = {}, by_name = {},
     left = #due, workers = Workers.new(options.cores, variables) }
   for i, stage in ipairs(due) do
     self.states[i] = open_stage(self, stage)

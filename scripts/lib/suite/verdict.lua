@@ -37,8 +37,8 @@ function verdict.excuse(excuses, name, omission)
 end
 
 -- Adds a stage to the report of its part.
-local function judge_stage(report, stage, folder, rules)
-  local name, outcome = stage.name, folder:outcome(stage.name)
+local function judge_stage(report, stage, dir, rules)
+  local name, outcome = stage.name, dir:outcome(stage.name)
   local function note(text, is_problem)
     local line = ("  %s %s"):format(name, text)
     if not report.has[line] then -- a file may have many pending specs
@@ -70,7 +70,7 @@ local function judge_stage(report, stage, folder, rules)
       not reason)
   end
   for i, job in ipairs(stage.jobs) do
-    if folder:flaky(name, i) then
+    if dir:flaky(name, i) then
       note("passed " .. job.file .. " only when it was repeated", false)
     end
   end
@@ -91,11 +91,11 @@ end
 
 --- Prints a line for each part, and below it what has not simply passed.
 ---@param stages suite.Stage[] those of the level "full", without "setup"
----@param folder table see folder.lua
+---@param dir table see directory.lua
 ---@param rules suite.Rules
 ---@param print fun(line: string)
 ---@return boolean may_release
-function verdict.judge(stages, folder, rules, print)
+function verdict.judge(stages, dir, rules, print)
   local reports, by_part, open = {}, {}, {}
   for _, stage in ipairs(stages) do
     if not by_part[stage.part] then
@@ -103,7 +103,7 @@ function verdict.judge(stages, folder, rules, print)
         outcomes = {}, has = {} }
       table.insert(reports, by_part[stage.part])
     end
-    judge_stage(by_part[stage.part], stage, folder, rules)
+    judge_stage(by_part[stage.part], stage, dir, rules)
   end
   for _, report in ipairs(reports) do
     if #report.outcomes == 0 then

@@ -44,7 +44,7 @@ local function choose(dir)
   return dir .. "/" .. name
 end
 
----@param path string a folder of certificates, or one certificate in it
+---@param path string a directory of certificates, or one certificate in it
 ---@return raft.plain.Files?
 ---@return string? message
 function certificate.find(path)

@@ -30,7 +30,7 @@ local NEEDS = { status = "relay", upgrade = "relay", version = "state" }
 ---@field forward boolean? with 'dir': the member passes requests about members
 --- and leadership to the leader
 ---@field to string[]? instead of 'dir': addresses of members
----@field tls string? with 'to': a folder of certificates
+---@field tls string? with 'to': a directory of certificates
 ---@field member integer? with 'to': requests go to this member instead of the
 --- leader
 ---@field cluster string? id of the only cluster that may get requests

@@ -2,14 +2,14 @@
 --
 -- directory.lua - reads and writes the files of a certificate authority.
 --
--- Besides the files listed in core/uv/tls/files.h, the folder contains ca.key
--- and issued/. issued/ keeps a copy of each certificate, so that revoking a
--- name can also revoke the earlier certificates with that name. A folder that
--- shares another one's authority has the file 'cluster', with its own cluster's
--- name.
+-- Besides the files listed in core/uv/tls/files.h, the directory contains
+-- ca.key and issued/. issued/ keeps a copy of each certificate, so that
+-- revoking a name can also revoke the earlier certificates with that name. A
+-- directory that shares another one's authority has the file 'cluster', with
+-- its own cluster's name.
 --
--- The functions of this file report failures through folder.check, which
--- raises, so the caller must run them inside folder.try.
+-- The functions of this file report failures through directory.check, which
+-- raises, so the caller must run them inside directory.try.
 
 local core = require "raft.core"
 local gitignore = require "raft.internal.support.member.gitignore"
@@ -20,7 +20,7 @@ local output = require "raft.internal.support.output"
 local directory = {}
 
 --- Returns its arguments. If they are a failure (nil, message, code), it raises
---- instead, and the enclosing folder.try returns that failure.
+--- instead, and the enclosing directory.try returns that failure.
 ---@param value any
 ---@param ... any
 ---@return any ...
@@ -114,8 +114,9 @@ function directory.cluster(dir)
     :gsub("\r?\n$", "")))) or nil
 end
 
---- Makes 'dir' a folder for the cluster 'name', with the authority of 'from'.
---- ca.key is stored last, since no certificate can be issued without it.
+--- Makes 'dir' a directory for the cluster 'name', with the authority of
+--- 'from'. ca.key is stored last, since no certificate can be issued without
+--- it.
 ---@param dir string
 ---@param from string
 ---@param name string

@@ -24,7 +24,7 @@ local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 ---@field [3] boolean whether the caller may see all that a machine writes
 
 ---@class raft.node.pages.Settings
----@field tls string? the folder of the member's certificates
+---@field tls string? the directory of the member's certificates
 ---@field addresses { id: integer, address: string }[]? new addresses of
 --- members, which override those in the configuration
 

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- source.lua - the snapshots and entries of a cluster, a directory or a backup,
--- and what is known about them. Nothing is written outside a temporary folder.
+-- and what is known about them. Nothing is written outside a temporary
+-- directory.
 --
 -- A failure raises a raft.upgrade.Failure.
 

@@ -72,7 +72,7 @@ end
 
 ---@param place raft.upgrade.Place
 ---@param cluster string
----@return string? folder
+---@return string? dir
 ---@return string? message
 local function make_dir(place, cluster)
   if place.dir and not place.backup_dir then

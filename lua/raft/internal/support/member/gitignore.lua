@@ -2,8 +2,8 @@
 --
 -- gitignore.lua - keeps private keys and members' data out of git.
 --
--- The patterns name files and not folders, since users choose the folders, and
--- may keep sources in them too.
+-- The patterns name files and not directories, since users choose the
+-- directories, and may keep sources in them too.
 
 local core = require "raft.core"
 

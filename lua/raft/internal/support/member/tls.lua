@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- tls.lua - chooses a certificate in a folder (core/uv/tls/files.h).
+-- tls.lua - chooses a certificate in a directory (core/uv/tls/files.h).
 
 local core = require "raft.core"
 
 local tls = {}
 
 --- Returns the 'tls' option for a client that acts on behalf of a member. If
--- 'path' is a folder with that member's certificate, the result is the
+-- 'path' is a directory with that member's certificate, the result is the
 -- certificate's path. Otherwise it is 'path' itself.
----@param path string? a folder of certificates, or one certificate
+---@param path string? a directory of certificates, or one certificate
 ---@param id integer
 ---@return string?
 function tls.of_member(path, id)

@@ -46,7 +46,7 @@ end
 --- one.
 ---@param console table out and err, as for raft.cli
 ---@param args table the arguments
----@param dir string|nil folder of the patches; default: where they are
+---@param dir string|nil directory of the patches; default: where they are
 --- installed
 ---@return integer code the exit code
 function bugs.run(console, args, dir)

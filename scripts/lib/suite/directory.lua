@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- folder.lua - the files that a run of scripts/test leaves in build/test/LEVEL.
+-- directory.lua - the files that scripts/test leaves in build/test/LEVEL.
 --
 --   seed            the random seed of the run
 --   commit          the commit of the latest run
@@ -16,8 +16,8 @@
 local input = require "raft.internal.support.input"
 local shell = require "raft.internal.support.shell"
 
-local Folder = {}
-Folder.__index = Folder
+local Directory = {}
+Directory.__index = Directory
 
 ---@class suite.Outcome how a stage has ended
 ---@field passed integer
@@ -36,34 +36,34 @@ end
 
 --- Returns the results of earlier runs, and changes nothing.
 ---@param path string
-function Folder.at(path)
-  return setmetatable({ path = path }, Folder)
+function Directory.at(path)
+  return setmetatable({ path = path }, Directory)
 end
 
 ---@param path string
 ---@param is_new boolean whether the files of earlier runs are deleted
 ---@param commit string of the sources
-function Folder.open(path, is_new, commit)
+function Directory.open(path, is_new, commit)
   if is_new then
     assert(shell.run("rm -rf -- %s", path))
   end
   assert(shell.run("mkdir -p -- %s", path))
   write(path .. "/commit", "w", commit .. "\n")
-  return Folder.at(path)
+  return Directory.at(path)
 end
 
 --- Returns the path of a stage's file, such as its "log".
 ---@param name string
 ---@param suffix string|integer
 ---@return string
-function Folder:file(name, suffix)
+function Directory:file(name, suffix)
   return ("%s/%s.%s"):format(self.path, name, suffix)
 end
 
 --- Returns the seed of the last run here. The first run stores 'seed'.
 ---@param seed string|integer
 ---@return string
-function Folder:seed(seed)
+function Directory:seed(seed)
   local path = self.path .. "/seed"
   if not input.read(path) then
     write(path, "w", seed .. "\n")
@@ -74,7 +74,7 @@ end
 --- Returns how a stage has ended, or nil if it has not.
 ---@param name string
 ---@return suite.Outcome?
-function Folder:outcome(name)
+function Directory:outcome(name)
   local text = input.read(self:file(name, "outcome")) or ""
   local passed, failed, cpu, began, ended, commits, rest =
     text:match "^(%d+) (%d+) (%d+) (%d+) (%d+)\n([^\n]*)\n(.*)"
@@ -97,7 +97,7 @@ end
 --- Returns how many specs a stage had, or nil unless all of it has passed.
 ---@param name string
 ---@return integer?
-function Folder:passed(name)
+function Directory:passed(name)
   local outcome = self:outcome(name)
   if outcome and outcome.failed == 0 and #outcome.omissions == 0 then
     return outcome.passed
@@ -111,7 +111,7 @@ end
 ---@param command string
 ---@param commit string on which it ran
 ---@param log string its output
-function Folder:keep_job(name, number, command, commit, log)
+function Directory:keep_job(name, number, command, commit, log)
   write(self:file(name, number .. ".passed"), "w",
     command .. "\n" .. commit .. "\n" .. log)
 end
@@ -120,7 +120,7 @@ end
 ---@param name string of the stage
 ---@param number integer of the job
 ---@param log string the output of its failure
-function Folder:keep_flaky(name, number, log)
+function Directory:keep_flaky(name, number, log)
   write(self:file(name, number .. ".flaky"), "w", log)
 end
 
@@ -128,7 +128,7 @@ end
 ---@param name string of the stage
 ---@param number integer of the job
 ---@return string?
-function Folder:flaky(name, number)
+function Directory:flaky(name, number)
   local path = self:file(name, number .. ".flaky")
   return input.read(path) and path
 end
@@ -139,7 +139,7 @@ end
 ---@param command string
 ---@return string?
 ---@return string? commit on which it ran
-function Folder:kept_job(name, number, command)
+function Directory:kept_job(name, number, command)
   local kept = input.read(self:file(name, number .. ".passed")) or ""
   if kept:sub(1, #command + 1) == command .. "\n" then
     local commit, log = kept:match("^([^\n]*)\n(.*)", #command + 2)
@@ -151,14 +151,14 @@ end
 --- Deletes the record that a job has passed.
 ---@param name string of the stage
 ---@param number integer of the job
-function Folder:forget_job(name, number)
+function Directory:forget_job(name, number)
   os.remove(self:file(name, number .. ".passed"))
   os.remove(self:file(name, number .. ".flaky"))
 end
 
 --- Deletes what an earlier run of a stage has left, apart from its jobs.
 ---@param name string
-function Folder:forget(name)
+function Directory:forget(name)
   for _, suffix in ipairs { "outcome", "log", "durations" } do
     os.remove(self:file(name, suffix))
   end
@@ -167,7 +167,7 @@ end
 --- Appends to the log of a stage.
 ---@param name string
 ---@param text string
-function Folder:log(name, text)
+function Directory:log(name, text)
   write(self:file(name, "log"), "a", text)
 end
 
@@ -176,7 +176,7 @@ end
 ---@param sum suite.Result
 ---@param commits table<string, boolean> on which its jobs ran
 ---@param began integer as from os.time
-function Folder:finish(name, sum, commits, began)
+function Directory:finish(name, sum, commits, began)
   local lines, log = {}, input.read(self:file(name, "log")) or ""
   for line in log:gmatch "\nfile: ([%d.]+ s, [^\n]*)" do
     lines[#lines + 1] = line .. "\n"
@@ -199,4 +199,4 @@ function Folder:finish(name, sum, commits, began)
   write(self:file(name, "outcome"), "w", table.concat(lines, "\n") .. "\n")
 end
 
-return Folder
+return Directory
