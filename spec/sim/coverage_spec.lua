@@ -43,7 +43,7 @@ describe("scripts/seeds: coverage #once", function ()
   it("lists and counts lines with untaken branches", function ()
     local path = os.tmpname()
     whole_file.write(path, GCOV)
-    local text = said("lua5.4 scripts/lib/seeds.lua branches < " .. path)
+    local text = said("lua5.4 scripts/lib/branches.lua < " .. path)
     os.remove(path)
     assert.equal("core/raft/a.c:20: 2 of 2: if (unseen) {\n"
       .. "core/raft/b.c:7: 1 of 2: if (both && never) {\n"

@@ -268,14 +268,15 @@ describe("a checkout #once", function ()
       return sh(("PATH=%s:$PATH seeds %s"):format(bin, words))
     end
     for words, expected in pairs { ["--help"] = 0, ["--to 5 -h"] = 0,
-      ["--job 2"] = 2, ["5"] = 2, ["--to"] = 2, ["--to --again"] = 2 } do
+      ["--job 2"] = 2, ["5"] = 2, ["--to"] = 2, ["--to --coverage"] = 2,
+      ["--to 5"] = 2 } do
       local code, text = seeds(words)
       assert.equal(expected, code, words)
       assert.matches("usage: scripts/seeds", text)
     end
     assert.equal("bin", line("ls " .. dir))
-    assert.equal(9, (seeds("--from 1 --to 2 --profile disks --seconds 2.5"
-      .. " --jobs 1 --again --coverage")))
+    assert.equal(9, (seeds("--from 1 --to 2 --profile disks --jobs 1"
+      .. " --coverage")))
   end)
 
   it("is linted also when links in build/ lead in circles", function ()
