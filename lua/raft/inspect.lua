@@ -221,7 +221,7 @@ end
 --- raft.inspect: reads the directory of a member, which may be running.
 --
 --   local ok, found = raft.inspect("data/1")
---   print(listing.log.term, #found.segments, #found.problems)
+--   print(found.log.term, #found.segments, #found.problems)
 --
 ---@param dir string the directory that raft.init made
 ---@param opts raft.inspect.Options?
