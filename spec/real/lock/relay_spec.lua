@@ -20,11 +20,11 @@ end
 
 describe("the relay of luaraft lock", function ()
   it("does not wait for ever for the front's report", function ()
-    assert.equal("all", decision { holder = true, witness = true })
+    assert.equal("all", decision { holder = true, probe = true })
   end)
 
   it("ignores a signal for the witness alone, as from pkill cat", function ()
-    assert.is_nil(decision { witness = true })
+    assert.is_nil(decision { probe = true })
   end)
 
   it("signals a command that has left the unit", function ()
@@ -33,6 +33,6 @@ describe("the relay of luaraft lock", function ()
     function process_tree.read(pid)
       return "the cgroup of " .. pid
     end
-    assert.equal("signal", decision { holder = true, witness = true })
+    assert.equal("signal", decision { holder = true, probe = true })
   end)
 end)

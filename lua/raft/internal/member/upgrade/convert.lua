@@ -132,7 +132,7 @@ local function migrate_again(report, attempt, new)
   local again = machine:prepare { code = attempt.code, index = new.index + 3,
     number = new.stored.number + 2, time = attempt.time + LATER_US,
     closes_first = true } and machine:switch()
-    and fields.read(machine, fields.new)
+    and fields.reader(machine, fields.new)
   local change = again and repeated.change_of { old = fields.new, new = again }
   if change then
     findings.object(report, "repeat", nil, "at the next upgrade, even if that"
