@@ -180,19 +180,19 @@ end
 
 -- Moves later reads to another member if that passes a trial, as in
 -- core/client/endpoint.h. Nothing runs in the background here, so the trial
--- uses time that the answered 'read' has left.
-local function maybe_leave_slow(read, timeout)
-  local members, now = read.client.members, read.client.sockets.now
+-- uses time that the answered 'call' has left.
+local function maybe_leave_slow(call, timeout)
+  local members, now = call.client.members, call.client.sockets.now
   local began = now()
   local other = began >= members.trial_at and members:other_reader()
   if not other then
     return
   end
   members.trial_at = began + TRIAL_PAUSE_US
-  local trial = new(read.task,
-    math.min(TRIAL_US, timeout / 3, (read.deadline - began) / 2),
+  local trial = new(call.task,
+    math.min(TRIAL_US, timeout / 3, (call.deadline - began) / 2),
     { only = other, may_resend = false })
-  local response = read.client.sockets.isolate(run, trial, "check_read",
+  local response = call.client.sockets.isolate(run, trial, "check_read",
     function() return encode { false, "follower" } end)
   members.trial_at = members.trial_at + TRIAL_SHARE * (now() - began)
   if response and not response.code and not trial.is_slow then
@@ -346,19 +346,20 @@ end
 
 ---@param task raft.plain.Task
 ---@param query any
----@param read string
+---@param read_kind string
 ---@param timeout integer? microseconds
 ---@param ... any max_age, index, wait and cursor, as for the C client
 ---@return true? ok, any result, string? code, table? detail
-function request.query(task, query, read, timeout, ...)
+function request.query(task, query, read_kind, timeout, ...)
   local max_age, index, wait, cursor = ...
   local body, message, code = body_of(query)
   if not body then
     return nil, message, code
   end
   local now = task.client.sockets.now
-  local call = new(task, timeout, { may_resend = true, kind = read,
-    role = (read == "stale" or read == "follower") and "reader" or "leader" })
+  local call = new(task, timeout, { may_resend = true, kind = read_kind,
+    role = (read_kind == "stale" or read_kind == "follower") and "reader"
+      or "leader" })
   local wait_until = wait and wait > 0 and now() + wait
   call.deadline = call.deadline + (wait or 0)
   call.lane = wait_until and "wait" or nil
@@ -368,8 +369,9 @@ function request.query(task, query, read, timeout, ...)
     local bounds = { max_age_us = max_age, index = index, follow = cursor,
       wait_us = wait_until and math.max(1, math.ceil(wait_until - now()))
         or nil }
-    return next(bounds) and "\147" .. body .. encode(read) .. encode(bounds)
-      or "\146" .. body .. encode(read)
+    return next(bounds)
+      and "\147" .. body .. encode(read_kind) .. encode(bounds)
+      or "\146" .. body .. encode(read_kind)
   end)
   if response and call.is_slow and call.role == "reader" then
     maybe_leave_slow(call, timeout or task.client.timeout_us)
