@@ -55,7 +55,7 @@ function log_replay.need(result, message, code)
     message = bare.reason(message) }, Failure), 0)
 end
 
---- Returns whether a raised value comes from player.need.
+--- Returns whether a raised value comes from log_replay.need.
 ---@param raised any
 ---@return boolean
 function log_replay.is_failure(raised)
@@ -245,7 +245,7 @@ function log_replay.new(directory, index, options, first, on_read)
   }, LogReplay)
 end
 
---- Makes a player without a log, which can only convert its state.
+--- Makes a replayer without a log, which can only convert its state.
 ---@param machine raft.core.Machine
 ---@param stored { code: string, number: integer } what the machine runs
 ---@param index integer the last entry that it has applied
@@ -308,20 +308,21 @@ end
 function LogReplay:invariants(time_us, on_step)
   local list = version.decode(need(self.machine:look(
     version.encode { invariant = "list" }))).invariants
-  for i, one in ipairs(list) do
+  for i, invariant in ipairs(list) do
     if on_step then
       on_step("checking invariant %d of %d", i, #list)
     end
     local bytes, message = self.machine:look(version.encode { invariant = i,
       time_us = time_us })
     local outcome = version.decode(bytes)
-    one.message, one.is_of_step = outcome.mistake, outcome.is_of_step
-    one.is_unchecked = outcome.is_unchecked
+    invariant.message, invariant.is_of_step =
+      outcome.mistake, outcome.is_of_step
+    invariant.is_unchecked = outcome.is_unchecked
     if not bytes then
-      one.is_unchecked = true
-      one.message = "it could not be checked: " .. bare.reason(message)
+      invariant.is_unchecked = true
+      invariant.message = "it could not be checked: " .. bare.reason(message)
     end
-    one.holds = one.message == nil
+    invariant.holds = invariant.message == nil
   end
   return list
 end

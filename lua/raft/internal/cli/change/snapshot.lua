@@ -13,14 +13,14 @@ local command = {
   flags = {
     flags.BARE_DIR, flags.ADMIN,
     { "--member N", "With --to: the member that takes the snapshot.",
-      read = address.id, implied = "the leader" },
+      parse = address.id, implied = "the leader" },
   },
   check = target.check_member,
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local operator = context.raft.admin(target.of(given, given.member))
+function command.run(_, args, context)
+  local operator = context.raft.admin(target.of(args, args.member))
   return context:finish(operator:snapshot())
 end
 

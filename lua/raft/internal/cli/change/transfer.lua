@@ -18,17 +18,17 @@ local command = {
   name = "transfer", group = "change",
   summary = "Transfer leadership to another member.",
   flags = {
-    flags.DIR, flags.with(flags.ADMIN_TO, { read = addresses }), flags.TLS,
-    { "--member N", "Id of the new leader.", read = address.id,
+    flags.DIR, flags.with(flags.ADMIN_TO, { parse = addresses }), flags.TLS,
+    { "--member N", "Id of the new leader.", parse = address.id,
       implied = "the leader chooses" },
   },
   check = target.check_admin,
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local operator = context.raft.admin(target.leader(given))
-  return context:finish(operator:transfer(given.member))
+function command.run(_, args, context)
+  local operator = context.raft.admin(target.leader(args))
+  return context:finish(operator:transfer(args.member))
 end
 
 return command

@@ -42,19 +42,19 @@ local command = {
       .. " fencing token in `LUARAFT_LOCK_TOKEN`.", args = "+" },
     flags.CLIENT,
     { "--ttl TIME", "How long the lock stays held if this process dies. At"
-      .. " least 100ms.", read = lasting(100 * 1000), implied = "10s" },
+      .. " least 100ms.", parse = lasting(100 * 1000), implied = "10s" },
     { "--wait TIME", "How long to wait for the lock. `0s` does not wait.",
-      read = lasting(0), implied = "no limit" },
+      parse = lasting(0), implied = "no limit" },
     { "--owner TEXT", "What others see as the holder.", implied = "HOST:PID" },
     { "--busy-code N", "The exit code if the lock is still busy after --wait.",
-      read = exit_code, implied = "1" },
-    { "--count N", "How many may hold the lock at once.", read = holders,
+      parse = exit_code, implied = "1" },
+    { "--count N", "How many may hold the lock at once.", parse = holders,
       implied = "1" },
     { "--every TIME", "Run the command only once in each period of this length,"
       .. " on all hosts together. At least 100ms.",
-      read = lasting(100 * 1000) },
+      parse = lasting(100 * 1000) },
     { "--skip-code N", "The exit code if --every skips the command.",
-      read = exit_code, implied = "76" },
+      parse = exit_code, implied = "76" },
   },
   exit_codes = {
     [0] = "The command has succeeded. Its other exit codes are passed on too.",
@@ -66,16 +66,16 @@ local command = {
   },
 }
 
-function command.check(given)
-  if given.skip_code and not given.every then
+function command.check(args)
+  if args.skip_code and not args.every then
     return "--skip-code needs --every"
   end
-  return target.check_client(given)
+  return target.check_client(args)
 end
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  return require("raft.internal.cli.client.lock.run").run(console, given,
+function command.run(console, args, context)
+  return require("raft.internal.cli.client.lock.run").run(console, args,
     context)
 end
 

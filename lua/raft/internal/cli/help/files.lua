@@ -17,18 +17,18 @@ local command = {
   summary = "Show where the manual and the examples are.",
   flags = {
     { "name", "Print only this path: " .. table.concat(NAMES, ", ") .. ".",
-      args = "?", read = parsers.one_of(NAMES), label = "NAME" },
+      args = "?", parse = parsers.one_of(NAMES), label = "NAME" },
   },
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  for _, one in ipairs(given.name and { given } or files.LIST) do
+function command.run(console, args, context)
+  for _, one in ipairs(args.name and { args } or files.LIST) do
     local path, message = files.path(one.name)
     if not path then
       return context:fail(message, "not_found")
     end
-    console.out((given.name and "" or ("%-10s "):format(one.name)) .. path
+    console.out((args.name and "" or ("%-10s "):format(one.name)) .. path
       .. "\n")
   end
   return 0

@@ -13,23 +13,23 @@ local command = {
   flags = {
     flags.ID,
     { "--dir DIR", "A directory that is empty or does not exist.", count = 1,
-      read = parsers.directory },
+      parse = parsers.directory },
     flags.MEMBERS,
     { "--name NAME", "Name of the cluster, the same for all members. It has at"
-      .. " most 63 bytes.", read = parsers.cluster_name, implied = "raft" },
+      .. " most 63 bytes.", parse = parsers.cluster_name, implied = "raft" },
   },
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local ok, message, code = context.raft.init {
-    id = given.id, dir = given.dir, members = parsers.by_id(given.members),
-    name = given.name,
+    id = args.id, dir = args.dir, members = parsers.by_id(args.members),
+    name = args.name,
   }
   if not ok then
     return context:fail(message, code)
   end
-  console.out(json.encode { dir = given.dir, id = given.id } .. "\n")
+  console.out(json.encode { dir = args.dir, id = args.id } .. "\n")
   return 0
 end
 

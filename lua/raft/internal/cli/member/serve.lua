@@ -48,20 +48,20 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
       implied = "the version in the log" },
     { title = "Start a cluster",
       { "--dir DIR", "The member's data directory, which --peers, --create,"
-        .. " --join or init makes.", count = 1, read = parsers.directory },
+        .. " --join or init makes.", count = 1, parse = parsers.directory },
       { "--peers ADDRESSES", "3 to 14 hosts, the same list on each. An empty"
         .. " host joins their cluster under a new id. If all are empty, they"
         .. " wait for `luaraft bootstrap` or a restore.",
-        read = address.peers },
+        parse = address.peers },
       { "--bootstrap", "With --peers, for data that may be lost: make an empty"
         .. " cluster whenever all hosts are empty." },
       { "--no-bootstrap", "With --peers: refuse `luaraft bootstrap`." },
-      { "--listen HOST:PORT", "Address to listen at.", read = parsers.address,
+      { "--listen HOST:PORT", "Address to listen at.", parse = parsers.address,
         implied = "the member's own" },
       { "--advertise HOST:PORT", "Address at which others reach this member. A"
-        .. " restart announces it to the leader.", read = parsers.address },
+        .. " restart announces it to the leader.", parse = parsers.address },
       { "--name NAME", "With --peers or --create: the name of the cluster.",
-        read = parsers.cluster_name,
+        parse = parsers.cluster_name,
         implied = "raft, or with --peers that of the certificate" },
     },
     { title = "Security",
@@ -75,7 +75,7 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
     },
     { title = "The state machine",
       flags.MACHINE_OPTIONS,
-      { "--memory SIZE", "Memory limit for the machine.", read = quantity.size,
+      { "--memory SIZE", "Memory limit for the machine.", parse = quantity.size,
         implied = quantity.size_text(DEFAULT_MEMORY) },
       flags.NO_SANDBOX,
       { "--upgrade", "For development: upgrade the cluster to the file if it"
@@ -85,40 +85,41 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
     },
     { title = "HTTP and logging",
       { "--http HOST:PORT", "A further address to listen at, for HTTP only.",
-        read = parsers.address },
+        parse = parsers.address },
       { "--http-hosts NAMES", "Further names that HTTP clients use for this"
         .. " member: `a.example,b.example`." },
       { "--http-token-file FILE", "With --tls: a file with a token that gives"
         .. " access to `/metrics` and the live page.",
-        read = parsers.directory },
+        parse = parsers.directory },
       { "--forward", "As a follower, serve HTTP requests that arrive through a"
         .. " balancer or a tunnel, in place of a redirect." },
       { "--log FORM", "Format of the log on stderr: `text` or `json`.",
-        read = parsers.one_of { "text", "json" }, default = "text" },
+        parse = parsers.one_of { "text", "json" }, default = "text" },
       { "--level LEVEL", "Log level: `info`, `debug` or `wire`.",
-        read = parsers.one_of { "info", "debug", "wire" }, implied = "info" },
+        parse = parsers.one_of { "info", "debug", "wire" }, implied = "info" },
     },
     { title = "Replace dead hosts",
       { "--drop-after TIME", "With --peers: remove a host that is not among"
         .. " them, and has been silent for this long.",
-        read = parsers.duration, implied = "never" },
+        parse = parsers.duration, implied = "never" },
       { "--voters N", "With --peers or --admit: joiners beyond N voters wait as"
-        .. " spares.", read = parsers.number(address.MEMBERS_MAX - 1),
+        .. " spares.", parse = parsers.number(address.MEMBERS_MAX - 1),
         implied = "no limit" },
       { "--replace-after TIME", "With --voters: a spare replaces a voter that"
-        .. " has been silent for this long.", read = parsers.duration,
+        .. " has been silent for this long.", parse = parsers.duration,
         implied = "never" },
       { "--swap-after TIME", "With --voters: a voter lends its vote to a spare"
         .. " if it stops, or is silent, stalled or full for this long.",
-        read = parsers.duration, implied = "never" },
+        parse = parsers.duration, implied = "never" },
     },
     { title = "Set up members without --peers",
       { "--create", "Bootstrap a cluster of one member. This fails if the"
         .. " directory is in use, or if an address of --join answers." },
       { "--join ADDRESSES", "If the directory is empty, join the cluster of"
-        .. " these members: `host:port,host:port`.", read = address.list },
+        .. " these members: `host:port,host:port`.", parse = address.list },
       { "--id N", "With --create or --join: the id in the new member's"
-        .. " certificate.", read = address.id, implied = "the next unused id" },
+        .. " certificate.", parse = address.id,
+        implied = "the next unused id" },
       { "--admit", "As leader, let members join and leave by themselves."
         .. " Without TLS, anyone who reaches the port can then change the"
         .. " members." },
@@ -127,25 +128,25 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
     },
     { title = "Tuning",
       { "--limits JSON", "Limits of the member, such as"
-        .. ' `{"snapshot_bytes":"1GiB"}`.', read = parsers.limits },
+        .. ' `{"snapshot_bytes":"1GiB"}`.', parse = parsers.limits },
       { "--timings JSON", 'Timings of the member, such as `{"heartbeat":"50ms",'
-        .. ' "election_timeout":"250ms"}`.', read = parsers.timings },
+        .. ' "election_timeout":"250ms"}`.', parse = parsers.timings },
       { "--abandoned RULE", "For a waiting command whose caller has left:"
         .. " `drop` it if a later command has passed it, or `keep` all commands"
         .. " in their order of arrival.", implied = "drop",
-        read = parsers.one_of(ABANDONED.words) },
+        parse = parsers.one_of(ABANDONED.words) },
     },
     { title = "Updates and repairs",
       { "--hold-features", "While you try an update: the cluster enables no new"
         .. " feature, so its members can return to the previous luaraft. A"
         .. " new cluster refuses it." },
       { "--repair N", "Run the file in place of version N, whose code stops the"
-        .. " member.", read = parsers.number() },
+        .. " member.", parse = parsers.number() },
       { "--replace-state", "Discard the machine's state, and get the leader's"
         .. " state." },
       { "--addresses MEMBERS", "Where members are now, if the addresses in the"
         .. " log are outdated: `1=host:port,2=host:port`.",
-        read = address.members },
+        parse = address.members },
     },
   },
   exclusive = { { "--bootstrap", "--no-bootstrap" } },
@@ -164,56 +165,56 @@ Usage: luaraft serve --dir DIR [FLAGS] [MACHINE]]=],
   exit_on = { lost_commits = 8 },
 }
 
-function command.check(given)
-  if (given.upgrade or given.repair) and not given.machine then
+function command.check(args)
+  if (args.upgrade or args.repair) and not args.machine then
     return ("--%s needs the machine's file"):format(
-      given.upgrade and "upgrade" or "repair")
-  elseif parsers.accepted(given.accept) and not given.upgrade then
+      args.upgrade and "upgrade" or "repair")
+  elseif parsers.accepted(args.accept) and not args.upgrade then
     return "--accept needs --upgrade"
-  elseif given.add_rollback and not given.upgrade then
+  elseif args.add_rollback and not args.upgrade then
     return "--add-rollback needs --upgrade"
-  elseif given.rebuild_indexes and not given.upgrade then
+  elseif args.rebuild_indexes and not args.upgrade then
     return "--rebuild-indexes needs --upgrade"
-  elseif parsers.renames(given.rename) and not given.upgrade then
+  elseif parsers.renames(args.rename) and not args.upgrade then
     return "--rename needs --upgrade"
-  elseif given.variables and not given.upgrade then
+  elseif args.variables and not args.upgrade then
     return "--variables needs --upgrade"
-  elseif given.tls_allow_plain and not given.tls then
+  elseif args.tls_allow_plain and not args.tls then
     return "--tls-allow-plain needs --tls"
-  elseif given.bootstrap and not given.peers then
+  elseif args.bootstrap and not args.peers then
     return "--bootstrap needs --peers"
   end
-  return require("raft.internal.member.node.start").problem(given, "--")
+  return require("raft.internal.member.node.start").problem(args, "--")
 end
 
 -- Each flag gives the option of raft.node that has its name.
 ---@param console raft.cli.Console
----@param given table the options
+---@param args table the options
 ---@return table options for raft.node
-local function node_options(console, given)
-  local o = bounds.copy_timings(given.timings or {}, {})
+local function node_options(console, args)
+  local o = bounds.copy_timings(args.timings or {}, {})
   for name in pairs(schemas.NODE) do
-    o[name] = o[name] or given[name] or nil
+    o[name] = o[name] or args[name] or nil
   end
-  if given.no_bootstrap then
+  if args.no_bootstrap then
     o.bootstrap = false
   end
-  o.addresses = given.addresses and parsers.by_id(given.addresses)
-  o.accept = parsers.accepted(given.accept)
-  o.renames = parsers.renames(given.rename)
-  o.variables = given.variables and given.variables.value
-  o.machine_options = given.machine_options and given.machine_options.value
-  o.sandbox, o.awaits_upgrade = not given.no_sandbox, given.upgrade
-  o.on_log = log.writer(given.log, console.err)
+  o.addresses = args.addresses and parsers.by_id(args.addresses)
+  o.accept = parsers.accepted(args.accept)
+  o.renames = parsers.renames(args.rename)
+  o.variables = args.variables and args.variables.value
+  o.machine_options = args.machine_options and args.machine_options.value
+  o.sandbox, o.awaits_upgrade = not args.no_sandbox, args.upgrade
+  o.on_log = log.writer(args.log, console.err)
   return o
 end
 
 ---@param console raft.cli.Console
----@param given table the options
+---@param args table the options
 ---@param at string
-local function announce(console, given, at)
+local function announce(console, args, at)
   local function say(record, text)
-    console.err((given.log == "json" and json.encode(record)
+    console.err((args.log == "json" and json.encode(record)
       or "luaraft serve: " .. text) .. "\n")
   end
   local warning = system.warning()
@@ -223,10 +224,10 @@ local function announce(console, given, at)
   say({ kind = "serve.listening", address = at }, "listening at " .. at)
 end
 
----@param given table the options
+---@param args table the options
 ---@return string
-local function memory_hint(given)
-  local memory = given.memory or DEFAULT_MEMORY
+local function memory_hint(args)
+  local memory = args.memory or DEFAULT_MEMORY
   return ("The machine may use --memory %s, if the host has that much free.\n"
     .. "Nothing is lost. More memory cannot help a command that allocates"
     .. " without end.\nIf the state has grown, start this member again with"
@@ -236,10 +237,10 @@ local function memory_hint(given)
 end
 
 -- Returns the shell commands that get a diverged member running again.
----@param given table the options
+---@param args table the options
 ---@param words string[] the command line
 ---@return string
-local function diverged_hint(given, words)
+local function diverged_hint(args, words)
   local typed = {}
   for _, word in ipairs(words) do
     if word ~= "--replace-state" then
@@ -251,7 +252,7 @@ local function diverged_hint(given, words)
     .. "  luaraft %s --replace-state\n"
     .. "Otherwise remove the cause, and allow a replay of the log:\n"
     .. "  rm %s\n"):format(table.concat(typed, " "),
-      shell.typed(diverged.path(given.dir)))
+      shell.typed(diverged.path(args.dir)))
 end
 
 -- Steps a joiner until it listens. Otherwise closes it.
@@ -273,30 +274,30 @@ local function await_directory(node)
 end
 
 ---@type raft.cli.Run
-local function serve(console, given, context)
+local function serve(console, args, context)
   local node, message, code
   console = { out = console.out, err = log.unblocked(console.err, function ()
     return not (node and node.handle and node.handle:phase() == "open")
   end) }
   context.console = console
   local function ended()
-    if code == "not_initialised" and not (given.peers or given.join) then
-      message = NO_LOG:format(given.dir)
+    if code == "not_initialised" and not (args.peers or args.join) then
+      message = NO_LOG:format(args.dir)
     elseif code == "machine" then
       message = advice.added_to(tostring(message))
     end
     local exit_code = context:fail(message, code)
     if code == "lost_commits" then
-      console.err(lost_commits.hint(context.raft, given.dir, tostring(message)))
+      console.err(lost_commits.hint(context.raft, args.dir, tostring(message)))
     elseif code == "no_memory" then
-      console.err(memory_hint(given))
+      console.err(memory_hint(args))
     elseif code == "diverged" then
-      console.err(diverged_hint(given, context.words))
+      console.err(diverged_hint(args, context.words))
     end
     return exit_code
   end
-  node, message, code = context.raft.node(node_options(console, given))
-  if node and (given.join or given.peers) and not node:fd() then
+  node, message, code = context.raft.node(node_options(console, args))
+  if node and (args.join or args.peers) and not node:fd() then
     node, message, code = await_directory(node)
     if not (node or message) then
       return OK
@@ -306,7 +307,7 @@ local function serve(console, given, context)
     local exit_code = ended()
     return EXIT_AT_START[code] or exit_code
   end
-  announce(console, given, node:address())
+  announce(console, args, node:address())
   local ok
   ok, message, code = node:run()
   if ok then
@@ -318,13 +319,13 @@ end
 -- With --peers, a host that runs is meant to be a member. So a removed one
 -- joins again, once its files have been moved aside.
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local exit_code
   repeat
-    exit_code = serve(console, given, context)
-  until not (given.peers and exit_code == REMOVED
+    exit_code = serve(console, args, context)
+  until not (args.peers and exit_code == REMOVED
     and require("raft.internal.member.node.membership.join")
-      .is_empty(given.dir))
+      .is_empty(args.dir))
   return exit_code
 end
 

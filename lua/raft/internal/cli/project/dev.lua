@@ -13,7 +13,7 @@ local command = {
     { "machine FILE", "A Lua file, or a module name such as `raft.kv`.",
       args = "?", implied = "the machine in the current directory" },
     { "--keep DIR", "Keep the state in this directory, for the next start.",
-      read = parsers.directory, implied = "a temporary directory" },
+      parse = parsers.directory, implied = "a temporary directory" },
     flags.MACHINE_OPTIONS, flags.ADD_ROLLBACK, flags.RENAME, flags.VARIABLES,
     { "--strict", "Exit with 1 if an error, a failed call or a warning was"
       .. " shown. Refusals do not count." },
@@ -27,8 +27,8 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  return require("raft.internal.cli.project.dev.run").run(console, given,
+function command.run(console, args, context)
+  return require("raft.internal.cli.project.dev.run").run(console, args,
     context)
 end
 

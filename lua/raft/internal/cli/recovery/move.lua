@@ -11,16 +11,16 @@ local command = {
   summary = "Tell a stopped member the new addresses of its cluster.",
   flags = {
     { "--dir DIR", "Directory of the member.", count = 1,
-      read = parsers.directory },
+      parse = parsers.directory },
     { "--addresses MEMBERS", "New addresses: `1=host:port,2=host:port`.",
-      count = 1, read = address.members },
+      count = 1, parse = address.members },
   },
 }
 
 ---@type raft.cli.Run
-function command.run(_, given, context)
-  local ok, message, code = context.raft.move { dir = given.dir,
-    addresses = parsers.by_id(given.addresses) }
+function command.run(_, args, context)
+  local ok, message, code = context.raft.move { dir = args.dir,
+    addresses = parsers.by_id(args.addresses) }
   return ok and 0 or context:fail(message, code)
 end
 

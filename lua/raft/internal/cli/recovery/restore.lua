@@ -13,25 +13,25 @@ local command = {
   summary = "Make the directory of a member of a new cluster from a backup.",
   flags = {
     { "file", "The backup, the same for all members. `-` is stdin.",
-      read = parsers.directory },
+      parse = parsers.directory },
     flags.ID, flags.NEW_DIR, flags.MEMBERS,
-    { "--name NAME", "Name of the new cluster.", read = parsers.cluster_name,
+    { "--name NAME", "Name of the new cluster.", parse = parsers.cluster_name,
       implied = "the old name, followed by `-restored`" },
   },
 }
 
 ---@type raft.cli.Run
-function command.run(console, given, context)
+function command.run(console, args, context)
   local report, clear = progress.new(console, "restore")
-  local ok, info, code = context.raft.backup.restore { file = given.file,
-    dir = given.dir, id = given.id, members = parsers.by_id(given.members),
-    name = given.name, on_step = report,
+  local ok, info, code = context.raft.backup.restore { file = args.file,
+    dir = args.dir, id = args.id, members = parsers.by_id(args.members),
+    name = args.name, on_step = report,
     on_write = progress.announcer(console, "restore", "writing") }
   clear()
   if not ok then
     return context:fail(info, code)
   end
-  console.err("luaraft restore: " .. backup.chown_advice(given.dir))
+  console.err("luaraft restore: " .. backup.chown_advice(args.dir))
   console.out(backup.describe(info))
   return 0
 end

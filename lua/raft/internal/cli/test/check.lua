@@ -20,17 +20,17 @@ local command = {
     { "--promises LIST", "Check only these weaker promises:"
       .. " `no-lost-writes,replicas-agree`." },
     { "--initial JSON", "First state of each object, such as `0`.",
-      read = parsers.json, implied = "that of the model" },
+      parse = parsers.json, implied = "that of the model" },
     { "--order ORDER", "What orders the events: `time` or `file`.",
       choices = { "time", "file" } },
     { "--strict", "Exit with 3 if the orders of the file and of its times"
       .. " disagree." },
     { "--limit-states N", "Stop the search of a key after this many states.",
-      read = parsers.number(), default = "20000000" },
+      parse = parsers.number(), default = "20000000" },
     { "--limit-memory SIZE", "Memory limit for reading and searching.",
-      read = quantity.size, default = "1GiB" },
+      parse = quantity.size, default = "1GiB" },
     { "--limit-time TIME", "CPU time limit for each file.",
-      read = quantity.duration, implied = "no limit" },
+      parse = quantity.duration, implied = "no limit" },
     { "--no-partition", "Check all keys together, not one by one." },
     { "--json", "Print JSON, one line per file." },
   },
@@ -46,8 +46,8 @@ local command = {
 }
 
 ---@type raft.cli.Run
-function command.run(console, given)
-  return require("raft.internal.cli.test.check.run").run(console, given)
+function command.run(console, args)
+  return require("raft.internal.cli.test.check.run").run(console, args)
 end
 
 return command

@@ -64,7 +64,7 @@ local function sync(call, copy, task, timeout)
       task:sleep(math.min(PAUSE_MIN_US + spent / 8, line.PAUSE_US))
     else
       local ok, answer, code, detail = task:send("query",
-        copy.question(shown.cursor), "follower", math.ceil(timeout - spent),
+        copy.query_of(shown.cursor), "follower", math.ceil(timeout - spent),
         nil, nil, 1)
       if ok or code == "position_lost" then
         asked, present = shown, ok and not answer.more and answer.cursor
@@ -82,14 +82,14 @@ end
 --- Waits until the mirror's function has seen all writes that were answered
 --- before this call. So do not call it in that function. With raft.plain,
 --- another coroutine must be in the mirror's 'wait'.
----@param given raft.client.SyncOptions?
+---@param opts raft.client.SyncOptions?
 ---@return true? ok
 ---@return string? message
 ---@return string? code "closed": the mirror has ended
 ---@return table? detail
-function Mirror:sync(given)
+function Mirror:sync(opts)
   local own = state_of(self, "sync")
-  local o = options.check("mirror:sync", given, SYNC)
+  local o = options.check("mirror:sync", opts, SYNC)
   return own.tasks.run(own.client, function(task)
     return sync(self, own.copy, task, o.timeout or task.client.timeout_us)
   end)

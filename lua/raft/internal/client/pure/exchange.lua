@@ -191,8 +191,8 @@ end
 -- connection. If not, a reason or the member's refusal may follow.
 local function check_cluster(call, at, connection, greeting)
   local began = call.client.sockets.now()
-  local question = setmetatable({ may_resend = true }, { __index = call })
-  local response, more = ask(question, connection, greeting, CHECK_ID, "status",
+  local query = setmetatable({ may_resend = true }, { __index = call })
+  local response, more = ask(query, connection, greeting, CHECK_ID, "status",
     "\144")
   if not response then
     return false, more
@@ -363,7 +363,7 @@ function exchange.run(call, at, method, params_of)
   call.at, call.generation = at, at.generation
   local greeting, is_ready = is_new and GREETING or "", true
   local response, more
-  if is_new and (at.cluster or #members.list > members.given) then
+  if is_new and (at.cluster or #members.list > members.given_count) then
     is_ready, more, response = check_cluster(call, at, connection, greeting)
     greeting = ""
   end

@@ -134,10 +134,10 @@ function regressions.object(report, fault, command, where)
     call, command.index, where or "", fault.text)
 end
 
--- Applies the commands to the state of a player.
+-- Applies the commands to the state of a replayer.
 ---@return table<raft.upgrade.Command, raft.upgrade.Fault>
-local function try(one, groups, time)
-  local machine, index, faults = one.machine, one.index + 4, {}
+local function try(replayer, groups, time)
+  local machine, index, faults = replayer.machine, replayer.index + 4, {}
   local pieces = groups[2] and log_replay.save(machine)
   machine:watch(true)
   machine:check_invariants "none"
