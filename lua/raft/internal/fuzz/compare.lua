@@ -1,6 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- compare.lua - the costly checks of a runner's log, on other instances.
+--
+-- One instance cannot show that members would disagree, so the log is applied
+-- to further ones: to new instances (compare/replicas.lua), to instances that
+-- are restored from a snapshot (restore.lua), and to one that is upgraded to
+-- its own code (migration.lua). The last two need snapshots, and the last also
+-- a sandbox. The first failure ends the comparisons.
 
 local Replicas = require "raft.internal.fuzz.compare.replicas"
 local migration = require "raft.internal.fuzz.compare.migration"

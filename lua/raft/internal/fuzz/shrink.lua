@@ -1,7 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- shrink.lua - makes failing steps fewer and simpler. The caller plays them, on
--- a bare machine (save/finding.lua) or on a cluster (save/failure.lua).
+-- shrink.lua - makes failing steps fewer and simpler.
+--
+-- A random failure has many steps that do not matter. The shrinker tries a
+-- change, and keeps it if the steps still fail in the same way. It first drops
+-- steps, in ever smaller chunks, then rewrites steps so that more can be
+-- dropped, and at last makes pauses round and values small. Ids follow the
+-- answers that they came from (save/references.lua).
+--
+-- The caller plays the steps, on a bare machine (save/finding.lua) or on a
+-- cluster (save/failure.lua). Each phase has a budget of work, so that the
+-- result repeats.
 
 local Script = require "raft.internal.fuzz.save.script"
 local chunks = require "raft.internal.support.chunks"

@@ -1,8 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- replicas.lua - applies a runner's log to other instances of the machine, and
--- compares their results and states. The first difference is raised as a
--- raft.fuzz.Failure, which Runner:finish catches.
+-- compares their results and states.
+--
+-- Members must agree, although only some of them answer queries and each may
+-- batch the entries differently. So two new instances apply the log entry by
+-- entry, and a third applies it in batches. All must end in the state of the
+-- runner's instance, which has also answered the queries.
+--
+-- The texts of errors are not compared. The first difference is raised as a
+-- raft.fuzz.Failure, which compare.all catches.
 
 local bare = require "raft.machine.bare"
 local core = require "raft.core"

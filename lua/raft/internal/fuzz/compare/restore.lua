@@ -1,7 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- restore.lua - compares machines that were restored from a snapshot with those
--- that have applied the whole log. It fails as compare/replicas.lua does.
+-- restore.lua - checks that a snapshot holds all of a machine's state.
+--
+-- If a snapshot omits something, a restored member differs from the others,
+-- often only much later. So the snapshot of the middle of the log is restored
+-- into a new instance and into a used one, and both must apply the rest with
+-- the original's results and states. Queries must keep their answers too. A
+-- command that takes another number of steps after a restore reveals a cache,
+-- which is only a warning.
+--
+-- A difference is raised as in compare/replicas.lua.
 
 local core = require "raft.core"
 local explain = require "raft.internal.fuzz.compare.explain"

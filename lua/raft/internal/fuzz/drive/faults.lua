@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- faults.lua - the steps of a driven run that are faults.
+-- faults.lua - the steps of a driven run (run.lua) that are faults.
+--
+-- The aim is to test the user's machine, so these faults make members replay
+-- their log, restore a snapshot or change their leader while calls go on. Each
+-- one runs in the background and ends by itself.
 
 local nemesis = require "raft.nemesis"
 

@@ -2,8 +2,14 @@
 --
 -- run.lua - performs the steps of one driven run.
 --
+-- A driven run tests a machine for which nobody has written a scenario:
+-- raft.drive sends generated calls to a cluster, and injects faults between
+-- them. The run is a list of steps (steps.lua), so that a failure can be shrunk
+-- and saved.
+--
 -- Random calls and faults run in the background, so they overlap. A call waits
--- only for a free client, and a sleep for the end of all calls and faults.
+-- only for a free client, whereas a sleep waits for the end of all calls and
+-- faults.
 
 local Script = require "raft.internal.fuzz.save.script"
 local Subject = require "raft.internal.fuzz.drive.subject"

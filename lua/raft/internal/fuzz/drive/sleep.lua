@@ -1,6 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- sleep.lua - lets time pass in a driven run, and skips what is idle.
+--
+-- A machine's timers may be hours away, and simulating each heartbeat until
+-- then would take most of a run. So a sleep proceeds in slices, and asks the
+-- leader after each when the next timer is due. It may skip the time until
+-- shortly before that, by a "leap" or a "jump" (steps.lua). A sleep ends early
+-- if a repeating timer causes too many ticks.
 
 local timers = require "raft.internal.fuzz.save.timers"
 

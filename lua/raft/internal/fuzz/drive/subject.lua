@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- subject.lua - the machine of a driven run: the version whose generator makes
--- the calls, the upgrade to the new version, and whether commands succeed.
+-- subject.lua - the machine that a driven run (run.lua) tests.
+--
+-- A run may begin with an old version and upgrade to the new one, so the
+-- generator of its calls changes on the way. A run also proves little if that
+-- upgrade never happens, or if the machine refuses every command. This file
+-- follows both, and makes such a run inconclusive.
 
 local Commands = require "raft.internal.fuzz.generate.commands"
 local core = require "raft.core"

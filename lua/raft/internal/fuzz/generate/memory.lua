@@ -1,8 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- memory.lua - for generators with variables of their own. Their calls depend
--- on those before, so a sequence that skips one may be impossible. A machine
--- may trust its generator, and then such a sequence proves no bug.
+-- memory.lua - supports generators that keep variables between calls.
+--
+-- The search and the shrinker skip calls, which is harmless if each call
+-- depends only on its random bits and on earlier answers. With variables, the
+-- shorter sequence may be one that the generator would never make, and a
+-- machine may trust its generator, so a failure would prove no bug. This file
+-- detects such a generator, and draws the calls of a sequence again from their
+-- bits.
 
 local core = require "raft.core"
 

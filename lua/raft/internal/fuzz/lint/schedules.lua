@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- schedules.lua - what lint says about the timers of service.every.
+-- schedules.lua - lint's remarks about the timers of service.every.
+--
+-- Two things about a recurring timer are easy to miss: a period without a unit
+-- counts as microseconds, and a timer with a long period may never run in a
+-- test. Neither proves a bug, so neither fails the lint.
 
 local warnings = require "raft.internal.member.watcher.warnings"
 

@@ -1,6 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- checkpoints.lua - lets a runner return to a point of an earlier sequence.
+--
+-- The search continues from the same states many times, and playing their steps
+-- again each time would be slow. So a checkpoint holds a snapshot of the
+-- machine and the runner's clocks. It also keeps the steps that led there,
+-- because a failure must be reported with its whole sequence. Without a usable
+-- snapshot, those steps are played again.
 
 local Reads = require "raft.internal.fuzz.compare.reads"
 local work = require "raft.internal.fuzz.run.work"

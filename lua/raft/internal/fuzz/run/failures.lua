@@ -1,6 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- failures.lua - turns the notes of a watched machine into a failure.
+--
+-- The checks inside an instance (handle:watch) do not stop it, but leave notes.
+-- This file decides which of them fail a test, and a broken invariant comes
+-- first. Each failure has a key that is the same for the same mistake, so that
+-- the shrinker can tell whether fewer steps still show that mistake.
 
 local printable = require "raft.internal.support.printable"
 local warnings = require "raft.internal.member.watcher.warnings"

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- work.lua - counts a runner's work. Unlike time, work is the same on each
--- host. A million units take about a second.
+-- work.lua - counts a runner's work.
+--
+-- A budget in seconds would end a search at another step on each host, so its
+-- result would not repeat. Budgets are therefore in units of work, which are
+-- estimated from the steps, the instructions and the sizes of values. A million
+-- units take about a second.
 
 local work = { STEP = 100, ENTRY = 100, LOAD = 50000 }
 

@@ -1,6 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- checked.lua - a unit that raises an error if a saved spec is out of date.
+-- checked.lua - wraps the raft.unit of a saved spec, and raises an error if the
+-- spec is out of date.
+--
+-- After an edit of the machine, saved calls may be refused before they reach
+-- the bug, and the spec would pass without testing anything. So the wrapper
+-- reports each call to a script (script.lua), and asks for the verdict
+-- (outdated.lua) when the spec finishes, or as soon as the script is out of
+-- date.
 
 local Handlers = require "raft.internal.fuzz.generate.handlers"
 local Script = require "raft.internal.fuzz.save.script"

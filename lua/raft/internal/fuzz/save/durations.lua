@@ -2,8 +2,10 @@
 --
 -- durations.lua - adds the unit that a duration in a saved call lacks.
 --
--- Only the refusal shows which argument of an undeclared handler is a duration.
--- For the other handlers, Handlers:with_units knows that beforehand.
+-- A saved call may hold a bare number where the machine now wants a duration
+-- with a unit. If the handler declares no arguments, only its refusal shows
+-- which number that is, so the call is sent, corrected and sent again. For the
+-- other handlers, Handlers:with_units knows that beforehand.
 
 local ordered = require "raft.ordered"
 local quantity = require "raft.internal.support.quantity"

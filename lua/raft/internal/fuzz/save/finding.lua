@@ -1,6 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- finding.lua - makes the finding of lint's report from a runner's failure.
+-- finding.lua - turns a runner's failure into a finding, which is the entry of
+-- lint's report that the user acts on.
+--
+-- A failure may come after hundreds of random steps, most of which do not
+-- matter. So they are shrunk on a second runner, whose coverage and warnings
+-- stay out of the report. The finding gets the remaining steps as a spec
+-- (spec.lua) and as a story (story.lua). Shrinking tries the quick checks
+-- first, and the thorough ones only if the failure needs them.
 
 local Commands = require "raft.internal.fuzz.generate.commands"
 local Handlers = require "raft.internal.fuzz.generate.handlers"

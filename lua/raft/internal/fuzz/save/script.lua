@@ -1,7 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- script.lua - one run of saved calls. It gives their references values, and
--- notes whether the calls still reach the situation that once failed.
+-- script.lua - follows one run of saved calls.
+--
+-- Saved calls must outlive edits of the machine, which may then hand out other
+-- ids. So an argument can be a reference to an earlier answer or to the state
+-- (references.lua), and the script looks up its value during the run.
+--
+-- The script also notes whether the calls still reach the situation that once
+-- failed. A fix often refuses one call, but further refusals, or a call that no
+-- longer fits its handler, suggest that the calls are out of date.
 
 local ordered = require "raft.ordered"
 local private = require "raft.machine.private"

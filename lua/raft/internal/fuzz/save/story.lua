@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- story.lua - the stories (state/story.lua) of lint's findings.
+-- story.lua - adds a story to a finding or a warning of lint.
+--
+-- A story shows the user, entry by entry, what has led to a failure.
+-- member/state/story.lua tells it by replaying a log, so this file converts a
+-- runner's log to that form, and inserts the queries, which no log holds.
 
 local bare = require "raft.machine.bare"
 local migration = require "raft.internal.fuzz.compare.migration"

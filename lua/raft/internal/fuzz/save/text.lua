@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- text.lua - writes steps with references as Lua.
+-- text.lua - writes steps as Lua source, for a saved spec or scenario.
+--
+-- An argument that is a reference (script.lua) must be looked up again in each
+-- run, so it is written as an expression, by default a call of raft.saved, and
+-- not as the value that it once had.
 
 local Script = require "raft.internal.fuzz.save.script"
 local source = require "raft.internal.harness.schedule.source"

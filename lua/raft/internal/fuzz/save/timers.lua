@@ -2,8 +2,10 @@
 --
 -- timers.lua - keeps a saved pause long enough for its timers.
 --
--- The pause has the counts of the timers that had fired by its end. If an edit
--- makes one of them longer, the pause lasts until that timer has fired too.
+-- A failure may need a timer to fire during a pause. If an edit makes that
+-- timer longer, a pause of fixed length would miss it, and the test would pass.
+-- So a saved pause records how often each timer had fired by its end, and lasts
+-- until those counts are reached again.
 
 local core = require "raft.core"
 local ordered = require "raft.ordered"

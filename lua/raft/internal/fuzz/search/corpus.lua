@@ -1,7 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- corpus.lua - the states from which the guided search continues. It has one
--- entry for each feature (features.lua), and prefers rare and shallow entries.
+-- corpus.lua - the states from which the guided search continues.
+--
+-- Random calls seldom reach a deep state twice, so the search keeps such
+-- states. The corpus has one entry for each feature (features.lua), with a
+-- state that a short sequence with that feature has reached. A round compares a
+-- few random entries, and starts at the one that is rarest, least used and
+-- closest to the initial state. The number of entries is limited, since each
+-- may hold a snapshot.
 
 local Player = require "raft.internal.fuzz.search.player"
 local features = require "raft.internal.fuzz.search.features"

@@ -1,8 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- guide.lua - steers the short rounds of a search by the machine's state. It
--- reads that state after each step, gives the step's features to the corpus,
--- and prefers the commands and the timers that have had rare effects.
+-- guide.lua - steers the short rounds of a search by the machine's state.
+--
+-- Most random calls are refused, or repeat what has been seen. So the guide
+-- reads the state after each successful step, and gives the step's features to
+-- the corpus, which tells how rare they are. For the next step it draws a few
+-- candidates, and prefers one whose case is new or has had rare effects. A case
+-- is a command or a timer, together with the shapes (rows.lua) of the rows that
+-- it names, such as "pay for a seat that is held".
+--
+-- A state that is too large to read quickly gives no guidance.
 
 local Corpus = require "raft.internal.fuzz.search.corpus"
 local Rows = require "raft.internal.fuzz.search.rows"
@@ -155,7 +162,9 @@ function Guide:draw()
   return self.drawn
 end
 
--- What a client has chosen is a name, although it may look like a field.
+-- Tells 'rows' which strings a client has chosen, such as its own name or a new
+-- key. Spelled like "alice", they would otherwise pass for a field or a status
+-- (rows.lua), and each new one would count as a new feature.
 local function note_names(rows, step, drawn)
   local names = { step.caller }
   for _, arg in ipairs(drawn.arguments or {}) do

@@ -2,9 +2,11 @@
 --
 -- parameters.lua - gives a random call arguments from the state.
 --
--- A field within a handler's parameter counts as a parameter too. Each success
--- shows which columns (rows.lua) had the argument. If one nearly always has,
--- the parameter is bound: it takes an id, an epoch or a token.
+-- A call such as pay(seat) does something only if that seat exists, which a
+-- random value seldom achieves. So each success is used to learn which columns
+-- of the state (rows.lua) held its arguments. If one column nearly always does,
+-- the parameter is bound to it: it takes an id, an epoch or a token from there.
+-- A field within a handler's parameter counts as a parameter too.
 
 local Samples = require "raft.internal.fuzz.generate.samples"
 local arguments = require "raft.internal.fuzz.generate.arguments"

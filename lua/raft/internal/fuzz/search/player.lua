@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- player.lua - makes the steps of the search, plays them on a runner, counts
--- them, and acts for the clients that wait.
+-- player.lua - makes the steps of the search, and plays them on a runner.
+--
+-- Guided and random rounds choose their calls differently, but both need a
+-- client that behaves like a real one. So the player remembers which commands
+-- wait in a queue, retries or abandons them, and sends the queries with which a
+-- client waits. It also counts each step against the budget, and each success
+-- for the summary.
 
 local refusal = require "raft.internal.support.refusal"
 local work = require "raft.internal.fuzz.run.work"

@@ -1,6 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- replay.lua - plays steps that may have references on a runner.
+-- replay.lua - plays shrunk or saved steps on a runner.
+--
+-- An argument of such a step may refer to an earlier answer or to the state, so
+-- it is looked up just before the step (save/script.lua). The played steps come
+-- back with their values, answers and states, from which the shrinker finds the
+-- references for its next attempt.
 
 local Script = require "raft.internal.fuzz.save.script"
 local backend_state = require "raft.internal.harness.backend.state"

@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- values.lua - how the shrinker changes arguments. Only declared ones change,
--- within their ranges, and never a generator's: a machine may rely on both.
+-- values.lua - how the shrinker changes arguments.
+--
+-- Small and equal values are easier to read, and another value may make a step
+-- unnecessary, as one large deposit replaces several. But a machine may rely on
+-- what its callers send, and a failure with an impossible argument proves no
+-- bug. So only declared arguments change, within their ranges, and those of a
+-- generator never do.
 
 local Samples = require "raft.internal.fuzz.generate.samples"
 local call_arguments = require "raft.internal.fuzz.generate.arguments"
