@@ -3,7 +3,7 @@
 -- Checks the option 'apps' and named targets, without real processes.
 
 local partition = require "raft.internal.harness.nemesis.partition"
-local quiet_phase = require "raft.internal.chaos.quiet_phase"
+local quiet_phase = require "raft.internal.chaos.cluster.quiet_phase"
 local raft = require "raft"
 
 local function scenario(apps)

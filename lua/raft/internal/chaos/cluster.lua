@@ -3,9 +3,10 @@
 -- cluster.lua - a cluster whose members are processes of this computer.
 --
 -- This cluster is a back end (backend/interface.lua), so it runs the scenarios,
--- nemeses and workloads of the simulator. The rest of the implementation is in
--- chaos/process.lua (one process), calls.lua (clients), records.lua (logs),
--- faults.lua, losses.lua, clock.lua, membership.lua and quiet_phase.lua.
+-- nemeses and workloads of the simulator. Its other methods are in cluster/ and
+-- clock.lua, and it builds on process.lua (one process), calls.lua (clients)
+-- and records.lua (logs).
+--
 -- close() ends all processes, whatever the outcome of the run. The run fails if
 -- a member exits and no injected fault explains why.
 
@@ -15,14 +16,14 @@ local certificates = require "raft.internal.chaos.certificates"
 local chaos_process = require "raft.internal.chaos.process"
 local core = require "raft.core"
 local random = require "raft.internal.support.random"
-local faults = require "raft.internal.chaos.faults"
-local hits = require "raft.internal.chaos.hits"
+local faults = require "raft.internal.chaos.cluster.faults"
+local hits = require "raft.internal.chaos.cluster.hits"
 local interface = require "raft.internal.harness.backend.interface"
 local json = require "raft.internal.support.json"
-local losses = require "raft.internal.chaos.losses"
-local membership = require "raft.internal.chaos.membership"
+local losses = require "raft.internal.chaos.cluster.losses"
+local membership = require "raft.internal.chaos.cluster.membership"
 local node = require "raft.node"
-local quiet_phase = require "raft.internal.chaos.quiet_phase"
+local quiet_phase = require "raft.internal.chaos.cluster.quiet_phase"
 local real_clock = require "raft.internal.chaos.clock"
 local records = require "raft.internal.chaos.records"
 local shorten = require "raft.internal.support.shorten"

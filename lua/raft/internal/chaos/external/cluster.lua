@@ -219,7 +219,7 @@ end
 
 --- Cuts the power of a member. One that is down loses its unsynced writes too.
 ---@param id integer
----@param keeps string? see chaos/faults.lua
+---@param keeps string? see chaos/cluster/faults.lua
 function ServiceCluster:crash(id, keeps)
   if keeps then
     support.refuse(self, "lose_names")

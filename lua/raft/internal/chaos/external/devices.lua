@@ -2,9 +2,9 @@
 --
 -- devices.lua - faults of the disks and clocks of an external service.
 --
--- The methods mirror those of chaos/faults.lua. Members run under a supervisor
--- (chaos/supervisor/) only if the driver opts in or the scenario is known to
--- break a disk.
+-- The methods mirror those of chaos/cluster/faults.lua. Members run under a
+-- supervisor (chaos/supervisor/) only if the driver opts in or the scenario is
+-- known to break a disk.
 
 local damage = require "raft.internal.chaos.supervisor.damage"
 local file_tree = require "raft.internal.support.file_tree"
