@@ -9,7 +9,6 @@
 --     2        read -> 0           |==|    line 4
 
 local json = require "raft.internal.support.json"
-local shorten = require "raft.internal.support.shorten"
 
 ---@class raft.check_report
 local check_report = {}
@@ -21,13 +20,7 @@ local ROWS = 24 -- how many final rows of the timeline are shown
 local ELEMENTS = 20 -- how many lost elements are shown
 
 local function shown(value)
-  local text = value == nil and "nil" or json.encode(value)
-  if #text <= VALUE then
-    return text
-  end
-  local half = math.floor(VALUE / 2)
-  return shorten.keep_first(text, half) .. "…"
-    .. shorten.keep_last(text, VALUE - half - 1)
+  return value == nil and "nil" or json.abbreviate(value, VALUE)
 end
 
 -- Formats an operation, for example "read -> 3", "write 3", "cas [1,2] ->

@@ -11,6 +11,13 @@ describe("json", function()
     return json.encode(value)
   end
 
+  it("abbreviates a long value in its middle", function()
+    assert.equal("[1,2,3,4]", json.abbreviate({ 1, 2, 3, 4 }, 9))
+    assert.equal("[1,2…4,5]", json.abbreviate({ 1, 2, 3, 4, 5 }, 9))
+    assert.equal('"日…日"', json.abbreviate(("日"):rep(9), 11))
+    assert.equal("a table", json.abbreviate({ print }, 9))
+  end)
+
   it("writes values with their keys in order", function()
     assert.equal('{"1":"x","a":[1,2.5,-3],"b":{},"c":[],"dd":null}',
       json.encode { dd = core.null, a = { 1, 2.5, -3 }, b = core.map {},

@@ -156,6 +156,24 @@ function json.encode(value)
   return encode(value, 0)
 end
 
+--- Formats a value for a message, as JSON. A text of more than 'size' bytes
+--- loses its middle, because long lists often differ only at their end. A value
+--- that cannot be encoded is named by its type.
+---@param value any
+---@param size integer in bytes, of which the ellipsis counts as one
+---@return string
+function json.abbreviate(value, size)
+  local ok, text = pcall(json.encode, value)
+  if not ok then
+    return "a " .. type(value)
+  elseif #text <= size then
+    return text
+  end
+  local half = math.floor(size / 2)
+  return shorten.keep_first(text, half) .. "…"
+    .. shorten.keep_last(text, size - half - 1)
+end
+
 local SHOWN = 20 -- bytes of context that an error message quotes before
                  -- and after the position of the mistake
 

@@ -5,7 +5,6 @@
 
 local check_evidence = require "raft.internal.checker.evidence"
 local json = require "raft.internal.support.json"
-local shorten = require "raft.internal.support.shorten"
 
 local objects = {}
 
@@ -163,14 +162,7 @@ end
 ---@param value any
 ---@return string
 function objects.shown(value)
-  if value == nil then
-    return "nil"
-  end
-  local text = json.encode(value)
-  if #text > SHOWN then
-    return shorten.keep_first(text, SHOWN) .. "…"
-  end
-  return text
+  return value == nil and "nil" or json.abbreviate(value, SHOWN)
 end
 
 --- Names an operation: "add 7 (key 2, process 3, at 1.250 s)".

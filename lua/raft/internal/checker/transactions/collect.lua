@@ -5,8 +5,6 @@
 
 local NIL = require("raft.core").null
 local json = require "raft.internal.support.json"
-local messages = require "raft.internal.support.messages"
-local shorten = require "raft.internal.support.shorten"
 
 ---@class Transaction
 ---@field id integer the number of its operation, and its node in the graph
@@ -77,13 +75,7 @@ local function is_step(step, verb)
 end
 
 local function shown(value)
-  local ok, text = pcall(json.encode, value)
-  if not ok then
-    return messages.describe(value)
-  elseif #text > SHOWN then
-    return shorten.keep_first(text, SHOWN) .. "…"
-  end
-  return text
+  return json.abbreviate(value, SHOWN)
 end
 
 local function place_of(operation)

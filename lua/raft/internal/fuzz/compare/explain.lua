@@ -6,17 +6,14 @@
 local core = require "raft.core"
 local json = require "raft.internal.support.json"
 local private = require "raft.machine.private"
-local shorten = require "raft.internal.support.shorten"
 
 local explain = {}
 
---- Formats a value as JSON, truncated to 120 bytes.
+--- Formats a value as JSON, abbreviated to 120 bytes.
 ---@param value any
 ---@return string
 function explain.show(value)
-  local ok, text = pcall(json.encode, value)
-  text = ok and text or tostring(value)
-  return #text > 120 and shorten.keep_first(text, 117) .. "..." or text
+  return json.abbreviate(value, 120)
 end
 
 --- The same for a command, as the user has written it.
