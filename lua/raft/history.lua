@@ -23,7 +23,7 @@
 -- (unknown: it may take effect at any later time, or never). An operation
 -- with none of these three events counts as "info".
 
-local options = require "raft.internal.support.options"
+local option_schema = require "raft.internal.support.options"
 local messages = require "raft.internal.support.messages"
 
 ---@class History
@@ -81,10 +81,10 @@ local SCHEMA = {
 }
 
 --- Creates an empty history.
----@param given HistoryOptions?
+---@param options HistoryOptions?
 ---@return History
-function history.new(given)
-  local o = options.check("history.new", given, SCHEMA)
+function history.new(options)
+  local o = option_schema.check("history.new", options, SCHEMA)
   return setmetatable({
     known = o.model and require("raft.check").known(o.model) or nil,
     model = o.model, initial = o.initial, list = {}, operations = {},
@@ -284,10 +284,10 @@ end
 -- ---- checking, reading, writing -------------------------------------------
 
 --- Checks whether the history is linearizable.
----@param given CheckOptions?
+---@param options CheckOptions?
 ---@return CheckResult
-function History:check(given)
-  local result = require("raft.check").run(self, given, 2)
+function History:check(options)
+  local result = require("raft.check").run(self, options, 2)
   return result -- a tail call would make errors point to the wrong caller
 end
 
@@ -299,12 +299,12 @@ end
 
 --- Reads a history from a file: JSON, EDN, or a Jepsen log.
 ---@param path string the file, or "-" for the standard input
----@param given HistoryReadOptions?
+---@param options HistoryReadOptions?
 ---@return History? history
 ---@return string? message "FILE:LINE: expected …, got …"
 ---@return string? code "malformed", "io" or "too_large"
-function history.read(path, given)
-  return require("raft.internal.checker.history.file").read(path, given)
+function history.read(path, options)
+  return require("raft.internal.checker.history.file").read(path, options)
 end
 
 --- Writes the history to a file.

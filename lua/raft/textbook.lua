@@ -68,7 +68,7 @@ end
 ---@return table
 function Storage:recovered()
   local runs = {}
-  local found = {
+  local state = {
     term = self.term, vote = self.vote, runs = runs,
     last_index = #self.entries, last_time = self.entries[#self.entries].time,
     configuration = { voters = self.members }, configuration_index = 1,
@@ -78,13 +78,13 @@ function Storage:recovered()
       runs[#runs + 1] = { first = index, term = entry.term }
     end
     if entry.configuration then -- the previous one applies if it is removed
-      found.previous, found.previous_index
-        = found.configuration, found.configuration_index
-      found.configuration, found.configuration_index
+      state.previous, state.previous_index
+        = state.configuration, state.configuration_index
+      state.configuration, state.configuration_index
         = entry.configuration, index
     end
   end
-  return found
+  return state
 end
 
 -- ---- the node -------------------------------------------------------------
@@ -280,15 +280,15 @@ end
 ---@return string? message
 ---@return string? code "not_leader", "busy" or "invalid"
 function Node:configure(members)
-  local wanted = membership.read(members)
+  local target = membership.read(members)
   local status = self.engine:status()
   local latest = status.configuration
-  if #wanted.voters + #wanted.learners > MEMBERS_MAX then
+  if #target.voters + #target.learners > MEMBERS_MAX then
     return nil, ("expected at most %d members"):format(MEMBERS_MAX), "invalid"
   elseif #latest.outgoing > 0 and status.role == "leader" then
     return nil, "the last change of members has not ended yet", "busy"
   end
-  return append_configuration(self, membership.towards(latest, wanted))
+  return append_configuration(self, membership.towards(latest, target))
 end
 
 -- Makes a leader end a joint configuration (Paper 6). Until that configuration
@@ -350,13 +350,13 @@ end
 
 --- Confirms that the result of the last ready() is fully processed and durable.
 function Node:advance()
-  local given = assert(self.given, "advance without ready")
+  local batch = assert(self.given, "advance without ready")
   self.given = nil
-  if given.ticket then
-    self:event { kind = "persisted", ticket = given.ticket }
+  if batch.ticket then
+    self:event { kind = "persisted", ticket = batch.ticket }
   end
-  if given.applied then
-    self:event { kind = "applied", index = given.applied }
+  if batch.applied then
+    self:event { kind = "applied", index = batch.applied }
     maybe_leave_joint(self)
   end
 end

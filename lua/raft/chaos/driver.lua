@@ -24,13 +24,13 @@ local KNOWN = { "etcd", "postgres", "redis", "zookeeper" }
 
 -- Returns the table that a name stands for, with all changes applied, and the
 -- folder of the file that names its client program.
-local function find(name, folder)
+local function find(name, dir)
   if type(name) == "table" and not name.encode
      and (type(name[1]) == "string" or type(name[1]) == "table") then
-    local base, base_folder = find(name[1], folder)
-    return fields.extend(base, name), name.client and folder or base_folder
+    local base, base_dir = find(name[1], dir)
+    return fields.extend(base, name), name.client and dir or base_dir
   elseif type(name) ~= "string" then
-    return name, folder
+    return name, dir
   end
   for _, known in ipairs(KNOWN) do
     if known == name then
@@ -43,50 +43,53 @@ local function find(name, folder)
       near and ('did you mean "%s"?'):format(near)
         or "expected one of " .. table.concat(KNOWN, ", ") .. " or a file"), 0)
   end
-  local path = name:sub(1, 1) == "/" and name or (folder or "") .. name
+  local path = name:sub(1, 1) == "/" and name or (dir or "") .. name
   local chunk, message = source_file.compile(path)
-  local made = (chunk or error(message, 0))()
-  if type(made) == "table" then
-    return find(made, path:match "^.*/")
+  local definition = (chunk or error(message, 0))()
+  if type(definition) == "table" then
+    return find(definition, path:match "^.*/")
   end
-  return made
+  return definition
 end
 
 local OF_BYTES = { "connect", "decode", "decode_role", "encode", "promote",
                    "role_request" }
 
-local function speaks_bytes(made)
-  if made.call == "client" then
+local function speaks_bytes(definition)
+  if definition.call == "client" then
     return false
   end
   for _, name in ipairs(OF_BYTES) do
-    if made.encode and bytes.is_own(made, name) then
+    if definition.encode and bytes.is_own(definition, name) then
       return true
     end
   end
-  return made.call == nil and (made.encode or made.decode) ~= nil
+  return definition.call == nil
+    and (definition.encode or definition.decode) ~= nil
 end
 
-local function check_functions(made, called, names)
+local function check_functions(definition, called, names)
   for _, name in ipairs(names) do
-    if type(made[name]) ~= "function" then
+    if type(definition[name]) ~= "function" then
       error(("driver %s: expected a function '%s', got %s"):format(called,
-        name, messages.describe(made[name])), 0)
+        name, messages.describe(definition[name])), 0)
     end
   end
 end
 
-local function of_bytes(made, called)
-  check_functions(made, called, { "start", "encode", "decode" })
-  if made.role_request ~= nil and (type(made.role_request) ~= "string"
-                                   or type(made.decode_role) ~= "function") then
+local function of_bytes(definition, called)
+  check_functions(definition, called, { "start", "encode", "decode" })
+  if definition.role_request ~= nil
+     and (type(definition.role_request) ~= "string"
+       or type(definition.decode_role) ~= "function") then
     error(("driver %s: expected a string 'role_request' and a function"
       .. " 'decode_role'"):format(called), 0)
   end
-  local loaded = fields.read(made, called, true)
+  local loaded = fields.read(definition, called, true)
   loaded.call = bytes.call(loaded)
-  loaded.leads = made.role_request and bytes.leads(loaded) or loaded.leads
-  loaded.appoint = made.promote and bytes.appoint(loaded) or loaded.appoint
+  loaded.leads = definition.role_request and bytes.leads(loaded) or loaded.leads
+  loaded.appoint = definition.promote and bytes.appoint(loaded)
+    or loaded.appoint
   return loaded
 end
 
@@ -118,10 +121,10 @@ end
 
 --- Says why this system cannot run a scenario's driver or application. Without
 --- /proc, a fault would miss some of their processes and connections.
----@param read table the scenario's options
+---@param options table the scenario's options
 ---@return string? message nil: it can, or the scenario has neither
-function driver.refusal(read)
-  if (read.driver or read.apps) and system.obstacle() then
+function driver.refusal(options)
+  if (options.driver or options.apps) and system.obstacle() then
     return "drivers and applications need Linux"
   end
 end
@@ -130,32 +133,32 @@ end
 --- is missing.
 ---@param name string|table the name of a built-in driver, a file that returns a
 --- driver, a driver, or a table with one of these at index 1 and changes to it
----@param folder string? the directory in which a relative file name is looked
+---@param dir string? the directory in which a relative file name is looked
 --- up, with a slash at the end
 ---@param has_apps boolean? then 'call' is optional, since they use the service
 ---@return table
-function driver.load(name, folder, has_apps)
-  local made, client_folder = find(name, folder)
+function driver.load(name, dir, has_apps)
+  local definition, client_dir = find(name, dir)
   local called = type(name) == "string" and name
-    or type(made) == "table" and made.name or "of the scenario"
+    or type(definition) == "table" and definition.name or "of the scenario"
   local loaded
-  if type(made) ~= "table" then
+  if type(definition) ~= "table" then
     error(("driver %s: %s"):format(called,
-      select(2, messages.expected("a table", made))), 0)
-  elseif speaks_bytes(made) then
-    loaded = of_bytes(made, called)
-  elseif has_apps and made.call == nil and not made.client then
-    check_functions(made, called, { "start" })
-    loaded = fields.read(fields.extend(made, { call = function()
-      check_functions(made, called, { "call" })
+      select(2, messages.expected("a table", definition))), 0)
+  elseif speaks_bytes(definition) then
+    loaded = of_bytes(definition, called)
+  elseif has_apps and definition.call == nil and not definition.client then
+    check_functions(definition, called, { "start" })
+    loaded = fields.read(fields.extend(definition, { call = function()
+      check_functions(definition, called, { "call" })
     end }), called, false)
   else
-    check_functions(made, called,
-      made.client and { "start" } or { "start", "call" })
-    loaded = fields.read(made, called, false)
+    check_functions(definition, called,
+      definition.client and { "start" } or { "start", "call" })
+    loaded = fields.read(definition, called, false)
   end
-  loaded.folder = (client_folder or "") .. "."
-  check_programs(loaded, made.name or called, made.install)
+  loaded.folder = (client_dir or "") .. "."
+  check_programs(loaded, definition.name or called, definition.install)
   return loaded
 end
 

@@ -22,7 +22,7 @@
 
 local core = require "raft.core"
 local input = require "raft.internal.support.input"
-local options = require "raft.internal.support.options"
+local option_schema = require "raft.internal.support.options"
 local shell = require "raft.internal.support.shell"
 local values = require "raft.chaos.driver.values"
 
@@ -60,11 +60,11 @@ local PLACEHOLDERS = { dir = true, host = true, id = true, key = true,
   leader = true, new = true, nodes = true, port = true, value = true }
 
 -- Substitutes values for placeholders such as {key}. Placeholders that are not
--- in 'given' are left for a later call.
-local function fill(line, given)
+-- in 'bindings' are left for a later call.
+local function fill(line, bindings)
   return (line:gsub("{(%l+)}", function(name)
-    local value = PLACEHOLDERS[name] and given[name]
-      or given.ports and given.ports[name]
+    local value = PLACEHOLDERS[name] and bindings[name]
+      or bindings.ports and bindings.ports[name]
     if type(value) == "number" then
       value = ("%.0f"):format(value)
     end
@@ -125,9 +125,10 @@ local function succeeds(line)
   end
 end
 
----@param given CommandDriverOptions
-return function(given)
-  local lines = options.check("raft.chaos.driver.command", given, SCHEMA)
+---@param options CommandDriverOptions
+return function(options)
+  local lines =
+    option_schema.check("raft.chaos.driver.command", options, SCHEMA)
   local driver = { name = lines.name, hooks = true, start = words(lines.start),
     setup = lines.setup and words(lines.setup),
     ready = lines.ready and succeeds(lines.ready),

@@ -2,7 +2,7 @@
 --
 -- json.lua - JSON for drivers.
 
-local own = require "raft.internal.support.json"
+local support_json = require "raft.internal.support.json"
 
 local json = {}
 
@@ -10,7 +10,7 @@ local json = {}
 ---@param value any
 ---@return string
 function json.encode(value)
-  return own.encode(value)
+  return support_json.encode(value)
 end
 
 --- Returns the value of a JSON 'text'. null inside a table becomes raft.null.
@@ -18,7 +18,7 @@ end
 ---@return any value nil: the string is not JSON, or is only null
 ---@return string? message why it is not JSON
 function json.decode(text)
-  local ok, value = own.decode(text)
+  local ok, value = support_json.decode(text)
   if not ok then
     return nil, value
   end

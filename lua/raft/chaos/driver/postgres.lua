@@ -195,13 +195,13 @@ local function get_list(conn, key)
 end
 
 -- Each step is a request of its own, so that transactions overlap.
-local function transact(conn, steps, read)
+local function transact(conn, steps, read_key)
   local reads = {}
   pgwire.query(conn, "BEGIN ISOLATION LEVEL " .. conn.place.options.isolation)
   for _, step in ipairs(steps) do
     local key = literal(values.key(step[2]))
     if step[1] == "r" then
-      reads[#reads + 1] = read(conn, key) or false
+      reads[#reads + 1] = read_key(conn, key) or false
     elseif step[1] == "w" then
       pgwire.query(conn, WRITE:format(key, literal(values.encode(step[3]))))
     else

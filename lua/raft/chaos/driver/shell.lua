@@ -2,7 +2,7 @@
 --
 -- shell.lua - shell commands for drivers.
 
-local own = require "raft.internal.support.shell"
+local support_shell = require "raft.internal.support.shell"
 
 local shell = {}
 
@@ -12,7 +12,7 @@ local shell = {}
 ---@param ... string words, which are quoted for the shell
 ---@return boolean
 function shell.run(format, ...)
-  return own.run(format, ...)
+  return support_shell.run(format, ...)
 end
 
 return shell

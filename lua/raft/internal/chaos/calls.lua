@@ -33,17 +33,17 @@ local RETRY_US = 10 * 1000
 local NO_FORWARD = true
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
----@param given { addresses: string[], now: function, keep: integer,
+---@param options { addresses: string[], now: function, keep: integer,
 --- certificates: ChaosCertificates?, is_plain: boolean?, audit: Audit? } 'keep'
 --- is the number of operations to keep for reports
 ---@return Calls
-function chaos_calls.new(given)
+function chaos_calls.new(options)
   return setmetatable({
-    addresses = given.addresses, now = given.now, keep = given.keep,
+    addresses = options.addresses, now = options.now, keep = options.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
-    outstanding = 0, counts = {}, certificates = given.certificates,
-    audit = given.audit,
-    new_handle = given.is_plain and require("raft.internal.chaos.plain").new
+    outstanding = 0, counts = {}, certificates = options.certificates,
+    audit = options.audit,
+    new_handle = options.is_plain and require("raft.internal.chaos.plain").new
       or core.client,
   }, Calls)
 end

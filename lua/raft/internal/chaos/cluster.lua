@@ -331,56 +331,56 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field hosts Hosts?
 
 --- Creates the directories of all members. No process is started.
----@param given RealClusterOptions
+---@param options RealClusterOptions
 ---@return RealCluster
-function chaos_cluster.new(given)
+function chaos_cluster.new(options)
   local self = setmetatable({
-    dir = given.dir, member_count = given.member_count, seed = given.seed,
-    addresses = given.addresses, began = core.now(), check_time = 0,
-    iteration_time = 0, keeps_copies = given.keeps_copies,
-    generator = random.new(given.seed + 77), members = {}, counts = {},
-    cuts = {}, slow_links = {}, hit_counts = {}, hosts = given.hosts,
-    founders = given.founders or given.member_count, settings = given.settings,
-    tries_wrong_index = given.tries_wrong_index,
-    duration_us = given.duration_us,
+    dir = options.dir, member_count = options.member_count, seed = options.seed,
+    addresses = options.addresses, began = core.now(), check_time = 0,
+    iteration_time = 0, keeps_copies = options.keeps_copies,
+    generator = random.new(options.seed + 77), members = {}, counts = {},
+    cuts = {}, slow_links = {}, hit_counts = {}, hosts = options.hosts,
+    founders = options.founders or options.member_count,
+    settings = options.settings, tries_wrong_index = options.tries_wrong_index,
+    duration_us = options.duration_us,
   }, { __index = RealCluster })
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0
   end
-  if given.tls then
-    self.certificates = certificates.new(given.dir .. "/tls",
-      given.member_count)
-    given.member.tls = self.certificates.dir
+  if options.tls then
+    self.certificates = certificates.new(options.dir .. "/tls",
+      options.member_count)
+    options.member.tls = self.certificates.dir
   end
-  for id = 1, given.member_count do
-    self.members[id] = chaos_process.new { id = id, dir = given.dir,
-      options = given.member, modules = given.modules,
-      witnesses = given.witnesses,
-      within = given.hosts and function(fn)
-        return given.hosts:within(id, fn)
+  for id = 1, options.member_count do
+    self.members[id] = chaos_process.new { id = id, dir = options.dir,
+      options = options.member, modules = options.modules,
+      witnesses = options.witnesses,
+      within = options.hosts and function(fn)
+        return options.hosts:within(id, fn)
       end }
     if id <= self.founders then
       make_directory(self, self.members[id])
     end
   end
-  self.audit = Audit.new(self, given.member)
-  self.calls = calls.new { addresses = given.addresses, keep = 200000,
-    certificates = self.certificates, is_plain = given.is_plain,
+  self.audit = Audit.new(self, options.member)
+  self.calls = calls.new { addresses = options.addresses, keep = 200000,
+    certificates = self.certificates, is_plain = options.is_plain,
     audit = self.audit,
     now = function()
       return self:now()
     end }
   self.began = core.now()
-  self.records = records.new { member_count = given.member_count,
+  self.records = records.new { member_count = options.member_count,
     wall = core.wall(),
-    keep = given.keep_traces,
+    keep = options.keep_traces,
     path = function(id)
       return self.members[id].log
     end,
     on_record = function(record)
       observe(self, record)
     end }
-  if given.member.machine ~= "raft.kv" then -- which has nothing to watch
+  if options.member.machine ~= "raft.kv" then -- which has nothing to watch
     self.audit:start()
   end
   return self

@@ -143,15 +143,15 @@ end
 
 --- Saves a run for later study: writes its reports, copies the directory of the
 --- members, and merges their log output into all.log.
----@param given { run: Run, result: SimResult, head: string, from: string,
+---@param options { run: Run, result: SimResult, head: string, from: string,
 --- to: string } 'head' is the start of the summary, 'from' the directory of the
 --- members, and 'to' the destination directory
 ---@return true? ok
 ---@return string? message
-function directory.write(given)
-  local dir = given.to
-  local ok, text = directory.copy_members(given.from, dir)
-  if ok and given.run.service then -- see external/output.lua
+function directory.write(options)
+  local dir = options.to
+  local ok, text = directory.copy_members(options.from, dir)
+  if ok and options.run.service then -- see external/output.lua
     ok, text = shell.finish("mv -- %s/members/all.log %s/", dir, dir)
   elseif ok then
     ok, text = shell.finish("cd -- %s/members; cat [0-9]*.log all.log"
@@ -160,7 +160,8 @@ function directory.write(given)
   if not ok then
     return nil, ("cannot write to %s: %s"):format(dir, reason_of(text))
   end
-  for _, step in ipairs(steps_of(given.run, given.result, given.head, dir)) do
+  for _, step in ipairs(steps_of(options.run, options.result, options.head,
+    dir)) do
     local is_written, message = step()
     if not is_written then
       return nil, message

@@ -23,8 +23,8 @@ local chaos_disk = {}
 ---@return table<integer, boolean>
 function chaos_disk.peers(dir)
   local peers = {}
-  local ok, found = inspect.open(dir)
-  for _, peer in ipairs(ok and found.log.peers or {}) do
+  local ok, contents = inspect.open(dir)
+  for _, peer in ipairs(ok and contents.log.peers or {}) do
     peers[peer.member] = true
   end
   return peers
@@ -36,9 +36,9 @@ end
 ---@param status table
 ---@return boolean
 function chaos_disk.holds(dir, status)
-  local ok, found = inspect.open(dir)
-  return ok and (found.log.last or 0) >= status.stable
-    and (found.log.term or 0) >= status.term or false
+  local ok, contents = inspect.open(dir)
+  return ok and (contents.log.last or 0) >= status.stable
+    and (contents.log.term or 0) >= status.term or false
 end
 
 -- ---- locating entries in the log files ------------------------------------
@@ -88,8 +88,8 @@ end
 -- location there. Returns nil if no segment has an entry outside its last write
 -- batch.
 local function draw_entry(dir, draw)
-  local ok, found = inspect.open(dir)
-  local segments = ok and found.segments or {}
+  local ok, contents = inspect.open(dir)
+  local segments = ok and contents.segments or {}
   local from = segments[1] and draw(#segments) or 1
   for i = 0, #segments - 1 do
     local segment = segments[(from + i - 1) % #segments + 1]
@@ -111,11 +111,11 @@ local function flip(path, at)
 end
 
 local function has_snapshot(dir)
-  local ok, found = inspect.open(dir)
-  if ok and found.snapshots[1] then
+  local ok, contents = inspect.open(dir)
+  if ok and contents.snapshots[1] then
     return true
   end
-  for _, name in ipairs(ok and found.leftovers or {}) do
+  for _, name in ipairs(ok and contents.leftovers or {}) do
     if name:find("snapshot", 1, true) then
       return true
     end

@@ -96,22 +96,22 @@ end
 
 --- Creates the namespaces, and moves this thread to that of the clients. Raises
 --- a one-line error if that is impossible.
----@param given { member_count: integer, dir: string, seed: integer? } dir: an
+---@param options { member_count: integer, dir: string, seed: integer? } dir: an
 --- existing directory
 ---@return Hosts
-function chaos_hosts.new(given)
+function chaos_hosts.new(options)
   local need = chaos_hosts.obstacle()
   if need then
     fail("this host lacks " .. need)
   end
-  local namespaces, step, message = core.relay.create(given.member_count)
+  local namespaces, step, message = core.relay.create(options.member_count)
   if not namespaces then
     fail("this host lacks " .. need_of(step, message))
   end
-  local log = given.dir .. "/relay.log"
+  local log = options.dir .. "/relay.log"
   local relay, problem = core.process_start { process.interpreter(), "-e",
     CODE:format(package.path, package.cpath, namespaces:socket(),
-      given.member_count, given.seed or 1), log = log }
+      options.member_count, options.seed or 1), log = log }
   namespaces:close_socket()
   if not relay then
     namespaces:close()
@@ -221,10 +221,10 @@ function Hosts:slow(from, to, us)
 end
 
 --- Resets the TCP connections between two hosts.
----@param one integer
----@param other integer
-function Hosts:reset(one, other)
-  order(self, "reset %d %d", one, other)
+---@param first integer
+---@param second integer
+function Hosts:reset(first, second)
+  order(self, "reset %d %d", first, second)
 end
 
 --- Switches a host off, without a word to its peers. Must precede the kill.

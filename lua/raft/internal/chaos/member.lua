@@ -33,9 +33,9 @@ local function write_record(wall, member, term, text, json)
 end
 
 local function read_options(path)
-  local ok, given = core.decode(assert(input.read(path)))
-  assert(ok, given)
-  return given
+  local ok, options = core.decode(assert(input.read(path)))
+  assert(ok, options)
+  return options
 end
 
 local function end_with(id, message, code)
@@ -48,15 +48,15 @@ end
 ---@param path string a file with an encoded table: the options of raft.node,
 --- and the member's 'id'
 function chaos_member.run(path)
-  local given = read_options(path)
-  local id = given.id
-  given.id = nil
-  given.hold_unsynced, given.is_controlled = true, true
+  local options = read_options(path)
+  local id = options.id
+  options.id = nil
+  options.hold_unsynced, options.is_controlled = true, true
   io.stdout:setvbuf("line")
-  given.on_log = function(record)
+  options.on_log = function(record)
     write_record(record.wall, id, record.term, record.text, record.json)
   end
-  local member, message, code = node.start(given)
+  local member, message, code = node.start(options)
   if not member then
     return end_with(id, message, code)
   end

@@ -75,37 +75,37 @@ require(%q).run(%q)
 ]]
 
 --- Creates a member whose process is not started.
----@param given { id: integer, dir: string, options: table, modules: string?,
+---@param options { id: integer, dir: string, options: table, modules: string?,
 --- within: function?, witnesses: integer? } 'dir' is the parent directory of
 --- all members, and 'options' is passed to raft.node. within(fn) calls fn in
 --- the member's network namespace.
 ---@return MemberProcess
-function chaos_process.new(given)
-  local base = ("%s/%d"):format(given.dir, given.id)
+function chaos_process.new(options)
+  local base = ("%s/%d"):format(options.dir, options.id)
   return setmetatable({
-    id = given.id, dir = base, log = base .. ".log", state = "down",
-    options = given.options, options_path = base .. ".options",
-    readers = {}, witnesses = given.witnesses,
+    id = options.id, dir = base, log = base .. ".log", state = "down",
+    options = options.options, options_path = base .. ".options",
+    readers = {}, witnesses = options.witnesses,
     set_faults = {}, names = {}, paused = false, starts = 0, term = 0,
-    modules = given.modules or package.cpath,
-    within = given.within or function(fn)
+    modules = options.modules or package.cpath,
+    within = options.within or function(fn)
       return fn()
     end,
   }, Process)
 end
 
 local function write_options(self)
-  local given = { id = self.id, dir = self.dir, listen = self.listen }
+  local member_options = { id = self.id, dir = self.dir, listen = self.listen }
   for name, value in pairs(self.options) do
-    given[name] = value
+    member_options[name] = value
   end
   if sim_options.has_bit(self.witnesses, self.id)
      and (self.starts % 2 == 0 or not sim_options.has_bit(self.witnesses, 0))
   then
-    given.witness, given.machine = true, nil
+    member_options.witness, member_options.machine = true, nil
   end
   local ok, message = output.write(self.options_path, "own",
-    { select(2, assert(core.encode(given))) })
+    { select(2, assert(core.encode(member_options))) })
   if not ok then
     error(("member %d: %s"):format(self.id, message), 0)
   end

@@ -35,12 +35,13 @@ local LINE = "^(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t(.*)$"
 local chaos_records = { LINE = LINE }
 
 --- Creates an empty list of trace records.
----@param given RecordsOptions
+---@param options RecordsOptions
 ---@return Records
-function chaos_records.new(given)
+function chaos_records.new(options)
   return setmetatable({
-    member_count = given.member_count, wall = given.wall, keep = given.keep,
-    path = given.path, on_record = given.on_record, files = {}, rests = {},
+    member_count = options.member_count, wall = options.wall,
+    keep = options.keep,
+    path = options.path, on_record = options.on_record, files = {}, rests = {},
     list = {}, notes = {},
     first = 1, last = 0, leaders = {}, elections = 0,
   }, Records)
@@ -199,7 +200,7 @@ local function decode(text)
 end
 
 local function decoded(record, number)
-  local made = { number = number, time = record.time, member = record.member,
+  local copy = { number = number, time = record.time, member = record.member,
     term = record.term, kind = record.kind, level = "warn",
     fields = record.fields }
   if record.json then
@@ -207,10 +208,10 @@ local function decoded(record, number)
     if not value then
       return nil
     end
-    made.kind, made.level = value.kind, value.level
-    made.fields = value.fields or {}
+    copy.kind, copy.level = value.kind, value.level
+    copy.fields = value.fields or {}
   end
-  return made
+  return copy
 end
 
 --- Returns a record with its kind and fields, or nil if it is not in memory.
@@ -221,7 +222,7 @@ function Records:get(place)
 end
 
 local function by_time(list)
-  local made = {}
+  local records = {}
   for place, record in ipairs(list) do
     record.place = place
   end
@@ -229,9 +230,9 @@ local function by_time(list)
     return a.time < b.time or a.time == b.time and a.place < b.place
   end)
   for _, record in ipairs(list) do
-    made[#made + 1] = decoded(record, #made + 1)
+    records[#records + 1] = decoded(record, #records + 1)
   end
-  return made
+  return records
 end
 
 --- Returns the latest trace records, sorted by time.

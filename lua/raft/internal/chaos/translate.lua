@@ -51,11 +51,11 @@ local function known_options()
 end
 
 --- Ends the run as not applicable if real members lack an option.
----@param given table options of the simulator
-function translate.check(given)
+---@param sim_options table options of the simulator
+function translate.check(sim_options)
   local known = known_options()
   for _, row in ipairs(core.sim_options()) do
-    local value = given[row.name]
+    local value = sim_options[row.name]
     if value ~= nil and value ~= row.value and not known[row.name]
        and not IGNORED[row.name] then
       error({ not_applicable = ("real members have no option %s (%s)"):format(
@@ -65,8 +65,9 @@ function translate.check(given)
 end
 
 -- Returns the simulator's limits as raft.node takes them.
-local function limits_of(given)
-  local limits = tables.update({ segment_bytes = SEGMENT_BYTES }, given.limits)
+local function limits_of(sim_options)
+  local limits = tables.update({ segment_bytes = SEGMENT_BYTES },
+    sim_options.limits)
   for _, limit in ipairs(core.limits) do
     local us = limit.unit == "microseconds" and limits[limit.name]
     if us then
@@ -77,50 +78,50 @@ local function limits_of(given)
   return limits
 end
 
----@param given table options of the simulator
+---@param sim_options table options of the simulator
 ---@param machine table
 ---@param asked table options of chaos.run
 ---@return table member the options of each member
-function translate.member(given, machine, asked)
+function translate.member(sim_options, machine, asked)
   ---@type table<string, any>
   local member = { bug = asked.bug,
-    limits = limits_of(given),
+    limits = limits_of(sim_options),
     insecure = asked.namespaces,
     level = asked.level, machine = machine.machine,
     machine_options = machine.options, sandbox = machine.sandbox,
     memory = machine.memory, instructions = machine.instructions }
   for name, own in pairs(NODE_NAMES) do
-    if given[name] and given[name] > 0 then
-      member[own] = ("%.0fus"):format(given[name])
+    if sim_options[name] and sim_options[name] > 0 then
+      member[own] = ("%.0fus"):format(sim_options[name])
     end
   end
   return member
 end
 
----@param given table options of the simulator
+---@param sim_options table options of the simulator
 ---@return table? settings the lease and priority settings, as parameters of the
 --- request set_members; nil: the scenario has none
-function translate.settings(given)
-  local settings = { lease_us = given.lease_us,
-    drift_ppm = given.lease_drift_ppm }
-  if (given.priorities or 0) > 0 then
+function translate.settings(sim_options)
+  local settings = { lease_us = sim_options.lease_us,
+    drift_ppm = sim_options.lease_drift_ppm }
+  if (sim_options.priorities or 0) > 0 then
     settings.priorities = {}
-    for id = 1, given.members do
+    for id = 1, sim_options.members do
       settings.priorities[id] = { id, PRIORITIES[(id - 1) % #PRIORITIES + 1] }
     end
   end
   return next(settings) and settings
 end
 
----@param given table options of the simulator
+---@param sim_options table options of the simulator
 ---@return table<string, number> initial the rates and delays of all links
-function translate.network(given)
+function translate.network(sim_options)
   local initial = {}
   for _, name in ipairs(translate.NETWORK) do
-    initial[name] = given[name] or 0
+    initial[name] = sim_options[name] or 0
   end
-  initial.reorder_us = given.reorder_us or REORDER_US
-  initial.tail_us = given.tail_us or TAIL_US
+  initial.reorder_us = sim_options.reorder_us or REORDER_US
+  initial.tail_us = sim_options.tail_us or TAIL_US
   return initial
 end
 

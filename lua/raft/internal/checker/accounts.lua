@@ -4,13 +4,13 @@
 
 local ACCOUNTS, BALANCE = 5, 10 -- as in machines/bank.lua
 
-local function same(one, other)
+local function same(left, right)
   for i = 1, ACCOUNTS do
-    if one[i] ~= other[i] then
+    if left[i] ~= right[i] then
       return false
     end
   end
-  return #other == ACCOUNTS
+  return #right == ACCOUNTS
 end
 
 local MODEL = {

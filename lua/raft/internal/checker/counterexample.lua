@@ -156,10 +156,10 @@ local function fails(self, last, freed)
   if self.spent >= ALL_STATES then
     return false
   end
-  local one = search.solve(shortened(self, last, freed), self.model,
+  local outcome = search.solve(shortened(self, last, freed), self.model,
     self.setting)
-  self.spent = self.spent + one.states
-  return one.verdict == "not"
+  self.spent = self.spent + outcome.states
+  return outcome.verdict == "not"
 end
 
 -- Finds the shortest non-linearizable prefix with at least 'low' events. Event
@@ -343,12 +343,12 @@ function check_counterexample.make(part, model, setting, furthest)
   local freed = is_proven and free_operations(self, last) or {}
   limits.exact = true
   local small = shortened(self, last, freed)
-  local one = search.solve(small, model, self.setting, true)
+  local outcome = search.solve(small, model, self.setting, true)
   local result = { earlier = earlier,
     first_state = model.shown(initial, setting.ids) }
   result.operations, result.others = remaining(self, last, freed)
-  result.order, result.skipped = steps_of(self, one.furthest and small or part,
-    one.furthest or furthest)
+  result.order, result.skipped = steps_of(self,
+    outcome.furthest and small or part, outcome.furthest or furthest)
   local final = result.order[#result.order]
   result.state = final and final.state
   if not final then
@@ -356,8 +356,8 @@ function check_counterexample.make(part, model, setting, furthest)
   end
   result.blocked = copy_of(is_proven
     and slice.entries[-slice.events[last]].operation or blocked, true)
-  if one.furthest then
-    one.furthest.search:close()
+  if outcome.furthest then
+    outcome.furthest.search:close()
   end
   return result
 end

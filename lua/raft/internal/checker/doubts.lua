@@ -102,11 +102,11 @@ function doubts.deciding(doubted)
 end
 
 --- Returns whether a scenario accepts the doubt of that name.
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param name string
 ---@return boolean
-function doubts.is_accepted(read, name)
-  return tables.contains(read.accept, name)
+function doubts.is_accepted(options, name)
+  return tables.contains(options.accept, name)
 end
 
 --- Returns the message for a doubt that makes a run inconclusive.

@@ -168,9 +168,9 @@ end
 
 -- ---- versioned-register ----------------------------------------------------
 
-local function same(one, other)
-  local _, bytes = core.encode(one)
-  local _, others = core.encode(other)
+local function same(left, right)
+  local _, bytes = core.encode(left)
+  local _, others = core.encode(right)
   return bytes == others
 end
 
@@ -212,17 +212,17 @@ end
 
 -- ---- models ----------------------------------------------------------------
 
--- Makes a model from 'given', a table as in checker/user.lua. The model accepts
--- only operations whose names are in the set 'words', and validates their
--- values with 'check'.
-local function model(name, words, check, given)
-  given.name = name
-  given.key = function (input)
+-- Makes a model from 'definition', a table as in checker/user.lua. The model
+-- accepts only operations whose names are in the set 'words', and validates
+-- their values with 'check'.
+local function model(name, words, check, definition)
+  definition.name = name
+  definition.key = function (input)
     return input.key
   end
-  local made = assert(check_user.model(given))
-  local convert = made:word()
-  function made.word(_, operation)
+  local result = assert(check_user.model(definition))
+  local convert = result:word()
+  function result.word(_, operation)
     return words[operation.f] and function (...)
       local ok, message = check(operation)
       if not ok then
@@ -231,12 +231,12 @@ local function model(name, words, check, given)
       return convert(...)
     end
   end
-  made.words = words
-  return made
+  result.words = words
+  return result
 end
 
 local function new_bank(ends, first)
-  local made = model("bank", { read = true, transfer = true }, check_bank, {
+  local result = model("bank", { read = true, transfer = true }, check_bank, {
     init = function ()
       return { sums = core.map {}, least = core.map {}, below = core.map {} }
     end,
@@ -254,20 +254,20 @@ local function new_bank(ends, first)
         and operation.call > (ends[name_of(operation.key)] or 0)
     end },
   })
-  local ask, initial = made.ask, made.initial
-  function made.initial(value)
+  local ask, initial = result.ask, result.initial
+  function result.initial(value)
     local balances = balances_of({ output = value }, first)
     if value ~= nil and not balances then
       return messages.expected("the balances of all accounts", value)
     end
     return initial(balances and { balances = balances })
   end
-  function made.ask(state, operation)
+  function result.ask(state, operation)
     return ask(state, operation.f ~= "read" and operation or {
       f = "read", outcome = "ok", output = balances_of(operation, first),
     })
   end
-  return made
+  return result
 end
 
 --- Creates the bank model. The number of accounts and their initial balances
@@ -278,9 +278,9 @@ end
 --- equally well
 function jepsen.bank(operations, initial)
   local ends, firsts = survey(operations, initial)
-  local made = new_bank(ends, firsts[1])
-  made.alternative = firsts[2] and new_bank(ends, firsts[2])
-  return made
+  local result = new_bank(ends, firsts[1])
+  result.alternative = firsts[2] and new_bank(ends, firsts[2])
+  return result
 end
 
 --- Creates the model of a register that counts its writes (its version). An

@@ -17,15 +17,15 @@ local FIRST_STATES = 10000 -- state limit of each key's first, short search
 
 -- Adds the search result of one part of the history (normally one key) to the
 -- overall result.
-local function add(total, part, one)
-  total.states = total.states + one.states
-  total.peak_bytes = math.max(total.peak_bytes, one.peak_bytes)
-  if one.verdict == "not" then
+local function add(total, part, outcome)
+  total.states = total.states + outcome.states
+  total.peak_bytes = math.max(total.peak_bytes, outcome.peak_bytes)
+  if outcome.verdict == "not" then
     total.verdict, total.reason, total.key = "not", nil, part:key()
-    total.part, total.furthest = part, one.furthest
-    total.counterexample = one.counterexample
-  elseif one.verdict == "unknown" then
-    total.verdict, total.reason = "unknown", one.reason
+    total.part, total.furthest = part, outcome.furthest
+    total.counterexample = outcome.counterexample
+  elseif outcome.verdict == "unknown" then
+    total.verdict, total.reason = "unknown", outcome.reason
     total.key = part:key()
   end
 end
@@ -65,23 +65,24 @@ end
 -- a failure better. Returns nil if neither has a quick verdict.
 local function solve_register(part, model, setting)
   local limits, states = setting.limits, setting.limits.states
-  local one = { states = 0, peak_bytes = 0 }
+  local outcome = { states = 0, peak_bytes = 0 }
   if part.parts.is_united or not unique.fits(part, setting) then
     return nil
   elseif not is_crowded(part) then
     limits.states = math.min(states,
       2 * FIRST_STATES + EVENT_STATES * part:events(1))
-    one = check_search.solve(part, model, setting, true)
+    outcome = check_search.solve(part, model, setting, true)
     limits.states = states
-    if one.reason ~= "states" then
-      return one
+    if outcome.reason ~= "states" then
+      return outcome
     end
   end
   local verdict, positions = unique.decide(part, setting)
   if not verdict then
     return nil
   end
-  return { verdict = verdict, states = one.states, peak_bytes = one.peak_bytes,
+  return { verdict = verdict, states = outcome.states,
+    peak_bytes = outcome.peak_bytes,
     counterexample = positions and conflict.ordered(part, positions, setting) }
 end
 
@@ -138,8 +139,9 @@ local function refute_queue(part, setting)
       table.insert(positions, event)
     end
   end
-  local one = check_search.solve(part:only(positions), models.queue, setting)
-  if one.verdict == "not" then
+  local outcome = check_search.solve(part:only(positions), models.queue,
+    setting)
+  if outcome.verdict == "not" then
     return conflict.ordered(part, positions, setting)
   end
 end
@@ -167,18 +169,18 @@ local function search_all(parts, model, setting)
     if has_run_out(total, part, setting) then
       return total
     end
-    local one = model == models.queue and not parts.is_united
+    local outcome = model == models.queue and not parts.is_united
       and solve_queue(part, setting)
       or check_search.solve(part, model, setting, true)
-    local proof = one.reason == "states" and refute_queue(part, setting)
+    local proof = outcome.reason == "states" and refute_queue(part, setting)
     if proof then
       add(total, part, { verdict = "not", counterexample = proof,
-        states = one.states, peak_bytes = one.peak_bytes })
-    elseif one.reason == "states" and states > FIRST_STATES then
-      total.states = total.states + one.states
+        states = outcome.states, peak_bytes = outcome.peak_bytes })
+    elseif outcome.reason == "states" and states > FIRST_STATES then
+      total.states = total.states + outcome.states
       hard[#hard + 1] = part
     else
-      add(total, part, one)
+      add(total, part, outcome)
     end
     if total.verdict == "not" then
       return total
@@ -189,13 +191,13 @@ local function search_all(parts, model, setting)
     if total.verdict == "not" or has_run_out(total, part, setting) then
       break
     end
-    local one = REGISTERS[model] and solve_register(part, model, setting)
-    if not one then
+    local outcome = REGISTERS[model] and solve_register(part, model, setting)
+    if not outcome then
       limits.states = math.min(states, math.max(1, left))
-      one = solve_hard(part, model, setting)
-      limits.states, left = states, left - one.states
+      outcome = solve_hard(part, model, setting)
+      limits.states, left = states, left - outcome.states
     end
-    add(total, part, one)
+    add(total, part, outcome)
   end
   return total
 end

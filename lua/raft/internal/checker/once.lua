@@ -36,11 +36,11 @@ local function effects_text(count)
   return count == 1 and "1 effect" or ("%d effects"):format(count)
 end
 
----@param read EffectsRead
+---@param effects EffectsRead
 ---@return table<string, integer> counts of the effects, by id
-function once.counts(read)
+function once.counts(effects)
   local counts = {}
-  for _, id in ipairs(read.ids) do
+  for _, id in ipairs(effects.ids) do
     counts[id] = (counts[id] or 0) + 1
   end
   return counts
@@ -60,10 +60,10 @@ end
 
 --- Names the acknowledged operations that have no effect yet.
 ---@param history History
----@param read EffectsRead
+---@param effects EffectsRead
 ---@return string text the end of a message, or ""
-function once.waiting_text(history, read)
-  local counts, ids = once.counts(read), {}
+function once.waiting_text(history, effects)
+  local counts, ids = once.counts(effects), {}
   for _, operation in history:each() do
     local id = operation.f == "call" and once.id_text(operation.input)
     if id and operation.outcome == "ok" and not counts[id] then
@@ -81,22 +81,22 @@ end
 --- Finds the first operation that has a wrong number of effects. An effect
 --- counts as missing only if no more can come.
 ---@param history History
----@param read EffectsRead
+---@param effects EffectsRead
 ---@return string? message nil: there is none
 ---@return integer? number of the operation; nil: it was never sent
-function once.first_wrong(history, read)
-  local counts = once.counts(read)
+function once.first_wrong(history, effects)
+  local counts = once.counts(effects)
   for number, operation in history:each() do
     if operation.f == "call" then
       local id = once.id_text(operation.input)
       local message = once.mismatch(operation, counts[id] or 0)
-      if message and (counts[id] or not read.unsettled) then
+      if message and (counts[id] or not effects.unsettled) then
         return message, number
       end
       counts[id] = nil
     end
   end
-  for _, id in ipairs(read.ids) do
+  for _, id in ipairs(effects.ids) do
     if counts[id] then
       return ("no operation %s was sent, but it has %s"):format(
         printable.line(id), effects_text(counts[id]))

@@ -163,32 +163,32 @@ end
 -- Returns the steps that show a violation, as a set, and a sentence about it.
 -- A missing element is only certainly there because the earlier missing ones
 -- use up the dequeues with an unknown outcome, so these all take part.
-local function proof_of(self, found)
-  local proof, rank, unknown = { [found.dequeue] = true }, 0, 0
-  for _, element in ipairs(found.elements) do
+local function proof_of(self, anomaly)
+  local proof, rank, unknown = { [anomaly.dequeue] = true }, 0, 0
+  for _, element in ipairs(anomaly.elements) do
     proof[element], proof[element.dequeue or element] = true, true
     rank = math.max(rank, element.rank or 0)
   end
   for _, step in ipairs(rank > 0 and self.unknown or {}) do
-    if step.call < found.dequeue.finish then
+    if step.call < anomaly.dequeue.finish then
       proof[step], unknown = true, unknown + 1
     end
   end
   if unknown == 0 then
-    return proof, found.text
+    return proof, anomaly.text
   end
   for i = 1, rank do
     proof[self.missing[i]] = true
   end
   return proof, ("%s, unless a dequeue with an unknown outcome took it. But"
     .. " those dequeues (%d) are too few or too late for the elements that"
-    .. " were never delivered (%d)"):format(found.text, unknown, rank)
+    .. " were never delivered (%d)"):format(anomaly.text, unknown, rank)
 end
 
 -- An order of a queue stays valid without all operations on some elements. So
 -- the counterexample leaves out the others, also from the initial state.
-local function explain(self, found, part, setting)
-  local proof, text = proof_of(self, found)
+local function explain(self, anomaly, part, setting)
+  local proof, text = proof_of(self, anomaly)
   local positions, initial, is_suspect = {}, {}, {}
   for position, step in ipairs(self.steps) do
     if proof[step] then
@@ -201,15 +201,15 @@ local function explain(self, found, part, setting)
       table.insert(initial, element.bytes)
     end
   end
-  local made
+  local example
   if #positions <= ORDERED_MAX then
-    made = conflict.ordered(part, positions, { ids = setting.ids,
+    example = conflict.ordered(part, positions, { ids = setting.ids,
       initial = table.concat(initial), limits = setting.limits })
   else
-    made = conflict.unordered(part, positions, found.dequeue.position)
+    example = conflict.unordered(part, positions, anomaly.dequeue.position)
   end
-  made.summary = text
-  return made, is_suspect
+  example.summary = text
+  return example, is_suspect
 end
 
 -- Returns whether two operations of a process overlap; see checker/ties.lua.
@@ -243,9 +243,9 @@ function check_queue.decide(part, setting)
   local function name(step)
     return shown(setting.ids.values[step.bytes])
   end
-  local found = pair(self, name) or sweep(self, name)
-  if found then
-    return "not", explain(self, found, part, setting)
+  local anomaly = pair(self, name) or sweep(self, name)
+  if anomaly then
+    return "not", explain(self, anomaly, part, setting)
   elseif not has_tied_steps(self) then
     return "linearizable"
   end

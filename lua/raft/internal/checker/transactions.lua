@@ -111,20 +111,20 @@ end
 
 local function check_level(all, level, limits)
   local model = all.has_registers and registers or reads
-  local orders, found = model.examine(all, level.rank)
+  local orders, findings = model.examine(all, level.rank)
   local names, examples = {}, {}
   for _, anomaly in ipairs(levels.ANOMALIES) do
     local name = anomaly.name
-    if found[name] and level.rank >= anomaly.rank then
+    if findings[name] and level.rank >= anomaly.rank then
       names[#names + 1] = name
-      examples[1] = examples[1] or explain.finding(all, name, found[name])
+      examples[1] = examples[1] or explain.finding(all, name, findings[name])
     end
   end
   local list, limit = find_cycles(all, orders, level, not names[1] and limits)
-  for i, one in ipairs(list) do
-    names[#names + 1] = one.name
+  for i, outcome in ipairs(list) do
+    names[#names + 1] = outcome.name
     if i == 1 then
-      table.insert(examples, explain.cycle(all, one.name, one.cycle))
+      table.insert(examples, explain.cycle(all, outcome.name, outcome.cycle))
     end
   end
   local result = { isolation = level.name, anomalies = names,
@@ -145,16 +145,17 @@ end
 local function find_strongest(all, limits)
   local result = { verdict = "unknown", reason = "no_level", anomalies = {} }
   for _, name in ipairs(levels.DESCENDING) do
-    local one = check_level(all, levels.find(name), limits)
-    result.missing = one.missing
-    if one.verdict == "unknown" then
-      result.reason = one.reason
+    local outcome = check_level(all, levels.find(name), limits)
+    result.missing = outcome.missing
+    if outcome.verdict == "unknown" then
+      result.reason = outcome.reason
       break
-    elseif one.valid then
+    elseif outcome.valid then
       result.strongest = name
       break
     end
-    result.anomalies, result.counterexample = one.anomalies, one.counterexample
+    result.anomalies, result.counterexample =
+      outcome.anomalies, outcome.counterexample
   end
   return result
 end
@@ -203,8 +204,8 @@ function transactions.has_lost(history)
     return false -- the judge says why
   end
   local model = all.has_registers and registers or reads
-  local _, found = model.examine(all, levels.UNCOMMITTED)
-  return (found["lost-append"] or found["lost-write"]) ~= nil
+  local _, findings = model.examine(all, levels.UNCOMMITTED)
+  return (findings["lost-append"] or findings["lost-write"]) ~= nil
 end
 
 --- The judge of a workload, for the level history.isolation.

@@ -87,11 +87,11 @@ local function numbered(list, of, bytes)
 end
 
 --- Makes a model from a user's table.
----@param given table
+---@param definition table
 ---@return table? model
 ---@return string? message
-function check_user.model(given)
-  local o, problem = options.read(given, SCHEMA)
+function check_user.model(definition)
+  local o, problem = options.read(definition, SCHEMA)
   if not o then
     return nil, "model: " .. problem
   end
@@ -151,15 +151,15 @@ function check_user.load(path)
   if not chunk then
     return nil, message
   end
-  local ok, given = pcall(chunk)
+  local ok, definition = pcall(chunk)
   if not ok then
-    local text = limits.text(given, limits.LIMITS.search)
+    local text = limits.text(definition, limits.LIMITS.search)
     return nil, text:find "^[^\n]-:%d+: " and text or path .. ": " .. text
-  elseif type(given) ~= "table" then
+  elseif type(definition) ~= "table" then
     return nil, path .. ": expected a table with init and step, got "
-      .. messages.describe(given)
+      .. messages.describe(definition)
   end
-  local model, problem = check_user.model(given)
+  local model, problem = check_user.model(definition)
   return model, problem and path .. ": " .. problem
 end
 

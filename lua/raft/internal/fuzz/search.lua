@@ -64,16 +64,17 @@ local BACKSTOP_US = 40 * SECOND
 
 -- Returns a function that tells why the search must end, if it must.
 local function new_limit(runner, start)
-  local given, shown, spent = runner.options, 0, 0
-  local steps_max = given.search_steps
-  local is_default = not steps_max and not given.search
-  local time_us = is_default and BACKSTOP_US or given.search
+  local options, shown, spent = runner.options, 0, 0
+  local steps_max = options.search_steps
+  local is_default = not steps_max and not options.search
+  local time_us = is_default and BACKSTOP_US or options.search
   return function(calls, is_stale)
     if calls % CLOCK_EVERY == 0 or is_default then
       spent = os.clock() - start
-      if given.progress and spent >= shown then
+      if options.progress and spent >= shown then
         shown = spent + 0.5
-        given.progress(("searching for %.0f s: %d calls"):format(spent, calls))
+        options.progress(("searching for %.0f s: %d calls"):format(spent,
+          calls))
       end
     end
     if core.sim_interrupted() then
@@ -171,26 +172,26 @@ local function maybe_drop_edges(self, edges)
 end
 
 --- Searches until a failure stops it, or the budget is spent.
----@param given raft.fuzz.SearchOptions
+---@param options raft.fuzz.SearchOptions
 ---@return raft.fuzz.SearchResult
 ---@return raft.fuzz.Searched
-function search.run(given)
+function search.run(options)
   local start = os.clock()
-  local runner = Runner.new(assert(subject.find(given.machine)), given,
+  local runner = Runner.new(assert(subject.find(options.machine)), options,
     { stops_at_errors = true, drains_ticks = true })
   local compares = may_lose_state(runner)
   runner.mode.counts_lines = compares -- which takes a quarter of the time
-  local commands = Commands.new(runner.path, given)
-  local made = Guided.new(runner, commands, new_limit(runner, start))
-  local player = made.player
+  local commands = Commands.new(runner.path, options)
+  local guided = Guided.new(runner, commands, new_limit(runner, start))
+  local player = guided.player
   local self = { runner = runner, player = player, firsts = {}, novel = {},
     features = 0, compares = compares }
   runner.last_seed = commands.generator:draw()
   repeat
-    made:play_round()
-    keep_new(self, made.features)
+    guided:play_round()
+    keep_new(self, guided.features)
     local is_empty = not runner.steps[1]
-    maybe_drop_edges(self, made.edges)
+    maybe_drop_edges(self, guided.edges)
   until runner.failure or player.ended or is_empty
   if compares then
     compare_copies(self)
@@ -200,7 +201,7 @@ function search.run(given)
   runner:close()
   return { calls = player.calls, seconds = os.clock() - start,
     ended = is_failed and "failure" or player.ended or "stale",
-    is_too_large = made.is_too_large or nil,
+    is_too_large = guided.is_too_large or nil,
     interrupted = core.sim_interrupted() or nil },
     { runner = runner, remark = self.remark, succeeded = player.succeeded,
       refusals = player.refusals, invariants = commands.invariants,

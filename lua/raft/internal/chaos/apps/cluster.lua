@@ -388,13 +388,13 @@ end
 
 -- ---- creating the parts ----------------------------------------------------
 
-local function new_parts(store, plan, given)
+local function new_parts(store, plan, options)
   local shared = store.parts or {}
   local parts = { needs = plan.needs, ledger = fault_log.of(store) }
-  parts.links = shared.links or links.new(given, parts, store.hosts)
-  parts.places = places.new(given, parts.links, shared.programs)
-  parts.devices = devices.new(given, parts)
-  parts.processes = processes.new(given, parts)
+  parts.links = shared.links or links.new(options, parts, store.hosts)
+  parts.places = places.new(options, parts.links, shared.programs)
+  parts.devices = devices.new(options, parts)
+  parts.processes = processes.new(options, parts)
   local logs = {}
   for id = plan.first_id, plan.last_id do
     if plan.apps[id].disk then
@@ -402,7 +402,7 @@ local function new_parts(store, plan, given)
     end
     table.insert(logs, { id = id, log = parts.places:log_of(id) })
   end
-  parts.output = shared.output or output.new(given.dir, logs, store.records)
+  parts.output = shared.output or output.new(options.dir, logs, store.records)
   return parts
 end
 

@@ -28,9 +28,9 @@ end
 ---@return Doubt[]
 function evidence.examine(run)
   local cluster = run.handle --[[@as AppCluster]]
-  local result, found = run.result, {}
+  local result, findings = run.result, {}
   local function doubt(text)
-    table.insert(found, { name = "missed_fault", key = text, text = text })
+    table.insert(findings, { name = "missed_fault", key = text, text = text })
   end
   result.watched = result.watched or {} -- the workload may add a warning
   if not cluster.has_hit_app then
@@ -54,7 +54,7 @@ function evidence.examine(run)
         .. " APP_DIR"):format(app.name))
     end
   end
-  return found
+  return findings
 end
 
 return evidence

@@ -7,7 +7,7 @@ local fields = require "raft.chaos.driver.fields"
 local nemesis_needs = require "raft.internal.harness.nemesis.needs"
 local not_applicable = require("raft.internal.chaos.process").not_applicable
 local ordered = require "raft.ordered"
-local service_needs = require "raft.internal.chaos.external.needs"
+local external_needs = require "raft.internal.chaos.external.needs"
 local tables = require "raft.internal.support.tables"
 
 ---@class AppPlan
@@ -31,10 +31,10 @@ local IS_CRASH = { crash = true, crash_all = true, lose_names = true }
 
 -- Namespaces hide the rest of the host from an application, so a run goes
 -- without them if its nemesis is known to leave the network alone.
-local function may_break_network(read, member_count)
-  local nemesis, is_found = read.nemesis, false
+local function may_break_network(options, member_count)
+  local nemesis, is_found = options.nemesis, false
   if not nemesis then
-    return read.run ~= nil
+    return options.run ~= nil
   elseif type(nemesis.lack) ~= "function" then
     return true
   end
@@ -49,16 +49,16 @@ local function may_break_network(read, member_count)
   return is_found
 end
 
----@param given { read: table, flat: table, folder: string? } the scenario
----@param asked table the options of chaos.run
+---@param setup { read: table, flat: table, folder: string? } the scenario
+---@param options table the options of chaos.run
 ---@param driver table? of the store, which may forbid namespaces
 ---@return AppPlan
-function plan.new(given, asked, driver)
-  local member_count = given.flat.members + (given.flat.spares or 0)
+function plan.new(setup, options, driver)
+  local member_count = setup.flat.members + (setup.flat.spares or 0)
   local names, apps, app_names, id = {}, {}, {}, member_count
-  for i, app in ipairs(given.read.apps) do
+  for i, app in ipairs(setup.read.apps) do
     app_names[i] = app.name
-    if app.caller and not asked.tls then
+    if app.caller and not options.tls then
       not_applicable(("the option caller of %s needs a luaraft store and --tls")
         :format(app.name))
     end
@@ -74,21 +74,21 @@ function plan.new(given, asked, driver)
     error(("option apps: expected at most %d processes with the store's, got"
       .. " %d"):format(IDS_MAX, id), 0)
   end
-  local needs = service_needs.new { driver = driver or { faults = {} },
-    namespaces = asked.namespaces, owns_process = asked.owns_process }
+  local needs = external_needs.new { driver = driver or { faults = {} },
+    namespaces = options.namespaces, owns_process = options.owns_process }
   return { first_id = member_count + 1, last_id = id, names = names,
     apps = apps,
-    app_names = app_names, folder = (given.folder or "") .. ".", needs = needs,
-    env = given.read.env or {},
-    restarts = rawget(given.read.nemesis or {}, "tour_options") ~= nil,
-    wants_namespaces = may_break_network(given.read, member_count)
+    app_names = app_names, folder = (setup.folder or "") .. ".", needs = needs,
+    env = setup.read.env or {},
+    restarts = rawget(setup.read.nemesis or {}, "tour_options") ~= nil,
+    wants_namespaces = may_break_network(setup.read, member_count)
       and not needs:network() }
 end
 
 -- ---- the driver ------------------------------------------------------------
 
 -- The run's directory may be relative, so APP_DIR is resolved before the cd.
-local IN_FOLDER = 'unset CDPATH; APP_DIR=$(cd -- "$1" && pwd); export APP_DIR;'
+local IN_DIR = 'unset CDPATH; APP_DIR=$(cd -- "$1" && pwd); export APP_DIR;'
   .. ' cd -- "$2" && shift 2 && exec "$@"'
 
 local function addresses_of(self, place)
@@ -189,18 +189,18 @@ function plan.driver(self, store)
   function driver.environment(place)
     return environment_of(self, store, place)
   end
-  local function in_folder(place, command)
-    local words = { "/bin/sh", "-c", IN_FOLDER, "sh", place.dir, self.folder }
+  local function in_dir(place, command)
+    local words = { "/bin/sh", "-c", IN_DIR, "sh", place.dir, self.folder }
     add_other_variables(words, driver.environment(place))
     return tables.append(words, command)
   end
   function driver.start(place)
-    return in_folder(place, self.apps[place.id].words)
+    return in_dir(place, self.apps[place.id].words)
   end
   function driver.setup(place)
     local app = self.apps[place.id]
     if app.setup and app ~= self.apps[place.id - 1] then
-      return in_folder(place, app.setup)
+      return in_dir(place, app.setup)
     end
   end
   return driver

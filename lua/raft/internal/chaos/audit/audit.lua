@@ -69,10 +69,10 @@ function Audit:start()
     assert(members[1]:run_module("raft.internal.chaos.audit.replay", self.base))
 end
 
----@param question AuditQuery
-function Audit:add_question(question)
+---@param query AuditQuery
+function Audit:add_question(query)
   if self.questions then
-    Queries.write(self.questions, question)
+    Queries.write(self.questions, query)
   end
 end
 

@@ -28,9 +28,9 @@ Queries.__index = Queries
 local SAMPLES_MAX = 32
 
 ---@param file file* unbuffered
----@param question AuditQuery
-function Queries.write(file, question)
-  local bytes = version.encode(question)
+---@param query AuditQuery
+function Queries.write(file, query)
+  local bytes = version.encode(query)
   assert(file:write(#bytes .. "\n" .. bytes))
 end
 
@@ -45,9 +45,9 @@ end
 -- A question that is later, or only partly written, stays in the file.
 local function take_before(file, time)
   local start = file:seek()
-  local question = version.decode(file:read(tonumber(file:read() or "") or 0))
-  if question.time and question.time <= time then
-    return question
+  local query = version.decode(file:read(tonumber(file:read() or "") or 0))
+  if query.time and query.time <= time then
+    return query
   end
   file:seek("set", start)
 end
@@ -66,15 +66,15 @@ end
 ---@param playing raft.upgrade.LogReplay
 ---@param time number
 function Queries:ask(playing, time)
-  for question in function() return take_before(self.file, time) end do
-    local status, answer = playing.machine:query(question.value,
-      { index = playing.index, time = question.time, client = question.client })
+  for query in function() return take_before(self.file, time) end do
+    local status, answer = playing.machine:query(query.value,
+      { index = playing.index, time = query.time, client = query.client })
     local failure = log_replay.need(status, answer) ~= "ok" and answer or nil
-    if failure ~= question.failure then
-      correct(self, question.failure, 1)
+    if failure ~= query.failure then
+      correct(self, query.failure, 1)
       correct(self, failure, -1)
-      if not question.failure and type(question.value) == "table" then
-        self.has_succeeded[tostring(question.value[1])] = true
+      if not query.failure and type(query.value) == "table" then
+        self.has_succeeded[tostring(query.value[1])] = true
       end
     end
   end
@@ -86,13 +86,13 @@ end
 function Queries:sample()
   local samples = self.samples
   while #samples < SAMPLES_MAX do
-    local question = take_before(self.ahead, math.huge)
-    if not question then
+    local query = take_before(self.ahead, math.huge)
+    if not query then
       break
     end
-    local key = version.encode { value = question.value, by = question.client }
-    if not (question.failure or samples[key]) then
-      samples[#samples + 1], samples[key] = question, true
+    local key = version.encode { value = query.value, by = query.client }
+    if not (query.failure or samples[key]) then
+      samples[#samples + 1], samples[key] = query, true
     end
   end
   return samples

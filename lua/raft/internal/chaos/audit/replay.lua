@@ -125,21 +125,21 @@ end
 
 -- Falls back on the files that audit.lua has kept, if the next entry is gone.
 local function open_log(self, dir)
-  local ok, own = inspect.open(dir)
-  if not ok or own.problems[1] then
+  local ok, contents = inspect.open(dir)
+  if not ok or contents.problems[1] then
     return nil
   end
-  for _, snapshot in ipairs(own.snapshots) do
+  for _, snapshot in ipairs(contents.snapshots) do
     self.snapshot = math.max(self.snapshot, snapshot.index)
   end
-  if own.log.base > position(self) then
+  if contents.log.base > position(self) then
     local is_kept, whole = inspect.open(dir .. ".whole")
     if is_kept and not whole.problems[1] and whole.log.base <= position(self)
-       and whole.log.last >= own.log.last then
+       and whole.log.last >= contents.log.last then
       return whole
     end
   end
-  return own
+  return contents
 end
 
 -- Returns the logs with new entries, each with the 'last' that may be applied.

@@ -22,45 +22,46 @@ local function sample(machine)
 end
 
 -- Says where two samples differ, if they do.
-local function place_of(own, other)
-  if not own.digest or not other.digest or own.digest == other.digest then
+local function place_of(first, second)
+  if not first.digest or not second.digest or first.digest == second.digest then
     return nil
   end
   local place
-  if own.state and other.state then
-    place = core.machine_difference(own.state, other.state)
+  if first.state and second.state then
+    place = core.machine_difference(first.state, second.state)
   end
   return place or "the hashes differ"
 end
 
 -- No client has asked in this state, so the watcher must not see it. All errors
 -- compare equal.
-local function answer_to(playing, question)
+local function answer_to(playing, query)
   playing.machine:unwatch()
-  local status, answer = playing.machine:query(question.value,
-    { index = playing.index, time = question.time, client = question.client })
+  local status, answer = playing.machine:query(query.value,
+    { index = playing.index, time = query.time, client = query.client })
   playing.machine:watch()
   return log_replay.need(status, answer) == "ok" and version.encode(answer)
 end
 
 -- Returns a function that says which answer has changed since, if any. A query
 -- that changes its own answer proves nothing.
-local function keep_answers(playing, questions)
+local function keep_answers(playing, queries)
   local answers, steady = {}, {}
-  for i, question in ipairs(questions) do
-    answers[i] = answer_to(playing, question)
+  for i, query in ipairs(queries) do
+    answers[i] = answer_to(playing, query)
   end
-  for i, question in ipairs(questions) do
-    steady[i] = answer_to(playing, question) == answers[i]
+  for i, query in ipairs(queries) do
+    steady[i] = answer_to(playing, query) == answers[i]
   end
-  local fields = questions[1] and playing.machine:view "fields"
+  local fields = queries[1] and playing.machine:view "fields"
   return function()
-    for i, question in ipairs(questions) do
-      if steady[i] and answer_to(playing, question) ~= answers[i] then
-        local own = playing.machine:view "fields"
-        local place = own and fields and core.machine_difference(own, fields)
+    for i, query in ipairs(queries) do
+      if steady[i] and answer_to(playing, query) ~= answers[i] then
+        local new_fields = playing.machine:view "fields"
+        local place = new_fields and fields
+          and core.machine_difference(new_fields, fields)
         return ("the query %s has another answer%s"):format(
-          explain.show(question.value), place and "; " .. place or "")
+          explain.show(query.value), place and "; " .. place or "")
       end
     end
   end
@@ -68,11 +69,11 @@ end
 
 --- Restores the machine of the replay from its own snapshot.
 ---@param playing raft.upgrade.LogReplay
----@param questions AuditQuery[] whose answers must stay
+---@param queries AuditQuery[] whose answers must stay
 ---@return AuditDifference?
-function states.restore(playing, questions)
+function states.restore(playing, queries)
   local machine = playing.machine
-  local changed_answer = keep_answers(playing, questions)
+  local changed_answer = keep_answers(playing, queries)
   local ok, pieces = pcall(log_replay.save, machine)
   if not ok or not pieces then
     return nil -- the watcher has warned

@@ -138,14 +138,14 @@ end
 ---@param handle RealBackend|ProgramHost
 ---@param result SimResult
 ---@param cluster Cluster
----@param given { title: string, bands: table[]? }
+---@param options { title: string, bands: table[]? }
 ---@return Run run if it covers only the time around the failure, run.window
 --- holds that time span
-function evidence.collect(handle, result, cluster, given)
-  local bands = given.bands or cluster and nemesis.bands(cluster) or {}
+function evidence.collect(handle, result, cluster, options)
+  local bands = options.bands or cluster and nemesis.bands(cluster) or {}
   if handle.kind == "program" then
     local simulation = sim.of(handle --[[@as raft.core.Sim]], result.nodes)
-    local run = trace.of(simulation, { title = given.title,
+    local run = trace.of(simulation, { title = options.title,
       notes = result.notes, faults = bands[1] and bands or nil,
       violation = result.violation })
     if not result.violation then
@@ -164,7 +164,7 @@ function evidence.collect(handle, result, cluster, given)
     operations = function()
       return operations_within(window, handle)
     end }
-  local run = trace.of(recorded, { title = given.title, notes = result.notes,
+  local run = trace.of(recorded, { title = options.title, notes = result.notes,
     faults = bands[1] and bands or nil })
   run.window, run.tour = window, result.tour
   run.dropped = not window and handle:trace_span() - 1 or nil

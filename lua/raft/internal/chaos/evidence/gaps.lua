@@ -203,7 +203,7 @@ function gaps.examine(run)
   if not service.is_open then
     return nil
   end
-  local self, result, read = new_search(run), run.result, run.read
+  local self, result, options = new_search(run), run.result, run.read
   result.evidence = facts.collect(service.parts, result.history)
   local rows, servers = result.evidence.members, service:servers()
   for _, row in ipairs(rows) do
@@ -212,7 +212,7 @@ function gaps.examine(run)
   if service.parts.membership.failure then
     doubt(self, "missed_fault", service.parts.membership.failure)
   end
-  if read.workload and #servers > 1 and service:operations()[1] then
+  if options.workload and #servers > 1 and service:operations()[1] then
     for _, id in ipairs(servers) do
       if not service.parts.devices:is_lost(id) then
         check_heard(self, rows[id])
@@ -228,7 +228,7 @@ function gaps.examine(run)
   check_refusals(self, rows)
   check_disks(self, service)
   check_cuts(self, service)
-  if read.nemesis and not (service.journal.faults[1] or result.tour)
+  if options.nemesis and not (service.journal.faults[1] or result.tour)
      and result.ok and not self.found[1] then
     warn(self, "the nemesis has injected no fault")
   end
@@ -253,8 +253,8 @@ local function warn_of_failed_writes(self, service)
 end
 
 local function check_writes(self, service, cluster)
-  local read, workload = self.read, traits.of(self.read.workload)
-  local writer = workload.has_writer and read.workload:writer(cluster)
+  local options, workload = self.read, traits.of(self.read.workload)
+  local writer = workload.has_writer and options.workload:writer(cluster)
   if not writer then
     return warn_of_failed_writes(self, service)
   end

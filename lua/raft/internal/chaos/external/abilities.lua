@@ -10,7 +10,7 @@ local interface = require "raft.internal.harness.backend.interface"
 local kinds = require "raft.internal.harness.nemesis.kinds"
 local nemesis_needs = require "raft.internal.harness.nemesis.needs"
 local scenario = require "raft.scenario"
-local service_cluster = require "raft.internal.chaos.external.cluster"
+local external_cluster = require "raft.internal.chaos.external.cluster"
 local sim = require "raft.sim"
 
 local abilities = {}
@@ -24,23 +24,23 @@ local abilities = {}
 ---@field need string? what is missing for either
 
 -- Stands in for chaos/cluster.lua, and also says what the host lacks.
-local function luaraft_members(given)
+local function luaraft_members(options)
   return { kind = "processes", lacks = function(self, fault)
     local need = fault.needs_packets and (chaos_hosts.obstacle()
-      or not given.namespaces and "--namespaces")
+      or not options.namespaces and "--namespaces")
     return need and { need = need } or interface.lacks(self, fault)
   end }
 end
 
-local function cluster_of(read, folder, given)
-  local flat = sim.read_options(sim.mix(read.sim_options or {},
-    { members = given.members or read.members }), 1)
-  local handle = read.driver and service_cluster.described {
+local function cluster_of(resolved, dir, options)
+  local flat = sim.read_options(sim.mix(resolved.sim_options or {},
+    { members = options.members or resolved.members }), 1)
+  local handle = resolved.driver and external_cluster.described {
     member_count = flat.members,
-    driver = driver.load(read.driver, folder, read.apps ~= nil),
-    namespaces = given.namespaces, owns_process = true, is_forecast = true }
-  return nemesis_needs.stand_in(handle or luaraft_members(given), flat.members,
-    flat.spares or 0)
+    driver = driver.load(resolved.driver, dir, resolved.apps ~= nil),
+    namespaces = options.namespaces, owns_process = true, is_forecast = true }
+  return nemesis_needs.stand_in(handle or luaraft_members(options),
+    flat.members, flat.spares or 0)
 end
 
 local function row_of(cluster, name, o)
@@ -68,15 +68,15 @@ end
 
 --- Lists the faults. Kinds of one nemesis that need the same share a row.
 ---@param subject Scenario
----@param given { members: integer?, namespaces: boolean? }
+---@param options { members: integer?, namespaces: boolean? }
 ---@return Ability[]
-function abilities.of(subject, given)
-  local read, source = scenario.resolve(subject)
-  local refusal = driver.refusal(read)
+function abilities.of(subject, options)
+  local resolved, source = scenario.resolve(subject)
+  local refusal = driver.refusal(resolved)
   if refusal then
     error(refusal, 0)
   end
-  local cluster, rows = cluster_of(read, source.folder, given), {}
+  local cluster, rows = cluster_of(resolved, source.folder, options), {}
   for _, fault in ipairs(faults.rows) do
     if fault.nemesis then
       add_rows(rows, cluster, fault.name)

@@ -29,13 +29,13 @@ local printable = require "raft.internal.support.printable"
 local Actions = {}
 Actions.__index = Actions
 
-local service_actions = {}
+local external_actions = {}
 
 local LIMIT_US = 30 * 1000 * 1000 -- then an action is abandoned
 
 ---@param parts ServiceParts
 ---@return ServiceActions
-function service_actions.new(parts)
+function external_actions.new(parts)
   return setmetatable({ parts = parts, running = {}, rows = {} }, Actions)
 end
 
@@ -94,4 +94,4 @@ function Actions:close()
   end
 end
 
-return service_actions
+return external_actions

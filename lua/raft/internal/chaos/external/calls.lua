@@ -32,7 +32,7 @@ local core = require "raft.core"
 local Calls = {}
 Calls.__index = Calls
 
-local service_calls = {}
+local external_calls = {}
 
 local DEADLINE_US = 3 * 1000 * 1000
 local RETRY_US = 20 * 1000
@@ -41,12 +41,12 @@ local RETRY_US = 20 * 1000
 local AWAY_US = 500 * 1000
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
----@param given ServiceCallsOptions
+---@param options ServiceCallsOptions
 ---@return ServiceCalls
-function service_calls.new(given)
+function external_calls.new(options)
   local self = setmetatable({ clients = {}, kept = {}, last = 0,
     outstanding = 0, counts = {}, heard = {} }, Calls)
-  for name, value in pairs(given) do
+  for name, value in pairs(options) do
     self[name] = value
   end
   for id = 1, self.member_count do
@@ -304,4 +304,4 @@ function Calls:close()
   end
 end
 
-return service_calls
+return external_calls

@@ -50,31 +50,32 @@ local support = require "raft.internal.chaos.external.support"
 local ServiceCluster = setmetatable({}, { __index = real_clock })
 ServiceCluster.__index = ServiceCluster
 
-local service_cluster = {}
+local external_cluster = {}
 
 local CLIENTS = 0 -- the id that stands for all clients
 
 -- Time that a service gets to recover if its driver has no function 'ready'.
-service_cluster.SETTLE_US = 5 * 1000 * 1000
+external_cluster.SETTLE_US = 5 * 1000 * 1000
 
 --- Makes a cluster that can only say which faults it lacks.
----@param given { driver: table, member_count: integer, spares: integer?,
+---@param options { driver: table, member_count: integer, spares: integer?,
 --- namespaces: boolean?, owns_process: boolean? }
 ---@return ServiceCluster
-function service_cluster.described(given)
-  return setmetatable({ driver = given.driver,
-    member_count = given.member_count,
-    spares = given.spares or 0,
-    namespaces = given.namespaces, needs = needs.new(given) }, ServiceCluster)
+function external_cluster.described(options)
+  return setmetatable({ driver = options.driver,
+    member_count = options.member_count,
+    spares = options.spares or 0,
+    namespaces = options.namespaces, needs = needs.new(options) },
+    ServiceCluster)
 end
 
 --- Creates the directories of all members. No process is started.
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@return ServiceCluster
-function service_cluster.new(given)
-  local self = service_cluster.described(given)
-  local parts = members.new_parts(given, self.needs)
-  self.parts, self.warn, self.seed = parts, given.warn, given.seed
+function external_cluster.new(options)
+  local self = external_cluster.described(options)
+  local parts = members.new_parts(options, self.needs)
+  self.parts, self.warn, self.seed = parts, options.warn, options.seed
   self.check_time, self.iteration_time, self.late = 0, 0, {}
   self.find_forbidden = forbidden.follow(parts)
   -- The event loop and the reports read these.
@@ -169,7 +170,7 @@ function ServiceCluster:settle()
   readiness.await_changes(self, self.parts)
   members.end_changes(self.parts)
   self.late = readiness.await_recovery(self, self.parts,
-    service_cluster.SETTLE_US)
+    external_cluster.SETTLE_US)
   if not self.driver.ready then
     self.blind_waits = (self.blind_waits or 0) + 1
   end
@@ -449,4 +450,4 @@ end
 
 interface.implement(ServiceCluster, "service", support.refuse)
 
-return service_cluster
+return external_cluster

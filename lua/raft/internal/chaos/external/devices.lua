@@ -34,20 +34,20 @@ local random = require "raft.internal.support.random"
 local Devices = {}
 Devices.__index = Devices
 
-local service_devices = {}
+local external_devices = {}
 
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param parts ServiceParts
 ---@return ServiceDevices
-function service_devices.new(given, parts)
+function external_devices.new(options, parts)
   local members = {}
-  for id = 1, given.member_count do
+  for id = 1, options.member_count do
     members[id] = { dir = parts.places:dir_of(id), broken = {} }
   end
-  return setmetatable({ driver = given.driver, needs = parts.needs,
+  return setmetatable({ driver = options.driver, needs = parts.needs,
     ledger = parts.ledger, members = members,
-    founders = given.member_count - (given.spares or 0),
-    generator = random.new(given.seed) }, Devices)
+    founders = options.member_count - (options.spares or 0),
+    generator = random.new(options.seed) }, Devices)
 end
 
 -- ---- supervisors -----------------------------------------------------------
@@ -348,15 +348,16 @@ end
 
 --- Damages a file of a member that is down.
 ---@param id integer
----@param given RotOptions?
+---@param options RotOptions?
 ---@return boolean is_done false: no such file has data
-function Devices:rot(id, given)
-  given = given or {}
-  local path, at = damage.rot(self.members[id].handle.dir, draw_of(self), given)
+function Devices:rot(id, options)
+  options = options or {}
+  local path, at = damage.rot(self.members[id].handle.dir, draw_of(self),
+    options)
   if path then
     self.ledger:count "rots"
     self.ledger:note("sim.rot", id, { file = shown(self, id, path), byte = at,
-      truncated = given.truncate == true })
+      truncated = options.truncate == true })
   end
   return path ~= nil
 end
@@ -375,4 +376,4 @@ function Devices:jump(id, us)
   end
 end
 
-return service_devices
+return external_devices

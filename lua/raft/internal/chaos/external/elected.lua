@@ -21,21 +21,21 @@ local core = require "raft.core"
 local Roles = {}
 Roles.__index = Roles
 
-local service_elected = {}
+local external_elected = {}
 
 local ASK_US = 40 * 1000 -- from an answer to the next request
 local BUSY_US = 400 * 1000 -- the same, at most
 local ANSWER_US = 2 * 1000 * 1000 -- then a request is dropped
 local FRESH_US = 1000 * 1000 -- an older answer does not count
 
-service_elected.elections = { limit_us = 10 * 1000 * 1000 } -- longest wait
+external_elected.elections = { limit_us = 10 * 1000 * 1000 } -- longest wait
 
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param parts ServiceParts
 ---@return ServiceRoles
-function service_elected.new(given, parts)
-  return setmetatable({ driver = given.driver,
-    member_count = given.member_count,
+function external_elected.new(options, parts)
+  return setmetatable({ driver = options.driver,
+    member_count = options.member_count,
     ledger = parts.ledger, places = parts.places, processes = parts.processes,
     roles = {}, led_time = 0 }, Roles)
 end
@@ -122,7 +122,7 @@ end
 function Roles:is_electing()
   return self.driver.leads ~= nil and not self.driver.has_leader
     and not self:leader() and has_majority(self)
-    and self.ledger:now() - self.led_time < service_elected.elections.limit_us
+    and self.ledger:now() - self.led_time < external_elected.elections.limit_us
 end
 
 --- Gives the members the whole time for an election, from now on.
@@ -136,7 +136,7 @@ function Roles:warning()
   if self.driver.leads and not self.ledger.leaders[1] then
     return ("driver %s: 'leads' has found no leader within %.0f s%s; faults"
       .. " that need one come late or never"):format(self.driver.name,
-      service_elected.elections.limit_us / 1e6,
+      external_elected.elections.limit_us / 1e6,
       self.problem and (" (%s)"):format(self.problem) or "")
   end
 end
@@ -162,4 +162,4 @@ function Roles:run_once()
   end
 end
 
-return service_elected
+return external_elected

@@ -38,7 +38,7 @@ local proxy = require "raft.internal.chaos.external.proxy"
 local Links = {}
 Links.__index = Links
 
-local service_links = {}
+local external_links = {}
 
 local CLIENTS = 0
 -- These settings are 0 in a network without faults.
@@ -52,12 +52,12 @@ local function link_key(from, to)
 end
 
 --- Creates the links. Links:open gives them namespaces or a proxy.
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param parts ServiceParts
 ---@param hosts Hosts? namespaces that exist already
 ---@return ServiceLinks
-function service_links.new(given, parts, hosts)
-  return setmetatable({ given = given, needs = parts.needs, hosts = hosts,
+function external_links.new(options, parts, hosts)
+  return setmetatable({ given = options, needs = parts.needs, hosts = hosts,
     ledger = parts.ledger, cuts = {}, slow = {}, made = {}, blocking = {} },
     Links)
 end
@@ -91,18 +91,18 @@ end
 ---@param pids fun(): table<integer, integer> returns the process ids of the
 --- members, by which a shared port of the proxy tells who has connected
 function Links:open(is_needed, pids)
-  local given = self.given
-  local is_wanted = given.driver.faults.network or is_needed
-  if given.namespaces or is_wanted and not self.needs:network() then
+  local options = self.given
+  local is_wanted = options.driver.faults.network or is_needed
+  if options.namespaces or is_wanted and not self.needs:network() then
     self.hosts = chaos_hosts.new {
-      member_count = given.last_id or given.member_count,
-      dir = given.dir, seed = given.seed }
+      member_count = options.last_id or options.member_count,
+      dir = options.dir, seed = options.seed }
     return
   elseif is_wanted then
-    given.warn(("%s runs without faults of packets, which need %s"):format(
-      given.driver.name, self.needs:network()))
+    options.warn(("%s runs without faults of packets, which need %s"):format(
+      options.driver.name, self.needs:network()))
   end
-  if given.driver.cuts then
+  if options.driver.cuts then
     self.proxy = new_proxy(self, pids)
   end
 end
@@ -290,11 +290,11 @@ function Links:count_stopped()
 end
 
 --- Closes the connections between two members.
----@param one integer
----@param other integer
-function Links:reset(one, other)
+---@param first integer
+---@param second integer
+function Links:reset(first, second)
   local carrier = self.proxy or hosts_for(self, "reset")
-  carrier:reset(one, other)
+  carrier:reset(first, second)
 end
 
 -- ---- faults of packets -----------------------------------------------------
@@ -330,4 +330,4 @@ function Links:slow_link(from, to, us, time)
   end
 end
 
-return service_links
+return external_links

@@ -54,9 +54,9 @@ function members.serves(parts, id)
   return not driver.has_leader or id == parts.places.primary
 end
 
-local function new_calls(given, parts)
-  return calls.new { driver = given.driver, member_count = given.member_count,
-    now = function()
+local function new_calls(options, parts)
+  return calls.new { driver = options.driver,
+    member_count = options.member_count, now = function()
       return parts.ledger:now()
     end,
     connection_to = function(id)
@@ -66,7 +66,7 @@ local function new_calls(given, parts)
       if members.serves(parts, id) then
         return id
       end
-      return given.driver.has_leader and parts.places.primary or nil
+      return options.driver.has_leader and parts.places.primary or nil
     end,
     is_cut = function(id)
       return parts.links:is_cut_off(id)
@@ -74,27 +74,27 @@ local function new_calls(given, parts)
 end
 
 --- Creates the parts, and the directories of all members.
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param needs ServiceNeeds
 ---@return ServiceParts
-function members.new_parts(given, needs)
+function members.new_parts(options, needs)
   local parts, logs = { needs = needs }, {}
-  parts.ledger = fault_log.new(given.keep_traces,
-    given.driver.has_leader and 1 or nil)
-  parts.links = links.new(given, parts)
-  parts.programs = programs.new(given)
-  parts.places = places.new(given, parts.links, parts.programs)
-  parts.devices = devices.new(given, parts)
-  parts.processes = processes.new(given, parts)
-  parts.operator = operators.new(given, parts)
-  parts.roles = elected.new(given, parts)
-  parts.membership = membership.new(given, parts)
+  parts.ledger = fault_log.new(options.keep_traces,
+    options.driver.has_leader and 1 or nil)
+  parts.links = links.new(options, parts)
+  parts.programs = programs.new(options)
+  parts.places = places.new(options, parts.links, parts.programs)
+  parts.devices = devices.new(options, parts)
+  parts.processes = processes.new(options, parts)
+  parts.operator = operators.new(options, parts)
+  parts.roles = elected.new(options, parts)
+  parts.membership = membership.new(options, parts)
   parts.actions = actions.new(parts)
-  for id = 1, given.last_id or given.member_count do
+  for id = 1, options.last_id or options.member_count do
     logs[id] = { id = id, log = parts.places:log_of(id) }
   end
-  parts.output = output.new(given.dir, logs, parts.ledger.records)
-  parts.calls = new_calls(given, parts)
+  parts.output = output.new(options.dir, logs, parts.ledger.records)
+  parts.calls = new_calls(options, parts)
   return parts
 end
 

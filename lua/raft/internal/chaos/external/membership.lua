@@ -29,17 +29,17 @@ local connection = require "raft.chaos.driver.connection"
 local Membership = {}
 Membership.__index = Membership
 
-local service_membership = {}
+local external_membership = {}
 
 local RETRY_US = 200 * 1000
 local ANSWER_US = 10 * 1000 * 1000 -- then the next member is asked
 
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param parts ServiceParts
 ---@return ServiceMembership
-function service_membership.new(given, parts)
-  return setmetatable({ driver = given.driver,
-    member_count = given.member_count,
+function external_membership.new(options, parts)
+  return setmetatable({ driver = options.driver,
+    member_count = options.member_count,
     places = parts.places, processes = parts.processes }, Membership)
 end
 
@@ -136,4 +136,4 @@ function Membership:run_once()
   return change
 end
 
-return service_membership
+return external_membership

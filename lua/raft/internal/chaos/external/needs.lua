@@ -17,10 +17,11 @@ Needs.__index = Needs
 
 local needs = {}
 
----@param given { driver: table, namespaces: boolean?, owns_process: boolean? }
+---@param options { driver: table, namespaces: boolean?, owns_process: boolean?
+--- }
 ---@return ServiceNeeds
-function needs.new(given)
-  return setmetatable({ given = given }, Needs)
+function needs.new(options)
+  return setmetatable({ given = options }, Needs)
 end
 
 --- Says what is missing for faults of a device.
@@ -42,15 +43,15 @@ function Needs:device(device)
   return self.of_supervisor or nil
 end
 
-local function find_need(given)
-  local opted = given.driver.faults.network
-  if given.namespaces == false then
+local function find_need(options)
+  local opted = options.driver.faults.network
+  if options.namespaces == false then
     return "a run without namespaces = false"
-  elseif opted == false and not given.namespaces then
+  elseif opted == false and not options.namespaces then
     return "a driver without faults = { network = false }"
   end
   local need, is_final = chaos_hosts.obstacle()
-  if is_final and not (opted or given.namespaces or given.owns_process) then
+  if is_final and not (opted or options.namespaces or options.owns_process) then
     return "a driver with faults = { network = true }"
   end
   return need or false

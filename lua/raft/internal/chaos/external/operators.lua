@@ -26,20 +26,20 @@ local not_applicable = require("raft.internal.chaos.process").not_applicable
 local Operator = {}
 Operator.__index = Operator
 
-local service_operators = {}
+local external_operators = {}
 
 local RETRY_US = 50 * 1000
 local ANSWER_US = 10 * 1000 * 1000 -- then the announcement is repeated
 
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param parts ServiceParts
 ---@return ServiceOperator
-function service_operators.new(given, parts)
+function external_operators.new(options, parts)
   local members = {}
-  for id = 1, given.member_count do
+  for id = 1, options.member_count do
     members[id] = {}
   end
-  return setmetatable({ driver = given.driver, ledger = parts.ledger,
+  return setmetatable({ driver = options.driver, ledger = parts.ledger,
     links = parts.links, places = parts.places, processes = parts.processes,
     members = members }, Operator)
 end
@@ -114,4 +114,4 @@ function Operator:transfer(to)
   return true
 end
 
-return service_operators
+return external_operators

@@ -22,7 +22,7 @@ local shorten = require "raft.internal.support.shorten"
 local Output = {}
 Output.__index = Output
 
-local service_output = {}
+local external_output = {}
 
 local KIND = "service.log"
 local LINE_BYTES = 1000 -- the rest of a line is cut off
@@ -32,7 +32,7 @@ local BURST_LINES, LINES_PER_S = 2000, 200 -- the allowance of a member
 local TURN_LINES = 100 -- the most at a time, so that clients need not wait
 local PAUSE_US = 1000 * 1000 -- how long a member is skipped that exceeds it
 local UNENDED_US = 200 * 1000 -- how long a line may wait for its line break
-service_output.REPORT_LINES = 20000
+external_output.REPORT_LINES = 20000
 
 -- ---- writing all.log ------------------------------------------------------
 
@@ -200,15 +200,15 @@ end
 
 --- Merges the members' lines into the trace records of a report.
 ---@param records table[] sorted by time
----@param given { now: integer, from: number, to: number, shares: integer? }
+---@param span { now: integer, from: number, to: number, shares: integer? }
 --- the time span to cover, and how many such spans share the limit of lines
 ---@return table[] records numbered anew
-function Output:merge(records, given)
+function Output:merge(records, span)
   if self.file then
-    drain(self, given.now)
+    drain(self, span.now)
   end
-  local lines, dropped = lines_between(self, given.from, given.to,
-    math.ceil(service_output.REPORT_LINES / (given.shares or 1)))
+  local lines, dropped = lines_between(self, span.from, span.to,
+    math.ceil(external_output.REPORT_LINES / (span.shares or 1)))
   if dropped > 0 then
     table.insert(lines, 1, { lines[1][1], 0,
       ("(%d earlier lines are only in all.log)"):format(dropped) })
@@ -236,7 +236,7 @@ end
 ---@param members { id: integer, log: string }[]
 ---@param records Records
 ---@return ServiceOutput
-function service_output.new(dir, members, records)
+function external_output.new(dir, members, records)
   local path, logs = dir .. "/all.log", {}
   for i, member in ipairs(members) do
     logs[i] = { member = member.id, path = member.log, offset = 0, rest = "",
@@ -246,4 +246,4 @@ function service_output.new(dir, members, records)
     logs = logs, records = records, noted = 0 }, Output)
 end
 
-return service_output
+return external_output

@@ -8,18 +8,18 @@
 
 local shell = require "raft.internal.support.shell"
 
-local service_owner = {}
+local external_owner = {}
 
--- Returns the inode of the socket with local port 'own' and remote port
--- 'other'.
-local function inode_of(own, other)
-  local wanted = (":%04X %%x+:%04X "):format(own, other)
+-- Returns the inode of the socket with local port 'local_port' and remote port
+-- 'remote_port'.
+local function inode_of(local_port, remote_port)
+  local pattern = (":%04X %%x+:%04X "):format(local_port, remote_port)
   local file = io.open("/proc/net/tcp", "rb")
   if not file then
     return nil
   end
   for line in file:lines() do
-    if line:find(wanted) then
+    if line:find(pattern) then
       file:close()
       local at = 0
       for word in line:gmatch("%S+") do
@@ -35,11 +35,11 @@ end
 
 --- Finds which process in 'pids' opened a connection.
 ---@param port integer the port of this end
----@param other integer the port of the other end
+---@param remote_port integer the port of the other end
 ---@param pids table<any, integer> process ids, under keys such as member ids
 ---@return any key of the process in pids; nil: not found
-function service_owner.of(port, other, pids)
-  local inode = inode_of(other, port)
+function external_owner.of(port, remote_port, pids)
+  local inode = inode_of(remote_port, port)
   local keys, places = {}, {}
   for key, pid in pairs(pids) do
     keys[tostring(pid)] = key
@@ -55,4 +55,4 @@ function service_owner.of(port, other, pids)
   return found and keys[found]
 end
 
-return service_owner
+return external_owner

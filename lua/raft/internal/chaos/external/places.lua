@@ -29,20 +29,20 @@ local tables = require "raft.internal.support.tables"
 local Places = {}
 Places.__index = Places
 
-local service_places = {}
+local external_places = {}
 
 local PORT_STEP = 20 -- between named ports; more than there can be members
 
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param links ServiceLinks
 ---@param programs ClientPrograms
 ---@return ServicePlaces
-function service_places.new(given, links, programs)
+function external_places.new(options, links, programs)
   local is_in = {}
-  for id = 1, given.member_count - (given.spares or 0) do
+  for id = 1, options.member_count - (options.spares or 0) do
     is_in[id] = true
   end
-  return setmetatable({ given = given, driver = given.driver, links = links,
+  return setmetatable({ given = options, driver = options.driver, links = links,
     programs = programs, primary = 1, term = 1, starts = {},
     is_in = is_in, was_added = {} }, Places)
 end
@@ -229,13 +229,13 @@ function Places:last_words(id)
   return printable.text((text:gsub("%s+", " "):gsub(" $", "")))
 end
 
-local function write_file(self, place, name, given)
+local function write_file(self, place, name, content)
   if type(name) ~= "string" or ("/" .. name .. "/"):find "/%.?%.?/" then
     refuse(self, "files", "a path below the member's directory", name)
   end
-  local text = type(given) == "table" and table.concat(given, "\n") .. "\n"
-    or fields.text(given)
-    or refuse(self, "files: " .. name, "a string or a list of lines", given)
+  local text = type(content) == "table" and table.concat(content, "\n") .. "\n"
+    or fields.text(content)
+    or refuse(self, "files: " .. name, "a string or a list of lines", content)
   local path = place.dir .. "/" .. name
   local old = input.read(path)
   if old ~= text and not (old and self.driver.keeps_files) then
@@ -251,8 +251,8 @@ end
 ---@param place DriverPlace
 function Places:prepare(place)
   local files, owner = self.driver.files, account_of(self).owner
-  for name, given in pairs(files and files(place) or {}) do
-    write_file(self, place, name, given)
+  for name, content in pairs(files and files(place) or {}) do
+    write_file(self, place, name, content)
   end
   if owner then
     shell.run("find %s ! -user %s -exec chown -h %s {} +", place.dir,
@@ -260,4 +260,4 @@ function Places:prepare(place)
   end
 end
 
-return service_places
+return external_places

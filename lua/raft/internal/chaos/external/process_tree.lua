@@ -47,7 +47,7 @@ end
 -- Lists the processes of a member that are outside its process group. 'leader'
 -- is the id of that group, or false if the group has ended.
 local function strays_of(leader, mark)
-  local children, found, groups = {}, {}, {}
+  local children, descendants, groups = {}, {}, {}
   for _, pid in ipairs(all_pids()) do
     local parent, group
     if pid:find "^%d+$" then
@@ -56,16 +56,16 @@ local function strays_of(leader, mark)
     groups[pid] = group
     if parent and (group == leader or ("\0" .. read(pid, "environ"))
                      :find("\0" .. mark .. "\0", 1, true)) then
-      found[#found + 1] = pid
+      descendants[#descendants + 1] = pid
     elseif parent then
       children[parent] = children[parent] or {}
       table.insert(children[parent], pid)
     end
   end
   local strays = {}
-  for _, pid in ipairs(found) do -- the list grows meanwhile
+  for _, pid in ipairs(descendants) do -- the list grows meanwhile
     for _, child in ipairs(children[pid] or {}) do
-      found[#found + 1] = child
+      descendants[#descendants + 1] = child
     end
     strays[#strays + 1] = groups[pid] ~= leader and pid or nil
   end

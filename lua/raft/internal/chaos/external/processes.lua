@@ -32,24 +32,24 @@ local ordered = require "raft.ordered"
 local Processes = {}
 Processes.__index = Processes
 
-local service_processes = {}
+local external_processes = {}
 
 local SETUP_US = 120 * 1000 * 1000 -- longest time for one member's set-up
 local POLL_US = 20 * 1000
 
 --- Creates the directories of all members. No process is started.
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@param parts ServiceParts
 ---@return ServiceProcesses
-function service_processes.new(given, parts)
+function external_processes.new(options, parts)
   local members = {}
-  for id = given.first_id or 1, given.member_count do
+  for id = options.first_id or 1, options.member_count do
     file_tree.make(parts.places:dir_of(id))
     members[id] = { state = "down" }
   end
-  return setmetatable({ driver = given.driver, ledger = parts.ledger,
+  return setmetatable({ driver = options.driver, ledger = parts.ledger,
     links = parts.links, places = parts.places, devices = parts.devices,
-    members = members, names = given.names or {} }, Processes)
+    members = members, names = options.names or {} }, Processes)
 end
 
 -- ---- state -----------------------------------------------------------------
@@ -113,14 +113,14 @@ local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
 -- Like a service manager, waits before it restarts a member that has exited.
 local DELAY = "; sleep 1"
 
-local function start_process(self, id, given, is_delayed)
+local function start_process(self, id, command, is_delayed)
   local member = self.members[id]
   member.mark = process_tree.new_mark()
   self.sweeper = self.sweeper or process_tree.new_sweeper()
   local first = self.sweeper.tag .. (is_delayed and DELAY or "")
   local words = { "/bin/sh", "-c", WATCHED:format(first), member.mark,
     log = member.pipe and member.pipe.path or self.places:log_of(id) }
-  for _, word in ipairs(given) do
+  for _, word in ipairs(command) do
     words[#words + 1] = word
   end
   local process, message = self.links:within(id, function()
@@ -282,4 +282,4 @@ function Processes:close()
   end
 end
 
-return service_processes
+return external_processes

@@ -103,10 +103,10 @@ end
 
 -- ---- all of a run ----------------------------------------------------------
 
----@param given ServiceOptions
+---@param options ServiceOptions
 ---@return ClientPrograms
-function programs.new(given)
-  return setmetatable({ given = given, by_name = {}, last_id = 0 }, Programs)
+function programs.new(options)
+  return setmetatable({ given = options, by_name = {}, last_id = 0 }, Programs)
 end
 
 -- The sweeper's tag is for processes that leave the group.

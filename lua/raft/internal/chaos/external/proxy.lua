@@ -31,7 +31,7 @@ local wire = require "raft.internal.chaos.external.wire"
 local Proxy = {}
 Proxy.__index = Proxy
 
-local service_proxy = {}
+local external_proxy = {}
 
 -- The limit of core.poll. Connections pile up behind a cut; those beyond the
 -- limit are still served in each iteration of the event loop.
@@ -49,22 +49,22 @@ local function add_listener(self, from, to)
 end
 
 --- Creates the proxy and opens its listening sockets.
----@param given { host: string, member_count: integer, port: function,
+---@param options { host: string, member_count: integer, port: function,
 --- cut_of: function, sender: function? } port(id) returns the port of a member,
 --- and cut_of(from, to) the cut that blocks a link, in which the proxy counts
 --- the connections that it stops. sender(connection) returns the member that
 --- has connected to a shared port. Without 'sender', each pair of members gets
 --- its own port.
 ---@return Proxy
-function service_proxy.new(given)
-  local self = setmetatable({ host = given.host, port = given.port,
-    cut_of = given.cut_of, sender = given.sender,
+function external_proxy.new(options)
+  local self = setmetatable({ host = options.host, port = options.port,
+    cut_of = options.cut_of, sender = options.sender,
     listeners = {}, links = {} }, Proxy)
-  for to = 1, given.member_count do
+  for to = 1, options.member_count do
     if self.sender then
       add_listener(self, nil, to)
     end
-    for from = 1, self.sender and 0 or given.member_count do
+    for from = 1, self.sender and 0 or options.member_count do
       if from ~= to then
         add_listener(self, from, to)
       end
@@ -156,12 +156,12 @@ function Proxy:run_once()
 end
 
 --- Closes the connections between two members.
----@param one integer
----@param other integer
-function Proxy:reset(one, other)
+---@param first integer
+---@param second integer
+function Proxy:reset(first, second)
   for _, link in ipairs(self.links) do
-    if link.from == one and link.to == other
-       or link.from == other and link.to == one then
+    if link.from == first and link.to == second
+       or link.from == second and link.to == first then
       close(link)
     end
   end
@@ -177,4 +177,4 @@ function Proxy:close()
   self.links, self.listeners = {}, {}
 end
 
-return service_proxy
+return external_proxy

@@ -49,13 +49,14 @@ function support.check_membership(service, learners)
 end
 
 -- Without a name, any action will do.
-local function action_need(driver, wanted)
+local function action_need(driver, action_name)
   for name, action in pairs(driver.actions or {}) do
-    if type(action) == "function" and name == (wanted or name) then
+    if type(action) == "function" and name == (action_name or name) then
       return nil
     end
   end
-  return ("a driver with the function 'actions.%s'"):format(wanted or "NAME")
+  return ("a driver with the function 'actions.%s'"):format(action_name
+    or "NAME")
 end
 
 -- Returns what a fault needs of this service. The proxy of a driver can cut and

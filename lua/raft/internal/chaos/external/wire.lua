@@ -16,7 +16,7 @@ local CONNECT_US = 500 * 1000
 local Wire = {}
 Wire.__index = Wire
 
-local service_wire = {}
+local external_wire = {}
 
 ---@return Wire
 local function new(socket)
@@ -28,7 +28,7 @@ end
 ---@param port integer
 ---@return Wire?
 ---@return string? message
-function service_wire.open(host, port)
+function external_wire.open(host, port)
   local socket, message = core.socket_connect(host, port)
   return socket and new(socket), message
 end
@@ -46,17 +46,17 @@ end
 ---@param port integer
 ---@return Wire?
 ---@return string? message
-function service_wire.connect(host, port)
-  local made, message = service_wire.open(host, port)
-  if not made then
+function external_wire.connect(host, port)
+  local wire, message = external_wire.open(host, port)
+  if not wire then
     return nil, message
   end
-  local is_open, why = made:is_open(CONNECT_US)
+  local is_open, why = wire:is_open(CONNECT_US)
   if not is_open then
-    made:close()
+    wire:close()
     return nil, why or "timeout"
   end
-  return made, nil
+  return wire, nil
 end
 
 --- Sends as many bytes as possible without waiting. The next call sends the
@@ -96,16 +96,16 @@ end
 --- Listens at a free port.
 ---@param host string
 ---@return Listener
-function service_wire.listen(host)
+function external_wire.listen(host)
   local socket = assert(core.socket_listen(host))
   return { fd = socket:fd(), port = socket:ports(),
     accept = function()
-      local made = socket:accept()
-      return made and new(made)
+      local wire = socket:accept()
+      return wire and new(wire)
     end,
     close = function()
       socket:close()
     end }
 end
 
-return service_wire
+return external_wire

@@ -58,12 +58,13 @@ local function checksum(bytes)
 end
 
 -- Sends an end a reset in the name of its peer.
-local function send_reset(self, key, one)
+local function send_reset(self, key, endpoint)
   local addresses = key:sub(5, 8) .. key:sub(1, 4)
   local ip = "\69\0\0\40\0\0\64\0\64\6" -- 40 bytes of TCP, in one fragment
-  local tcp = key:sub(11, 12) .. key:sub(9, 10) .. one.expects
+  local tcp = key:sub(11, 12) .. key:sub(9, 10) .. endpoint.expects
     .. "\0\0\0\0\80\4\0\0" -- no options, the flag RST
-  self.deliver(one.host, ip .. checksum(ip .. addresses) .. addresses .. tcp
+  self.deliver(endpoint.host,
+    ip .. checksum(ip .. addresses) .. addresses .. tcp
     .. checksum(addresses .. "\0\6\0\20" .. tcp) .. "\0\0")
 end
 
@@ -75,9 +76,9 @@ end
 -- when the second FIN is acknowledged.
 local function follow_close(self, key, flags)
   local back = other_key(key)
-  local one, other = self.ends[key], self.ends[back] or {}
+  local endpoint, other = self.ends[key], self.ends[back] or {}
   if has(flags, FIN) then
-    one.closed = one.closed or other.closed and "second" or "first"
+    endpoint.closed = endpoint.closed or other.closed and "second" or "first"
   elseif has(flags, RST) or other.closed == "second" then
     self.ends[key], self.ends[back] = nil, nil
   end
@@ -104,20 +105,21 @@ function Connections:admit(packet, from, to)
       self.on_accept(to, from)
     end
   end
-  local one = self.ends[key]
-  if not one then
+  local endpoint = self.ends[key]
+  if not endpoint then
     return true
   end
-  one.expects = has(flags, ACK) and packet:sub(start + 9, start + 12) or nil
-  if one.is_gone then
-    if one.expects and has(flags, FIN) then
-      send_reset(self, key, one) -- frees the port, as a reboot does
+  endpoint.expects = has(flags, ACK) and packet:sub(start + 9, start + 12)
+    or nil
+  if endpoint.is_gone then
+    if endpoint.expects and has(flags, FIN) then
+      send_reset(self, key, endpoint) -- frees the port, as a reboot does
     end
     return false
-  elseif one.is_reset and one.expects and not has(flags, RST) then
-    send_reset(self, key, one)
+  elseif endpoint.is_reset and endpoint.expects and not has(flags, RST) then
+    send_reset(self, key, endpoint)
     return false
-  elseif has(flags, FIN) or has(flags, RST) or one.closed then
+  elseif has(flags, FIN) or has(flags, RST) or endpoint.closed then
     follow_close(self, key, flags)
   end
   return true
@@ -130,11 +132,11 @@ end
 function Connections:caller_of(packet)
   local start = packet:byte(1) % 16 * 4
   local key = packet:sub(13, 20) .. packet:sub(start + 1, start + 4)
-  local one, offset = self.ends[key], packet:byte(start + 13)
-  if not (one and offset) or packet:byte(10) ~= TCP then
+  local endpoint, offset = self.ends[key], packet:byte(start + 13)
+  if not (endpoint and offset) or packet:byte(10) ~= TCP then
     return nil, ""
   end
-  return one.is_caller and one or self.ends[other_key(key)],
+  return endpoint.is_caller and endpoint or self.ends[other_key(key)],
     packet:sub(start + math.floor(offset / 16) * 4 + 1)
 end
 
@@ -142,12 +144,12 @@ end
 ---@param host integer
 ---@param peer integer
 function Connections:reset(host, peer)
-  for key, one in pairs(self.ends) do
-    if one.expects and not one.is_reset
-       and (one.host == host and one.peer == peer
-            or one.host == peer and one.peer == host) then
-      one.is_reset = true
-      send_reset(self, key, one)
+  for key, endpoint in pairs(self.ends) do
+    if endpoint.expects and not endpoint.is_reset
+       and (endpoint.host == host and endpoint.peer == peer
+            or endpoint.host == peer and endpoint.peer == host) then
+      endpoint.is_reset = true
+      send_reset(self, key, endpoint)
     end
   end
 end
@@ -159,9 +161,9 @@ end
 function Connections:power(host, is_on)
   self.is_off[host] = not is_on
   if not is_on then
-    for _, one in pairs(self.ends) do
-      one.is_gone = one.is_gone or one.host == host
-      one.is_reset = one.is_reset or one.peer == host
+    for _, endpoint in pairs(self.ends) do
+      endpoint.is_gone = endpoint.is_gone or endpoint.host == host
+      endpoint.is_reset = endpoint.is_reset or endpoint.peer == host
     end
   end
 end

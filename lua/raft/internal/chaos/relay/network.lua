@@ -50,20 +50,20 @@ local QUEUE_MAX = 50000 -- delayed packets, at most 75 MB; more are lost
 local BACKLOG_US = 500 * 1000
 
 --- Creates a network without faults between the hosts 0 to 'last'.
----@param given { last: integer, seed: integer, on_use: fun()?,
+---@param options { last: integer, seed: integer, on_use: fun()?,
 --- deliver: fun(host: integer, packet: string), tell: fun(line: string)? }
 ---@return RelayNetwork
-function network.new(given)
+function network.new(options)
   local links = {}
-  for from = 0, given.last do
+  for from = 0, options.last do
     links[from] = {}
-    for to = 0, given.last do
+    for to = 0, options.last do
       links[from][to] = from ~= to and { to = to, is_cut = false, slow_us = 0,
         busy_until = 0, last_due = 0,
         is_between_members = from ~= CLIENTS and to ~= CLIENTS } or nil
     end
   end
-  local tell = given.tell or function(_) end
+  local tell = options.tell or function(_) end
   local function on_accept(from, to)
     local link = links[from][to]
     if link.is_between_members and not link.has_called then
@@ -71,9 +71,10 @@ function network.new(given)
       tell(("calls %d %d"):format(from, to))
     end
   end
-  return setmetatable({ links = links, deliver = given.deliver, tell = tell,
-    queue = heap.new(), connections = connections.new(given.deliver, on_accept),
-    generator = random.new(given.seed), on_use = given.on_use, stopped = {},
+  return setmetatable({ links = links, deliver = options.deliver, tell = tell,
+    queue = heap.new(),
+    connections = connections.new(options.deliver, on_accept),
+    generator = random.new(options.seed), on_use = options.on_use, stopped = {},
     steps = steps.new(tell),
     settings = { loss = 0, duplicate = 0, reorder = 0, reorder_us = 0,
       corrupt = 0, delay_min_us = 0, delay_max_us = 0, tail = 0, tail_us = 0,

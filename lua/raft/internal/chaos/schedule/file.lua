@@ -44,17 +44,17 @@ end
 ---@param original Scenario
 ---@return Scenario
 function file.scenario(plan, original)
-  local given = fields_of(plan, original.path or original.name)
-  given.nemesis = nemesis.schedule(plan.faults)
-  local made = scenario.new(given)
+  local values = fields_of(plan, original.path or original.name)
+  values.nemesis = nemesis.schedule(plan.faults)
+  local made = scenario.new(values)
   made.base, made.folder = original, original.folder
   return made
 end
 
-local function add_fields(parts, given, names)
+local function add_fields(parts, values, names)
   for name in names:gmatch "%S+" do
-    if given[name] ~= nil then
-      parts[#parts + 1] = ("%s = %s,"):format(name, source.value(given[name]))
+    if values[name] ~= nil then
+      parts[#parts + 1] = ("%s = %s,"):format(name, source.value(values[name]))
     end
   end
   return parts

@@ -103,17 +103,17 @@ end
 
 --- Shortens a schedule that has failed.
 ---@param plan FaultSchedule
----@param given { runs: integer, fails: (fun(plan: FaultSchedule): boolean),
+---@param options { runs: integer, fails: (fun(plan: FaultSchedule): boolean),
 --- on_better: fun(plan: FaultSchedule) } 'runs' is the budget. fails(plan) runs
 --- a schedule once, and returns whether it fails like the original.
 ---@return Shortened
-function shorten.run(plan, given)
-  local measured = math.ceil(given.runs * MEASURE_SHARE)
-  local search = { best = plan, left = given.runs - measured,
-    fails = given.fails, on_better = given.on_better }
+function shorten.run(plan, options)
+  local measured = math.ceil(options.runs * MEASURE_SHARE)
+  local search = { best = plan, left = options.runs - measured,
+    fails = options.fails, on_better = options.on_better }
   local count = try(search, plan, search.left)
   if not count then
-    measured = given.runs
+    measured = options.runs
   else
     search.tries = TRIES * count
     local reserved = plan.duration_us < 2 * MARGIN_US and 0
@@ -124,10 +124,10 @@ function shorten.run(plan, given)
     drop_time(search)
   end
   local failed = 0
-  for _ = 1, math.ceil(given.runs * MEASURE_SHARE) do
-    failed = failed + (given.fails(search.best) and 1 or 0)
+  for _ = 1, math.ceil(options.runs * MEASURE_SHARE) do
+    failed = failed + (options.fails(search.best) and 1 or 0)
   end
-  return { best = search.best, runs = given.runs - search.left,
+  return { best = search.best, runs = options.runs - search.left,
            measured = measured, failed = failed }
 end
 

@@ -42,8 +42,8 @@ local SWEEP_FILES = 64 -- least number of new files between two sweeps
 -- Forgets deleted files. A sweep reads all directories, so it waits for as many
 -- new files as it has found.
 local function sweep(self)
-  local found, files = self.image:files(), {}
-  for _, file in ipairs(found) do
+  local listing, files = self.image:files(), {}
+  for _, file in ipairs(listing) do
     files[file.key] = self.files[file.key] or { from = 0, to = math.huge,
       writes = {}, saved = self.image:size_of(file.key),
       had_data = file.size > 0 }
@@ -51,7 +51,7 @@ local function sweep(self)
   for key, entry in pairs(self.files) do
     files[key] = files[key] or entry.is_mapped and entry or nil
   end
-  self.files, self.new_files = files, #found + SWEEP_FILES
+  self.files, self.new_files = files, #listing + SWEEP_FILES
   self.image:retain(files)
 end
 

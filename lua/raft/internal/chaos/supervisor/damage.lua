@@ -44,14 +44,14 @@ local function draw_byte(file, size, draw)
 end
 
 -- Returns the offset of the damage, or nil if the file has no data.
-local function spoil(found, draw, truncates)
-  local file = io.open(found.path, "r+b")
+local function spoil(target, draw, truncates)
+  local file = io.open(target.path, "r+b")
   if not file then -- it belongs to another user
     return nil
   end
-  local at, byte = draw_byte(file, found.size, draw)
+  local at, byte = draw_byte(file, target.size, draw)
   if at and truncates then
-    must(shell.finish("truncate -s %d -- %s", at, found.path))
+    must(shell.finish("truncate -s %d -- %s", at, target.path))
   elseif at then
     file:seek("set", at)
     file:write(string.char((byte + 1) % 256))
@@ -78,23 +78,23 @@ end
 --- one of them may lie outside.
 ---@param dir string
 ---@param draw fun(bound: integer): integer returns a number from 1 to 'bound'
----@param given RotOptions
+---@param options RotOptions
 ---@return string? path nil: no such file has data
 ---@return integer? at the byte that has changed, or the new size
-function damage.rot(dir, draw, given)
-  local files, pattern = {}, pattern_of(given.files or "*")
+function damage.rot(dir, draw, options)
+  local files, pattern = {}, pattern_of(options.files or "*")
   for _, file in ipairs(image.files(dir)) do
     if file.links == 1 and file.path:find(pattern, #dir + 1) then
       files[#files + 1] = file
     end
   end
   while files[1] do
-    local found = table.remove(files, draw(#files))
-    shell.run("chmod -f u+rw -- %s", found.path)
-    local at = spoil(found, draw, given.truncate)
-    shell.run("chmod -f %s -- %s", ("%05o"):format(found.mode), found.path)
+    local file = table.remove(files, draw(#files))
+    shell.run("chmod -f u+rw -- %s", file.path)
+    local at = spoil(file, draw, options.truncate)
+    shell.run("chmod -f %s -- %s", ("%05o"):format(file.mode), file.path)
     if at then
-      return found.path, at
+      return file.path, at
     end
   end
 end

@@ -61,18 +61,18 @@ local function must(result, message)
 end
 
 --- Creates the handle of a program that has not started yet.
----@param given { dir: string, shared: string, with_clock: boolean,
+---@param options { dir: string, shared: string, with_clock: boolean,
 --- is_strict: boolean? } 'dir' has the program's files; the supervisor may use
 --- the new directory 'shared'
 ---@return SupervisorHandle
-function handle.new(given)
+function handle.new(options)
   for _, below in ipairs { "", "/copies", "/victims" } do
-    must(core.file_directory(given.shared .. below))
+    must(core.file_directory(options.shared .. below))
   end
-  local dir = must(core.file_resolve(given.dir))
-  local shared = must(core.file_resolve(given.shared))
+  local dir = must(core.file_resolve(options.dir))
+  local shared = must(core.file_resolve(options.shared))
   return setmetatable({ dir = dir, shared = shared, faults = {},
-    with_clock = given.with_clock, is_strict = given.is_strict == true,
+    with_clock = options.with_clock, is_strict = options.is_strict == true,
     image = image.open(dir, shared) }, Handle)
 end
 

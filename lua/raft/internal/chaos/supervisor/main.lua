@@ -161,13 +161,13 @@ end
 --- Runs a program until it ends, and exits with its exit code.
 ---@param dir string the directory whose files are followed
 ---@param shared string the directory that is shared with the test
----@param given { with_clock: boolean, is_strict: boolean }
+---@param options { with_clock: boolean, is_strict: boolean }
 ---@param words string[] the command line
-function main.run(dir, shared, given, words)
+function main.run(dir, shared, options, words)
   local changes = journal.open(shared)
-  local files = cache.new(image.open(dir, shared), changes, given.is_strict)
-  local program, pid, is_traced = core.supervisor.start(words, given.with_clock,
-    given.is_strict, not has_tracer(words))
+  local files = cache.new(image.open(dir, shared), changes, options.is_strict)
+  local program, pid, is_traced = core.supervisor.start(words,
+    options.with_clock, options.is_strict, not has_tracer(words))
   if not program then
     io.stderr:write(("cannot supervise %s: %s\n"):format(words[1], pid))
     os.exit(126)
@@ -175,12 +175,12 @@ function main.run(dir, shared, given, words)
   -- The files are opened only now, so that the program does not inherit them.
   local self = setmetatable({ held = {}, waits = {}, has_reported = {},
     cache = files, tree = tree.new(dir), journal = changes,
-    is_strict = given.is_strict,
+    is_strict = options.is_strict,
     faults = { slow = 0, left = -1, fail = 0, lie = 0, wall = 0, off = 0 },
     orders = assert(io.open(shared .. "/orders", "rb")),
     reports = assert(io.open(shared .. "/reports", "ab")) }, Supervisor)
   self:report("pid", ("%d"):format(pid))
-  if given.with_clock and not is_traced then
+  if options.with_clock and not is_traced then
     self:give_up("clock", "a process that may not be traced")
   end
   while true do

@@ -41,28 +41,28 @@ function edn.name(name)
 end
 
 --- Converts a Lua value to EDN. Tables become vectors or maps, as in JSON.
----@param given any
+---@param value any
 ---@return string
-function edn.write(given)
-  local kind = type(given)
-  if given == nil or given == NIL then
+function edn.write(value)
+  local kind = type(value)
+  if value == nil or value == NIL then
     return "nil"
   elseif kind == "string" then
-    return quoted(given)
+    return quoted(value)
   elseif kind == "number" then
-    return given % 1 == 0 and math.abs(given) < 2 ^ 63
-      and ("%d"):format(given) or number.text(given)
+    return value % 1 == 0 and math.abs(value) < 2 ^ 63
+      and ("%d"):format(value) or number.text(value)
   elseif kind ~= "table" then
-    return tostring(given)
+    return tostring(value)
   end
   local parts = {}
-  local keys = ordered.keys(given)
+  local keys = ordered.keys(value)
   for i, key in ipairs(keys) do
-    local item = edn.write(given[key])
-    parts[i] = #keys == #given and item or edn.write(key) .. " " .. item
+    local item = edn.write(value[key])
+    parts[i] = #keys == #value and item or edn.write(key) .. " " .. item
   end
   local body = table.concat(parts, " ")
-  return #keys == #given and "[" .. body .. "]" or "{" .. body .. "}"
+  return #keys == #value and "[" .. body .. "]" or "{" .. body .. "}"
 end
 
 return edn

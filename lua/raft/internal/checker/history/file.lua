@@ -60,18 +60,18 @@ end
 
 --- Reads a history; see history.read.
 ---@param path string "-": the standard input
----@param given { bytes: integer?, progress: function?, order: string?,
+---@param options { bytes: integer?, progress: function?, order: string?,
 --- may_lack_calls: boolean? }? 'bytes' limits the memory used; 'progress' is
 --- called with the number of bytes read so far; 'may_lack_calls' accepts a file
 --- of completions alone, and puts an invocation right before each
 ---@return History?
 ---@return string? message
 ---@return string? code
-function file.read(path, given)
-  given = given or {}
-  if given.order and given.order ~= "time" and given.order ~= "file" then
+function file.read(path, options)
+  options = options or {}
+  if options.order and options.order ~= "time" and options.order ~= "file" then
     error("history.read: expected an order, time or file, got "
-      .. messages.describe(given.order), 2)
+      .. messages.describe(options.order), 2)
   end
   local handle, message = io.stdin, nil ---@type file*?, string?
   if path ~= "-" then
@@ -80,11 +80,11 @@ function file.read(path, given)
   if not handle then
     return nil, message, "io"
   end
-  local record = core.history(given.bytes or (2 ^ 53), given.may_lack_calls,
-    given.order)
+  local record = core.history(options.bytes or (2 ^ 53), options.may_lack_calls,
+    options.order)
   local ok, code
   ok, message, code = feed(record, path, handle,
-    given.progress or function () end)
+    options.progress or function () end)
   if handle ~= io.stdin then
     handle:close()
   end
@@ -96,7 +96,7 @@ function file.read(path, given)
   if not ignored then
     record:close()
     return nil, ("%s:%d: %s"):format(path, number, doubt), "malformed"
-  elseif given.order == "time" and not record:counts().is_sorted then
+  elseif options.order == "time" and not record:counts().is_sorted then
     record:close()
     return nil, path .. ": expected times to sort by, got an event without a"
       .. " time, or a process whose times go back", "malformed"
@@ -112,7 +112,7 @@ function file.read(path, given)
     self.initial = 0
   end
   self.was_sorted = record:counts().is_sorted
-  if not given.order then
+  if not options.order then
     note_times(self, path, record)
   end
   return self

@@ -173,24 +173,24 @@ function losses.check(list, model)
         row.unread and " of " .. row.unread or "", named(row.write))
     end
   end
-  local found = { verdict = "kept", is_complete = is_complete,
+  local result = { verdict = "kept", is_complete = is_complete,
     counts = { acknowledged = #rows, lost = #lost, doubtful = doubtful },
     text = ("%d of %d acknowledged writes %s lost"):format(#lost, #rows,
       #lost == 1 and "is" or "are") }
   if doubtful > 0 then
-    found.text = ("%s; dequeues with an unknown outcome may have taken %d")
-      :format(found.text, doubtful)
+    result.text = ("%s; dequeues with an unknown outcome may have taken %d")
+      :format(result.text, doubtful)
   end
   if lost[1] then
-    found.verdict, found.fates = "broken", fates
-    found.explanation = explain(lost, model)
-    found.operations = { lost[1].write, lost[#lost].write }
+    result.verdict, result.fates = "broken", fates
+    result.explanation = explain(lost, model)
+    result.operations = { lost[1].write, lost[#lost].write }
   elseif gap or not rows[1] then
-    found.verdict, found.text = "unknown", gap or "no write was acknowledged"
+    result.verdict, result.text = "unknown", gap or "no write was acknowledged"
   elseif doubtful > #rows / 2 then
-    found.verdict = "unknown"
+    result.verdict = "unknown"
   end
-  return found
+  return result
 end
 
 return losses

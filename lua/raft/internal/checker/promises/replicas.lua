@@ -13,29 +13,29 @@ local function member(read)
 end
 
 -- Returns an element that the first read has and the second lacks.
-local function extra(one, other)
-  local has = objects.set_of(objects.elements(other))
-  for _, value in ipairs(objects.elements(one)) do
+local function extra(first, second)
+  local has = objects.set_of(objects.elements(second))
+  for _, value in ipairs(objects.elements(first)) do
     if not has[id(value)] then
       return ("%s has the element %s, which %s lacks"):format(
-        member(one), shown(value), member(other))
+        member(first), shown(value), member(second))
     end
   end
 end
 
 -- Says how two reads differ, or returns nil.
-local function difference(one, other, model)
-  local a, b = one.output, other.output
+local function difference(first, second, model)
+  local a, b = first.output, second.output
   if model == "set" or model == "append" then
-    local text = extra(one, other) or extra(other, one)
+    local text = extra(first, second) or extra(second, first)
     if text or model == "set" then
       return text
     end
-    a, b = objects.elements(one), objects.elements(other)
+    a, b = objects.elements(first), objects.elements(second)
   end
   if id(a) ~= id(b) then
-    return ("%s returned %s, but %s returned %s"):format(member(one),
-      shown(a), member(other), shown(b))
+    return ("%s returned %s, but %s returned %s"):format(member(first),
+      shown(a), member(second), shown(b))
   end
 end
 
@@ -74,7 +74,8 @@ end
 ---@return Finding
 function replicas.check(list, model)
   local counts = { keys = #list, different = 0 }
-  local found, gap, has_data = { verdict = "kept", counts = counts }, nil, false
+  local result, gap, has_data =
+    { verdict = "kept", counts = counts }, nil, false
   for _, object in ipairs(list) do
     local reads, why = comparable(object)
     gap = gap or why
@@ -85,22 +86,22 @@ function replicas.check(list, model)
       local text = difference(reads[1], reads[i], model)
       if text then
         counts.different = counts.different + 1
-        found.operations = found.operations or { reads[1], reads[i] }
-        found.explanation = found.explanation
+        result.operations = result.operations or { reads[1], reads[i] }
+        result.explanation = result.explanation
           or ("In the end, for key %s, %s."):format(shown(object.key), text)
         break
       end
     end
   end
-  found.text = ("the members differ in %d of %d keys"):format(counts.different,
+  result.text = ("the members differ in %d of %d keys"):format(counts.different,
     counts.keys)
   if counts.different > 0 then
-    found.verdict = "broken"
+    result.verdict = "broken"
   elseif gap or not has_data then
-    found.verdict = "unknown"
-    found.text = gap or "no final read shows an acknowledged write"
+    result.verdict = "unknown"
+    result.text = gap or "no final read shows an acknowledged write"
   end
-  return found
+  return result
 end
 
 return replicas

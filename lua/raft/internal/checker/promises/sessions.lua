@@ -113,9 +113,9 @@ end
 
 MONOTONIC.append, OWN_WRITES.append = MONOTONIC.set, OWN_WRITES.set
 
--- Applies a rule to the reads of an object, and adds the outcomes to 'found'.
-local function apply(rule, object, spans, found)
-  local by_process, counts = {}, found.counts
+-- Applies a rule to the reads of an object, and adds the outcomes to 'result'.
+local function apply(rule, object, spans, result)
+  local by_process, counts = {}, result.counts
   for _, operation in ipairs(object.successes) do
     local process = operation.process
     local session = by_process[process] or { writes = {}, spans = spans }
@@ -127,10 +127,10 @@ local function apply(rule, object, spans, found)
       session.last = operation
       counts.reads = counts.reads + (earlier ~= nil and 1 or 0)
       counts.wrong = counts.wrong + (earlier and 1 or 0)
-      local first = found.operations and found.operations[2]
+      local first = result.operations and result.operations[2]
       if earlier and (not first or operation.call < first.call) then
-        found.operations = { earlier, operation }
-        found.explanation = ("A client made %s, and then %s.\nThe second %s.")
+        result.operations = { earlier, operation }
+        result.explanation = ("A client made %s, and then %s.\nThe second %s.")
           :format(named(earlier), named(operation), why)
       end
     end
@@ -139,17 +139,18 @@ end
 
 local function check(list, model, rule, wrong, untested)
   local counts = { reads = 0, wrong = 0 }
-  local found = { counts = counts }
+  local result = { counts = counts }
   for _, object in ipairs(list) do
-    apply(rule, object, model == "register" and objects.spans(object), found)
+    apply(rule, object, model == "register" and objects.spans(object), result)
   end
   if counts.reads == 0 then
-    found.verdict, found.text = "unknown", untested
+    result.verdict, result.text = "unknown", untested
   else
-    found.verdict = counts.wrong > 0 and "broken" or "kept"
-    found.text = ("%d of %d reads %s"):format(counts.wrong, counts.reads, wrong)
+    result.verdict = counts.wrong > 0 and "broken" or "kept"
+    result.text = ("%d of %d reads %s"):format(counts.wrong, counts.reads,
+      wrong)
   end
-  return found
+  return result
 end
 
 --- Checks that no client reads an older state than it has read before.

@@ -196,10 +196,10 @@ local function guess_verb(history)
   return "append"
 end
 
----@param given any a model, whose name may have underscores
+---@param model any a model, whose name may have underscores
 ---@return string? name nil: it is no model of transactions
-function collect.model_of(given)
-  local name = tostring(given):gsub("_", "-")
+function collect.model_of(model)
+  local name = tostring(model):gsub("_", "-")
   return VERBS[name] and name
 end
 

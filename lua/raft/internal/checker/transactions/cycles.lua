@@ -115,8 +115,8 @@ local function simple_cycle(walk)
   return path
 end
 
--- Adds to 'found' the cycles of a view that begin with an edge of a kind.
-local function search(deps, whole, kind, found)
+-- Adds to 'by_name' the cycles of a view that begin with an edge of a kind.
+local function search(deps, whole, kind, by_name)
   local part, component = graph.cyclic_part(whole)
   local tries = {}
   for edge, label in ipairs(part.label) do
@@ -126,8 +126,8 @@ local function search(deps, whole, kind, found)
       local cycle = simple_cycle(walk_of(deps, part,
         graph.cycle_through(part, edge, deps.transactions)))
       local name = name_of(cycle)
-      if not found[name] or #cycle < #found[name] then
-        found[name] = cycle
+      if not by_name[name] or #cycle < #by_name[name] then
+        by_name[name] = cycle
       end
     end
   end
@@ -141,19 +141,19 @@ local GRAVEST_FIRST = { "G0", "G1c", "G-single", "G-nonadjacent", "G2-item" }
 ---@param level IsolationLevel
 ---@return { name: string, cycle: CycleEdge[] }[]
 function cycles.find(deps, level)
-  local part, found = graph.cyclic_part(deps.graph), {}
+  local part, by_name = graph.cyclic_part(deps.graph), {}
   for rank = 1, level.rank do
-    search(deps, view(deps, part, rank, false), NEW_KIND[rank], found)
+    search(deps, view(deps, part, rank, false), NEW_KIND[rank], by_name)
   end
-  if level.order and not next(found) then
-    search(deps, view(deps, part, level.rank, true), level.order, found)
+  if level.order and not next(by_name) then
+    search(deps, view(deps, part, level.rank, true), level.order, by_name)
   end
   local list = {}
   for _, ending in ipairs { "", "-process", "-realtime" } do
     for _, stem in ipairs(GRAVEST_FIRST) do
       local name = stem .. ending
-      if found[name] then
-        list[#list + 1] = { name = name, cycle = found[name] }
+      if by_name[name] then
+        list[#list + 1] = { name = name, cycle = by_name[name] }
       end
     end
   end

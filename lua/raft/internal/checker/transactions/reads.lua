@@ -38,39 +38,39 @@ local reads = {}
 local NONE = {} -- no elements; also the version of the empty list
 
 --- Counts an anomaly, and keeps its first example.
----@param found table<string, AnomalyFinding>
+---@param findings table<string, AnomalyFinding>
 ---@param name string
 ---@param finding table an AnomalyFinding without its count
-local function note(found, name, finding)
-  if not found[name] then
-    found[name], finding.count = finding, 0
+local function note(findings, name, finding)
+  if not findings[name] then
+    findings[name], finding.count = finding, 0
   end
-  found[name].count = found[name].count + 1
+  findings[name].count = findings[name].count + 1
 end
 
 reads.note = note
 
 -- Notes an anomaly that one element of a read shows.
-local function note_element(found, name, txn, key, element)
-  note(found, name, { txn = txn, key = key, element = element,
+local function note_element(findings, name, txn, key, element)
+  note(findings, name, { txn = txn, key = key, element = element,
     other = key.writer[element] })
 end
 
 -- Compares a read with the order so far, and extends the order. Returns how
 -- many committed elements the read has.
-local function merge(found, order, txn, list, rank)
+local function merge(findings, order, txn, list, rank)
   local key, elements, seen = order.key, order.elements, order.seen
-  local read, count = order.reads + 1, 0
-  order.reads, order.last_call = read, txn.call
+  local serial, count = order.reads + 1, 0
+  order.reads, order.last_call = serial, txn.call
   for i = 1, #list do
     local element = list[i]
     local writer = key.writer[element]
     if not writer then
-      note_element(found, "unwritten-element", txn, key, element)
-    elseif seen[element] == read then
-      note_element(found, "duplicate-elements", txn, key, element)
+      note_element(findings, "unwritten-element", txn, key, element)
+    elseif seen[element] == serial then
+      note_element(findings, "duplicate-elements", txn, key, element)
     elseif writer.outcome == "fail" then
-      note_element(found, "G1a", txn, key, element)
+      note_element(findings, "G1a", txn, key, element)
     elseif writer.outcome == "ok" or rank > levels.UNCOMMITTED then
       -- Where reads may be dirty, they do not prove that the writer committed.
       writer.is_committed, count = true, count + 1
@@ -78,16 +78,16 @@ local function merge(found, order, txn, list, rank)
         elements[count], order.seen_by[count] = element, txn
       elseif elements[count] ~= element then
         order.is_forked = true
-        note(found, "incompatible-order", { txn = txn, key = key,
+        note(findings, "incompatible-order", { txn = txn, key = key,
           element = element, other = order.seen_by[count],
           other_element = elements[count] })
       end
       local previous = key.previous[element]
-      if previous and seen[previous] ~= read then
-        note_element(found, "torn-appends", txn, key, element)
+      if previous and seen[previous] ~= serial then
+        note_element(findings, "torn-appends", txn, key, element)
       end
     end
-    seen[element] = read
+    seen[element] = serial
   end
   return count
 end
@@ -101,21 +101,21 @@ end
 -- Below strict serializability any read may be stale, so that no cycle shows a
 -- lost append. But a final read, made when all is quiet, must be complete. If
 -- it is repeated while a replica catches up, only the last one counts.
-local function check_final(found, order, txn)
+local function check_final(findings, order, txn)
   for _, element in ipairs(order.key.appends) do
     if is_missing(order, element, txn.call) and not order.is_lost[element] then
       order.is_lost[element] = true
-      note_element(found, "lost-append", txn, order.key, element)
+      note_element(findings, "lost-append", txn, order.key, element)
     end
   end
 end
 
 -- A read ends with the transaction's own appends so far, and has no others of
 -- them. Returns the version before those, or nil if the read is not like that.
-local function version_of(key, txn, list, own)
-  local length = #list - #own
-  for i = 1, #own do
-    if list[length + i] ~= own[i] then
+local function version_of(key, txn, list, appends)
+  local length = #list - #appends
+  for i = 1, #appends do
+    if list[length + i] ~= appends[i] then
       return nil
     end
   end
@@ -127,36 +127,36 @@ local function version_of(key, txn, list, own)
   return list[length] or NONE
 end
 
-local function check_read(found, order, txn, list, rank)
+local function check_read(findings, order, txn, list, rank)
   local key = order.key
-  local count = merge(found, order, txn, list, rank)
+  local count = merge(findings, order, txn, list, rank)
   if order.finals[txn.process] == txn then
-    check_final(found, order, txn)
+    check_final(findings, order, txn)
   end
   local version = version_of(key, txn, list, order.own)
   if not version then
-    note(found, "internal", { txn = txn, key = key })
+    note(findings, "internal", { txn = txn, key = key })
     return
   elseif key.is_intermediate[version] then
-    note_element(found, "G1b", txn, key, version)
+    note_element(findings, "G1b", txn, key, version)
   elseif order.own == NONE then
     table.insert(order.readers, txn)
     table.insert(order.counts, count)
   end
   order.version = order.version or version
   if order.version ~= version then
-    note(found, "fuzzy-read", { txn = txn, key = key })
+    note(findings, "fuzzy-read", { txn = txn, key = key })
   end
 end
 
-local function check_append(found, order, txn, element)
+local function check_append(findings, order, txn, element)
   local version = order.version
   if order.own ~= NONE then
     table.insert(order.own, element)
     return
   elseif version then
     if order.updater[version] then
-      note(found, "lost-update", { txn = txn, key = order.key,
+      note(findings, "lost-update", { txn = txn, key = order.key,
         other = order.updater[version] })
     end
     order.updater[version] = txn
@@ -164,16 +164,16 @@ local function check_append(found, order, txn, element)
   order.own = { element }
 end
 
-local function check_transaction(found, orders, txn, rank)
+local function check_transaction(findings, orders, txn, rank)
   for _, step in ipairs(txn.steps) do
     local order = orders[step[2]]
     if order.txn ~= txn then
       order.txn, order.own, order.version = txn, NONE, nil
     end
     if step[1] == "append" then
-      check_append(found, order, txn, step[3])
+      check_append(findings, order, txn, step[3])
     else
-      check_read(found, order, txn, collect.list_of(step), rank)
+      check_read(findings, order, txn, collect.list_of(step), rank)
     end
   end
 end
@@ -192,7 +192,7 @@ end
 ---@return table<any, KeyOrder> orders by the name of the key
 ---@return table<string, AnomalyFinding> found also what the rank allows
 function reads.examine(all, rank)
-  local orders, found = {}, {}
+  local orders, findings = {}, {}
   for _, key in ipairs(all.keys) do
     orders[key.name] = { key = key, elements = {}, seen_by = {}, readers = {},
       counts = {}, updater = {}, seen = {}, reads = 0, last_call = 0,
@@ -206,10 +206,10 @@ function reads.examine(all, rank)
   end
   for _, txn in ipairs(all.txns) do
     if txn.outcome == "ok" then
-      check_transaction(found, orders, txn, rank)
+      check_transaction(findings, orders, txn, rank)
     end
   end
-  return orders, found
+  return orders, findings
 end
 
 --- Counts the appends that the last read of their key lacks, although they had

@@ -61,7 +61,7 @@ local function check_read(order, txn, value, rank)
   end
 end
 
-local function check_steps(found, all, orders, txn, rank)
+local function check_steps(findings, all, orders, txn, rank)
   for i = 1, #txn.steps do
     local step = txn.steps[i]
     local order, value, name, other = orders[step[2]], step[3] or NIL, nil, nil
@@ -82,7 +82,7 @@ local function check_steps(found, all, orders, txn, rank)
       name = "internal"
     end
     if name then
-      note(found, name, { txn = txn, key = order.key, element = value,
+      note(findings, name, { txn = txn, key = order.key, element = value,
         other = other })
     end
   end
@@ -94,13 +94,13 @@ end
 
 -- A final read must not show a version that is known to be overwritten. Time
 -- does not prove that, because most levels may reorder two writes.
-local function check_finals(found, all, order)
+local function check_finals(findings, all, order)
   for _, read in ordered.pairs(order.finals) do
     for _, later in ipairs(order.versions) do
       local writer = all.txns[later.writer]
       if (read.version.writer == 0 or read.version.updater == writer.id)
          and has_ended(writer, read.txn.call) then
-        note(found, "lost-write", { txn = read.txn, key = order.key,
+        note(findings, "lost-write", { txn = read.txn, key = order.key,
           element = later.value, other = writer })
       end
     end
@@ -127,7 +127,7 @@ end
 ---@return table<any, RegisterOrder> orders by the name of the key
 ---@return table<string, AnomalyFinding> found by the name of the anomaly
 function registers.examine(all, rank)
-  local orders, found = {}, {}
+  local orders, findings = {}, {}
   for _, key in ipairs(all.keys) do
     orders[key.name] = order_of(key, all.history.initial or NIL)
   end
@@ -136,13 +136,13 @@ function registers.examine(all, rank)
   end
   for _, txn in ipairs(all.txns) do
     if txn.outcome == "ok" then
-      check_steps(found, all, orders, txn, rank)
+      check_steps(findings, all, orders, txn, rank)
     end
   end
   for _, key in ipairs(all.keys) do
-    check_finals(found, all, orders[key.name])
+    check_finals(findings, all, orders[key.name])
   end
-  return orders, found
+  return orders, findings
 end
 
 --- Counts the acknowledged writes that lie in time between the last read of

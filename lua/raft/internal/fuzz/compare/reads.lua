@@ -83,20 +83,21 @@ end
 ---@param woken table|true|nil
 function Reads:check_wakes(entry, woken)
   for i = #self.parked, 1, -1 do
-    local one = self.parked[i]
-    local status, message, topic = query(self.runner, one.step)
+    local waiter = self.parked[i]
+    local status, message, topic = query(self.runner, waiter.step)
     if status ~= "ok" then
-      self.runner:check_query(one.step, status, message)
+      self.runner:check_query(waiter.step, status, message)
     end
     -- A query that has lost its right names a topic, and needs no wake.
     if topic and status == "ok" then
-      one.topic = topic
-    elseif topic or is_woken(woken, one.topic) then
+      waiter.topic = topic
+    elseif topic or is_woken(woken, waiter.topic) then
       table.remove(self.parked, i)
     else
       return self.runner:fail("lost_wake", ("%sthis command ends the wait of"
         .. " the query %s, but does not wake its topic"):format(
-        entry.elapsed and "a tick after " or "", explain.show(one.step.value)))
+        entry.elapsed and "a tick after " or "",
+        explain.show(waiter.step.value)))
     end
   end
 end

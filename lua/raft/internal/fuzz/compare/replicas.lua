@@ -133,14 +133,14 @@ end
 
 --- Compares two more members after each entry, and then a replay in batches.
 function Replicas:test()
-  local one, other = self:open(0, true), self:open(0)
+  local first, second = self:open(0, true), self:open(0)
   for index = 1, #self.log do
-    self:apply(one, index, index, "another member")
-    self:apply(other, index, index, "another member")
-    self.states[index] = state_of(self, one, index)
-    if state_of(self, other, index) ~= self.states[index] then
+    self:apply(first, index, index, "another member")
+    self:apply(second, index, index, "another member")
+    self.states[index] = state_of(self, first, index)
+    if state_of(self, second, index) ~= self.states[index] then
       self.fail("diverges", "members answer alike, but their states differ"
-        .. explain.states(other, one, "apply"), index)
+        .. explain.states(second, first, "apply"), index)
     end
   end
   self:check_state(self.runner.handle, #self.log, "a queried member", "apply")

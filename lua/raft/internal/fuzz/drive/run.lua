@@ -62,14 +62,15 @@ local WAITS = { "100ms", "1s", "3s" }
 local READS = { "linear", "follower" }
 
 ---@param cluster Cluster
----@param read DriveOptions
+---@param options DriveOptions
 ---@return DriveRun
-function Run.new(cluster, read)
-  local subject = Subject.new(cluster, read)
-  local self = setmetatable({ cluster = cluster, subject = subject, read = read,
+function Run.new(cluster, options)
+  local subject = Subject.new(cluster, options)
+  local self = setmetatable({ cluster = cluster, subject = subject,
+    read = options,
     free = {}, named = {}, busy = 0, notes_read = 0, report = subject.report,
     script = Script.new(), played = {}, pending = {}, needs_state = {} }, Run)
-  for _, step in ipairs(read.steps or {}) do
+  for _, step in ipairs(options.steps or {}) do
     self.is_saved = self.is_saved or drive_steps.is_call(step)
     for _, reference in ipairs(drive_steps.references(step)) do
       if reference.of == "state" then
@@ -77,7 +78,7 @@ function Run.new(cluster, read)
       end
     end
   end
-  for i = 1, read.clients do
+  for i = 1, options.clients do
     self.free[i] = cluster:client { timeout = TIMEOUT }
   end
   return self
@@ -133,13 +134,14 @@ local function add(counts, name)
 end
 
 local function send(self, call)
-  local report, given = self.report, { read = call.read, wait = call.wait }
+  local report, call_options =
+    self.report, { read = call.read, wait = call.wait }
   local number, client = #report.steps, table.remove(self.free, 1)
   local verb, value = call.verb, call.value
   self.pending[call.name or ""] = true
   add(report.counts, verb == "query" and "questions" or "commands")
   local text = ("%s %s%s"):format(verb, show(value),
-    given.wait and ", wait " .. given.wait or "")
+    call_options.wait and ", wait " .. call_options.wait or "")
   local caller, sender = call.caller, client
   if caller then
     sender = self.named[caller]
@@ -148,7 +150,7 @@ local function send(self, call)
   end
   report.texts[number] = text
   self:in_background(function()
-    local function try(sent) return sender:try(verb, sent, given) end
+    local function try(sent) return sender:try(verb, sent, call_options) end
     local ok, result, code
     if drive_steps.is_call(call.given) then
       value, ok, result, code = durations.send(call, value, try)

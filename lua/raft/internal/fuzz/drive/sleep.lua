@@ -41,14 +41,14 @@ end
 -- tick, whose age core/replica/requests/ticks.c limits. A leader with a timer
 -- ticks each minute, and an invariant may be broken at just one of those ticks.
 local function quiet_us(status, is_hasty)
-  local wanted = status.next_tick_us
+  local tick_us = status.next_tick_us
   if status.role ~= "leader" or status.applied ~= status.last then
     return 0
-  elseif not wanted then
+  elseif not tick_us then
     return math.huge
   end
-  return math.min(wanted - math.ceil(math.max(wanted / 8, 1e6)),
-    is_hasty and wanted or SLICE_MAX_US)
+  return math.min(tick_us - math.ceil(math.max(tick_us / 8, 1e6)),
+    is_hasty and tick_us or SLICE_MAX_US)
 end
 
 ---@param self DriveRun
@@ -111,10 +111,10 @@ function sleep.simulate(self, us, step)
         leader_status(cluster).next_tick_us
     end, function(more) sleep.run(self, more, "leap", true) end)
   end
-  local wanted = leader_status(cluster).next_tick_us
-  sleep.count_timers(self, had_timer and not wanted)
-  if step.prolong and wanted then
-    sleep.run(self, math.min(math.max(OVERTIME * us, wanted + CONFIRM_US),
+  local tick_us = leader_status(cluster).next_tick_us
+  sleep.count_timers(self, had_timer and not tick_us)
+  if step.prolong and tick_us then
+    sleep.run(self, math.min(math.max(OVERTIME * us, tick_us + CONFIRM_US),
       OVERTIME_MAX_US), "leap", true)
   end
 end

@@ -122,12 +122,12 @@ local function of_one(step, is_numbered)
      or is_numbered and steps.is_numbered(step.given) then
     return { step.given[1], step.given[2], background = step.background }
   end
-  local made = { step.verb, step.value }
+  local saved = { step.verb, step.value }
   for name in pairs(FIELDS) do
-    made[name] = step[name] or nil
+    saved[name] = step[name] or nil
   end
-  made.delay = made.background and made.delay
-  return made
+  saved.delay = saved.background and saved.delay
+  return saved
 end
 
 --- Converts the steps of the shrinker.

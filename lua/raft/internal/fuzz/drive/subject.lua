@@ -47,15 +47,15 @@ local function load(self, name)
 end
 
 ---@param cluster Cluster
----@param read DriveOptions
+---@param options DriveOptions
 ---@return DriveSubject
-function Subject.new(cluster, read)
-  local self = setmetatable({ cluster = cluster, read = read, failures = 0,
-    earlier = read.upgrade_from and {},
+function Subject.new(cluster, options)
+  local self = setmetatable({ cluster = cluster, read = options, failures = 0,
+    earlier = options.upgrade_from and {},
     report = { steps = {}, texts = {}, handlers = core.map {}, leapt_us = 0,
       counts = { commands = 0, succeeded = 0, declined = 0, questions = 0,
         answered = 0 } } }, Subject)
-  load(self, read.upgrade_from or read.machine)
+  load(self, options.upgrade_from or options.machine)
   return self
 end
 

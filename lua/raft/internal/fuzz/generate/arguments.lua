@@ -24,25 +24,25 @@ local function copy_of(value)
   return setmetatable(tables.copy(value), getmetatable(value))
 end
 
-local function add(list, holder, key, name, wanted, path)
+local function add(list, holder, key, name, schema, path)
   local value = holder[key]
-  wanted = wanted or UNDECLARED
-  list[#list + 1] = { holder = holder, key = key, name = name, wanted = wanted,
+  schema = schema or UNDECLARED
+  list[#list + 1] = { holder = holder, key = key, name = name, wanted = schema,
     path = path }
   if type(value) ~= "table" or getmetatable(value) == Script.REFERENCE then
     return
   end
   holder[key] = copy_of(value)
   for inner in ordered.pairs(value) do
-    local field, inner_path = wanted.fields and wanted.fields[inner], nil
+    local field, inner_path = schema.fields and schema.fields[inner], nil
     if path and field then
       inner_path = path .. "." .. inner
-    elseif wanted.item and type(inner) == "number" and inner >= 1
+    elseif schema.item and type(inner) == "number" and inner >= 1
        and inner <= math.min(#value, ITEMS_MAX) then
       inner_path = path
     end
     add(list, holder[key], inner, type(inner) == "string" and inner or name,
-      wanted.item or field, inner_path)
+      schema.item or field, inner_path)
   end
 end
 

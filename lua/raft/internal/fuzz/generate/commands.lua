@@ -138,16 +138,16 @@ end
 --- Returns the author's commands, if the service has built-in ones too.
 ---@return raft.machine.Handler[]?
 function Commands:own()
-  local own, is_built_in = {}, {}
+  local handlers, is_built_in = {}, {}
   for _, name in ipairs(self.open or {}) do
     is_built_in[name] = true
   end
   for _, handler in ipairs(self.handlers.command) do
     if not is_built_in[handler.name] or handler.is_of_leases then
-      own[#own + 1] = handler
+      handlers[#handlers + 1] = handler
     end
   end
-  return own[1] and #own < #self.handlers.command and own or nil
+  return handlers[1] and #handlers < #self.handlers.command and handlers or nil
 end
 
 --- Returns a random item of a list.
@@ -179,26 +179,26 @@ end
 -- itself.
 local function list(self, depth)
   local words = self.vocabulary.words
-  local made = { #words > 0 and self:pick(words) or scalar(self) }
+  local command = { #words > 0 and self:pick(words) or scalar(self) }
   for at = 2, self.generator:number(4) do
-    made[at] = depth == 0 and self.generator:number(3) == 1
+    command[at] = depth == 0 and self.generator:number(3) == 1
       and list(self, 1) or scalar(self)
   end
-  return made
+  return command
 end
 
 -- Returns a random command such as { op = "set", key = "a" }, with the fields
 -- that apply reads.
 local function map(self)
-  local made = {}
+  local command = {}
   for _, field in ipairs(self.vocabulary.fields) do
     if self.generator:number(4) > 1 then
       local words = self.vocabulary.words
-      made[field] = self.generator:number(2) == 1 and #words > 0
+      command[field] = self.generator:number(2) == 1 and #words > 0
         and self:pick(words) or scalar(self)
     end
   end
-  return made
+  return command
 end
 
 -- Returns a random command, usually in the shape (list or map) that apply
@@ -313,14 +313,14 @@ end
 ---@param notes table[] of a watched machine; without rules they have no topics
 ---@return table? query
 function Commands:reading(notes)
-  local found = {}
+  local wakes = {}
   for _, note in ipairs(notes) do
     if note.kind == "woken" then
-      found[#found + 1] = note
+      wakes[#wakes + 1] = note
     end
   end
-  if found[1] and self.generator:number(2) == 1 then
-    local note = self:pick(found)
+  if wakes[1] and self.generator:number(2) == 1 then
+    local note = self:pick(wakes)
     self.named = self.generator:number(2) == 1 and note.caller or nil
     return { "events", note.topic, "0-0" }
   end

@@ -81,20 +81,20 @@ function Handlers:find(command, noun)
   end
 end
 
--- Copies only the tables that change. 'wanted' is a type or an argument of a
+-- Copies only the tables that change. 'schema' is a type or an argument of a
 -- form, which both have these fields.
-local function with_units(wanted, value)
-  if not wanted then
+local function with_units(schema, value)
+  if not schema then
     return value
-  elseif wanted.kind == "duration" and type(value) == "number" and value > 0
+  elseif schema.kind == "duration" and type(value) == "number" and value > 0
      and value <= quantity.MAX then
     return quantity.duration_text(math.floor(value + 0.5))
-  elseif type(value) ~= "table" or not (wanted.item or wanted.fields) then
+  elseif type(value) ~= "table" or not (schema.item or schema.fields) then
     return value
   end
   local copy
   for key, inner in pairs(value) do
-    local new = with_units(wanted.item or wanted.fields[key], inner)
+    local new = with_units(schema.item or schema.fields[key], inner)
     if type(new) ~= "number" and new ~= inner then
       copy = copy or setmetatable(tables.copy(value), getmetatable(value))
       copy[key] = new
@@ -111,9 +111,9 @@ end
 function Handlers:with_units(call, noun)
   local handler = self:find(call, noun)
   if handler then
-    for _, wanted in ipairs { handler.types or {}, handler.form } do
+    for _, schema in ipairs { handler.types or {}, handler.form } do
       local fields = {}
-      for i, one in ipairs(wanted) do
+      for i, one in ipairs(schema) do
         fields[i + 1] = one
       end
       call = with_units({ fields = fields }, call)

@@ -27,12 +27,12 @@ end
 
 -- Lets the leases in a declared value come from grants, and returns whether it
 -- has any.
-local function connect(wanted, name)
-  if wanted.kind == "text" and not wanted.from and leases.is_name(name) then
-    wanted.from = leases.GRANT
+local function connect(schema, name)
+  if schema.kind == "text" and not schema.from and leases.is_name(name) then
+    schema.from = leases.GRANT
   end
-  local has_lease = wanted.from == leases.GRANT
-  for key, inner in pairs(wanted.fields or { [name] = wanted.item }) do
+  local has_lease = schema.from == leases.GRANT
+  for key, inner in pairs(schema.fields or { [name] = schema.item }) do
     has_lease = connect(inner, key) or has_lease
   end
   return has_lease

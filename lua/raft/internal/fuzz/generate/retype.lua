@@ -130,7 +130,7 @@ end
 -- Returns the suspects that remain, with the types that have succeeded.
 local function run_trials(commands, runner)
   local suspects, by_name = refusing_at_once(commands, runner), {}
-  local generator, own = commands.generator, commands:own()
+  local generator, user_commands = commands.generator, commands:own()
   for calls = 0, CALLS_MAX - 1, 2 do
     local share = math.max(calls / CALLS_MAX, runner.work / WORK_MAX)
     if not suspects[1] or share >= 1 then
@@ -153,7 +153,7 @@ local function run_trials(commands, runner)
       table.remove(suspects, at).handler.retyped = nil
     end
     -- A suspect may need an earlier call.
-    call(commands, runner, "command", commands:invent("command", own))
+    call(commands, runner, "command", commands:invent("command", user_commands))
   end
   runner:close()
   return suspects
@@ -177,9 +177,10 @@ function retype.correct(commands, options, sources, new_commands)
       new_commands(machine, given), Runner.new(machine, given, {})) }
   end
   for _, suspect in ipairs(known[machine].suspects) do
-    local own = commands.handlers:find({ suspect.handler.name }, suspect.noun)
-    if own then
-      own.retyped = suspect
+    local handler = commands.handlers:find({ suspect.handler.name },
+      suspect.noun)
+    if handler then
+      handler.retyped = suspect
     end
   end
 end

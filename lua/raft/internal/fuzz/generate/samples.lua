@@ -76,104 +76,104 @@ local function pick(self, list)
   return list[self.random:number(self.random:number(#list))]
 end
 
-local function fits(wanted, value)
-  if wanted.kind == "text" then
-    return type(value) == "string" and #value >= wanted.min
-      and #value <= wanted.max and value:find(wanted.pattern or "") ~= nil
+local function fits(schema, value)
+  if schema.kind == "text" then
+    return type(value) == "string" and #value >= schema.min
+      and #value <= schema.max and value:find(schema.pattern or "") ~= nil
   end
-  return type(value) == "number" and value >= wanted.min and value <= wanted.max
-    and (wanted.kind == "number" or value % 1 == 0)
+  return type(value) == "number" and value >= schema.min and value <= schema.max
+    and (schema.kind == "number" or value % 1 == 0)
 end
 
 --- Returns whether a string or a number is within its declared bounds.
 Samples.fits = fits
 
-local function clamp(wanted, number)
-  return math.max(wanted.min, math.min(wanted.max, number))
+local function clamp(schema, number)
+  return math.max(schema.min, math.min(schema.max, number))
 end
 
 -- Returns a fitting value that has this name in a recent success, if any.
-local function earlier(self, wanted, name)
-  local found = {}
+local function earlier(self, schema, name)
+  local matches = {}
   for _, command in ipairs(self.names) do
     local success = pick(self, self.successes[command])
-    if fits(wanted, success[name]) then
-      found[#found + 1] = success
+    if fits(schema, success[name]) then
+      matches[#matches + 1] = success
     end
   end
-  if found[1] then
-    local success = found[self.random:number(#found)]
+  if matches[1] then
+    local success = matches[self.random:number(#matches)]
     self.model = self.model or success
     return success[name]
   end
 end
 
 -- Returns a value that the service may already know, or nil.
-local function known(self, wanted, name)
-  local own, model = self.own and self.own[name], self.model or {}
-  if own and not self.used[name] and not one_in(self, 4) then
-    return own
-  elseif self.sources[wanted.from] then
-    local success = self.sources[wanted.from]
+local function known(self, schema, name)
+  local previous, model = self.own and self.own[name], self.model or {}
+  if previous and not self.used[name] and not one_in(self, 4) then
+    return previous
+  elseif self.sources[schema.from] then
+    local success = self.sources[schema.from]
     self.model = self.model or success
     return success[ANSWER] or success[name] or success.id
-  elseif type(self.used[name]) == "number" and wanted.min < 0 then
+  elseif type(self.used[name]) == "number" and schema.min < 0 then
     return -self.used[name] -- amounts in a list often have to cancel out
   elseif self.used[name] and one_in(self, 2) then
     return self.used[name]
   elseif model[name] and not one_in(self, 3) then
     return model[name]
-  elseif model[ANSWER] and not wanted.examples and one_in(self, 4) then
+  elseif model[ANSWER] and not schema.examples and one_in(self, 4) then
     return model[ANSWER]
   elseif one_in(self, 3) then
     return nil
-  elseif not wanted.examples and one_in(self, 8) then
-    return earlier(self, wanted, ANSWER)
+  elseif not schema.examples and one_in(self, 8) then
+    return earlier(self, schema, ANSWER)
   end
-  return earlier(self, wanted, name)
+  return earlier(self, schema, name)
 end
 
-local function edge(self, wanted)
-  local bound = one_in(self, 2) and wanted.min or wanted.max
-  if wanted.kind == "text" then
-    return ("z"):rep(clamp(wanted, math.min(bound, self.room)))
+local function edge(self, schema)
+  local bound = one_in(self, 2) and schema.min or schema.max
+  if schema.kind == "text" then
+    return ("z"):rep(clamp(schema, math.min(bound, self.room)))
   end
   return bound
 end
 
-local function fresh(self, wanted)
-  if wanted.examples then
-    return wanted.examples[self.random:number(#wanted.examples)]
-  elseif wanted.kind == "text" then
+local function fresh(self, schema)
+  if schema.examples then
+    return schema.examples[self.random:number(#schema.examples)]
+  elseif schema.kind == "text" then
     local count = one_in(self, 3) and #LETTERS or 2
-    return LETTERS[self.random:number(count)]:rep(clamp(wanted, 1))
-  elseif wanted.kind == "duration" then
-    return clamp(wanted, DURATIONS[self.random:number(#DURATIONS)])
+    return LETTERS[self.random:number(count)]:rep(clamp(schema, 1))
+  elseif schema.kind == "duration" then
+    return clamp(schema, DURATIONS[self.random:number(#DURATIONS)])
   end
   -- Mostly small, and larger in a wide range, so that a deposit covers a price.
-  local span = math.min(wanted.max - wanted.min, SPAN_MAX)
+  local span = math.min(schema.max - schema.min, SPAN_MAX)
   for _ = 1, ROOTS[self.random:number(#ROOTS)] do
     span = math.min(span, math.sqrt(span) + 1)
   end
   local step = span * self.random:number(64) / 64
-  if wanted.min < 0 and one_in(self, 2) then
+  if schema.min < 0 and one_in(self, 2) then
     step = -step
   end
-  if wanted.kind == "whole" then
+  if schema.kind == "whole" then
     step = math.floor(step + 0.5)
   end
-  return clamp(wanted, clamp(wanted, 0) + step)
+  return clamp(schema, clamp(schema, 0) + step)
 end
 
-local function scalar(self, wanted, name)
+local function scalar(self, schema, name)
   local value
   if one_in(self, EDGE_ODDS) then
-    value = edge(self, wanted)
-  elseif wanted.kind ~= "duration" or wanted.from then
-    value = known(self, wanted, name)
+    value = edge(self, schema)
+  elseif schema.kind ~= "duration" or schema.from then
+    value = known(self, schema, name)
   end
-  if not fits(wanted, value) then
-    value = fresh(self, wanted)
+  if not fits(schema, value) then
+    value = fresh(self, schema)
   end
   if type(value) == "string" then
     self.room = self.room - #value
@@ -182,60 +182,60 @@ local function scalar(self, wanted, name)
   return value
 end
 
-local function spare_key(wanted, spares, number)
-  if wanted.kind == "text" then
-    local key = ("k"):rep(wanted.min - #tostring(number)) .. number
-    if fits(wanted, key) then
+local function spare_key(schema, spares, number)
+  if schema.kind == "text" then
+    local key = ("k"):rep(schema.min - #tostring(number)) .. number
+    if fits(schema, key) then
       return key
     end
   end
   return spares[number % math.max(1, #spares) + 1]
 end
 
-local function sample(self, wanted, name, is_field)
+local function sample(self, schema, name, is_field)
   self.room = self.room - 1
-  if wanted.is_optional and one_in(self, 2) then
-    if wanted.is_nullable and is_field and one_in(self, 2) then
+  if schema.is_optional and one_in(self, 2) then
+    if schema.is_nullable and is_field and one_in(self, 2) then
       return nil
     end
     return core.null
-  elseif wanted.is_nullable and one_in(self, 4) then
+  elseif schema.is_nullable and one_in(self, 4) then
     return core.null
-  elseif wanted.kind == "map" then
-    local map, left = {}, clamp(wanted, pick(self, { 1, 2, 3, 0 }))
-    local spares = wanted.key.choices or wanted.key.examples or {}
+  elseif schema.kind == "map" then
+    local map, left = {}, clamp(schema, pick(self, { 1, 2, 3, 0 }))
+    local spares = schema.key.choices or schema.key.examples or {}
     for i = 1, 2 * left + #spares do
-      local key = assert(sample(self, wanted.key, name .. " key"))
+      local key = assert(sample(self, schema.key, name .. " key"))
       if map[key] ~= nil then -- the usual few names may not reach 'min'
-        key = spare_key(wanted.key, spares, i) or key
+        key = spare_key(schema.key, spares, i) or key
       end
       if left > 0 and map[key] == nil then
-        map[assert(key)] = sample(self, wanted.item, name)
+        map[assert(key)] = sample(self, schema.item, name)
         left = left - 1
       end
     end
     return map
-  elseif wanted.kind == "object" then
+  elseif schema.kind == "object" then
     local object = {}
-    for _, field in ipairs(wanted.names) do
-      object[field] = sample(self, wanted.fields[field], field, true)
+    for _, field in ipairs(schema.names) do
+      object[field] = sample(self, schema.fields[field], field, true)
     end
     return object
-  elseif wanted.kind == "list" then
-    local list, count = {}, clamp(wanted, pick(self, { 1, 2, 3, 0 }))
+  elseif schema.kind == "list" then
+    local list, count = {}, clamp(schema, pick(self, { 1, 2, 3, 0 }))
     if one_in(self, 32) then
-      count = wanted.max
+      count = schema.max
     end
-    while #list < wanted.min or #list < count and self.room > 0 do
-      list[#list + 1] = sample(self, wanted.item, name)
+    while #list < schema.min or #list < count and self.room > 0 do
+      list[#list + 1] = sample(self, schema.item, name)
     end
     return list
-  elseif wanted.min then
-    return scalar(self, wanted, name)
-  elseif wanted.kind == "boolean" then
+  elseif schema.min then
+    return scalar(self, schema, name)
+  elseif schema.kind == "boolean" then
     return one_in(self, 4) -- a flag mostly asks for the unusual
   end
-  local choices = wanted.choices or ANYTHING
+  local choices = schema.choices or ANYTHING
   return choices[self.random:number(#choices)]
 end
 
@@ -251,12 +251,12 @@ function Samples:call(handler, random)
     self.sources[name] = pick(self, self.successes[name])
   end
   self.own = one_in(self, 3) and self.sources[handler.name] or nil
-  for _, wanted in ipairs(handler.types) do
-    self.model = self.model or self.sources[wanted.from]
+  for _, schema in ipairs(handler.types) do
+    self.model = self.model or self.sources[schema.from]
   end
   local call = { handler.name } ---@type any[]
-  for i, wanted in ipairs(handler.types) do
-    call[i + 1] = sample(self, wanted, handler.parameters[i])
+  for i, schema in ipairs(handler.types) do
+    call[i + 1] = sample(self, schema, handler.parameters[i])
   end
   -- A right may come with a role, as shown by the command, or with ownership.
   local like = self.own or self.model

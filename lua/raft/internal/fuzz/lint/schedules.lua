@@ -26,10 +26,10 @@ end
 ---@param unitless raft.service.Schedule[]
 ---@param remark fun(text: string)
 function schedules.remark_on_units(unitless, remark)
-  for _, one in ipairs(unitless) do
+  for _, timer in ipairs(unitless) do
     remark(('service.every: the period %.0f counts as microseconds, so the'
       .. ' timer %s runs every %s; write a string with a unit, such as "24h"')
-      :format(one.period, one.kind, in_words(one.period)))
+      :format(timer.period, timer.kind, in_words(timer.period)))
   end
 end
 

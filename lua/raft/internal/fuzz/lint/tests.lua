@@ -74,21 +74,21 @@ end
 -- the states of the members. It checks no wakes, so its lines are not covered.
 ---@return table? finding
 local function test_cluster(runner, commands, has_time, seen)
-  local path, given = runner.path, runner.options
+  local path, options = runner.path, runner.options
   local made = require("raft.scenario") {
-    name = "lint", members = 3, machine = path, sandbox = given.sandbox,
-    machine_options = given.machine_options,
+    name = "lint", members = 3, machine = path, sandbox = options.sandbox,
+    machine_options = options.machine_options,
     sim_options = { apply_us = 2000 },
-    run = new_run(commands, random.new(given.seed + 1), has_time, seen),
+    run = new_run(commands, random.new(options.seed + 1), has_time, seen),
   }
-  local result = made:run { seed = given.seed, story = true }
+  local result = made:run { seed = options.seed, story = true }
   runner:note(result.watched)
   if result.violation and result.violation.name == "invariant" then
     return { kind = "invariant", text = result.violation.text,
       traceback = result.violation.traceback, story = result.story }
   elseif result.violation then
     local problem = subject.size_problem { machine = path,
-      sandbox = given.sandbox, options = given.machine_options }
+      sandbox = options.sandbox, options = options.machine_options }
     if problem then
       return { kind = "unusable", text = problem }
     end
@@ -171,8 +171,8 @@ end
 ---@param seen table gets the figures of the tests
 ---@return table? finding
 function tests.run(runner, commands, seen)
-  local given = runner.options
-  if given.steps then
+  local options = runner.options
+  if options.steps then
     return findings.of_saved(runner, commands.handlers)
   end
   local finding = run_tests(runner, commands, seen)
@@ -181,8 +181,8 @@ function tests.run(runner, commands, seen)
     seen.catches_interrupt = true
   end
   finding = finding or findings.shrunk(runner, commands.handlers)
-  if given.sandbox and runner.handle then
-    seen.slips = mistakes.find(runner.handle, given.machine)
+  if options.sandbox and runner.handle then
+    seen.slips = mistakes.find(runner.handle, options.machine)
   end
   runner:close()
   seen.is_complete = not finding

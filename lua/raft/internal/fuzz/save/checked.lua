@@ -29,11 +29,11 @@ local OVERTIME = 10 -- a last pause is repeated, as its timer may have grown
 function checked.wrap(unit)
   local script, is_message, is_lacking, pause = Script.new(), {}, false, nil
   local handlers = Handlers.new((subject.describe(unit.machine)))
-  local function call(verb, value, given)
-    given = tables.copy(given)
-    local step = { verb = verb, may_fail = given.may_fail,
-      caller = given.caller, name = verb } -- a spec may use any answer
-    given.may_fail, pause = nil, nil
+  local function call(verb, value, options)
+    options = tables.copy(options)
+    local step = { verb = verb, may_fail = options.may_fail,
+      caller = options.caller, name = verb } -- a spec may use any answer
+    options.may_fail, pause = nil, nil
     local ok, answer, code, detail = nil, "an argument is missing", nil, nil
     if is_lacking then
       script:skip(step, answer)
@@ -41,7 +41,7 @@ function checked.wrap(unit)
       value = handlers:with_units(value,
         verb == "query" and "query" or "command")
       value, ok, answer, code, detail = durations.send(step, value,
-        function(sent) return unit[verb](unit, sent, given) end)
+        function(sent) return unit[verb](unit, sent, options) end)
       script:note(handlers, step, value, ok, answer)
     end
     is_lacking = false
@@ -57,10 +57,10 @@ function checked.wrap(unit)
   function wrapper.propose(_, ...) return call("propose", ...) end
   function wrapper.query(_, ...) return call("query", ...) end
   function wrapper.state() return Script.with_records(unit:state()) end
-  function wrapper.advance(_, duration, given)
+  function wrapper.advance(_, duration, options)
     unit:advance(duration)
     local handle = unit.member.handle
-    timers.await(script, given and given.fired or {}, function()
+    timers.await(script, options and options.fired or {}, function()
       return handle:notes(), handle:view(1), handle:status(1).next_tick_us
     end, function(us) unit:advance(quantity.duration_text(us)) end)
     pause = quantity.duration(duration)

@@ -216,35 +216,36 @@ end
 --- Shrinks a failure of the search, repeats it on a cluster, and saves it.
 ---@param subject table see cli/test/sim/subjects.lua
 ---@param runner raft.fuzz.Runner it has failed
----@param given { members: integer?, no_shrink: boolean? }
+---@param options { members: integer?, no_shrink: boolean? }
 ---@param progress fun(text: string)?
 ---@return DriveSaved
-function failure.of_search(subject, runner, given, progress)
+function failure.of_search(subject, runner, options, progress)
   local kind, seed = runner.failure.kind, assert(runner.options.seed)
   local name = kind == "invariant" and kind or "warning"
   local case = new_case(subject, seed, name)
-  case.options.members = given.members or case.options.members
+  case.options.members = options.members or case.options.members
   case.handlers, case.counts_lines = finding.describe(runner), true
   case.wording = shrink_command.wording_of_key(name,
     printable.line(runner.failure.key))
-  local found, played, runs = finding.shrunk(runner, case.handlers,
-    { progress = progress, is_whole = given.no_shrink, is_searched = true })
-  ---@cast found table
-  if found.story then
-    found.story.blames_service = true
+  local report, played, runs = finding.shrunk(runner, case.handlers,
+    { progress = progress, is_whole = options.no_shrink, is_searched = true })
+  ---@cast report table
+  if report.story then
+    report.story.blames_service = true
   end
-  local saved = { finding = found, story = found.story, kind = "spec" }
-  local base, text = scenario_subject.base_name(subject.label, seed), found.spec
+  local saved = { finding = report, story = report.story, kind = "spec" }
+  local base, text = scenario_subject.base_name(subject.label, seed),
+    report.spec
   local path, listed = base:gsub("%-%d+$", "") .. "_found_spec.lua", ""
-  if found.is_confirmed and runner.failure.key ~= kind
+  if report.is_confirmed and runner.failure.key ~= kind
      and confirm_bare(case, played) then
     saved.scenario, saved.result, saved.kind = case.made, case.result, "small"
     path, text = base .. "-small.lua", text_of(case)
-    listed = found.story and "" or steps_text(case.result.driven)
+    listed = report.story and "" or steps_text(case.result.driven)
     saved.steps = listed
   end
   processes.check_interrupt()
-  if found.is_confirmed and not given.no_shrink then
+  if report.is_confirmed and not options.no_shrink then
     local written, message = output.create(path, text)
     saved.path, saved.message = written, "cannot write " .. tostring(message)
     if written then

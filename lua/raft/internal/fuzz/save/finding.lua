@@ -34,17 +34,18 @@ local THOROUGH_CALLS = 1300 -- what the comparisons of a sequence count as
 ---@param failure table a raft.fuzz.Failure, which needs no key
 ---@return table finding see raft.lint.Report
 function finding.at(runner, failure)
-  local found = { kind = failure.kind, text = failure.text,
+  local report = { kind = failure.kind, text = failure.text,
     traceback = failure.traceback }
   for index = failure.index or #runner.log, 1, -1 do
     local entry = runner.log[index]
     if not entry.elapsed then
-      found.index, found.caller = index, entry.client
-      found.command, found.shown = entry.command, explain.command(entry.command)
+      report.index, report.caller = index, entry.client
+      report.command, report.shown = entry.command,
+        explain.command(entry.command)
       break
     end
   end
-  return found
+  return report
 end
 
 --- Plays the steps of a saved spec, which are among the runner's options.
@@ -52,17 +53,17 @@ end
 ---@param handlers raft.fuzz.Handlers
 ---@return table? finding
 function finding.of_saved(runner, handlers)
-  local given = runner.options
+  local options = runner.options
   runner:reset(true)
-  local _, script = replay.run(runner, given.steps, handlers,
-    given.checks_steps)
-  if given.checks_steps and not runner.failure then
+  local _, script = replay.run(runner, options.steps, handlers,
+    options.checks_steps)
+  if options.checks_steps and not runner.failure then
     local problem, remark = outdated.verdict(script, { machine = runner.path,
-      sandbox = given.sandbox, options = given.machine_options })
+      sandbox = options.sandbox, options = options.machine_options })
     if problem then
       runner:fail("outdated", problem)
     elseif remark then
-      stderr.once(given.machine .. ": " .. remark, nil, "remark")
+      stderr.once(options.machine .. ": " .. remark, nil, "remark")
     end
   end
   return runner.failure and finding.at(runner, runner.failure)
@@ -137,14 +138,14 @@ end
 --- Describes a runner's failure, with a spec of the steps that it needs.
 ---@param runner raft.fuzz.Runner
 ---@param handlers raft.fuzz.Handlers
----@param given { progress: function?, is_whole: boolean?,
+---@param options { progress: function?, is_whole: boolean?,
 --- is_searched: boolean? }? is_whole keeps all steps. A search has no one log,
 --- so is_searched describes the failure by the shrunk steps
 ---@return table? finding nil: the runner has not failed
 ---@return raft.fuzz.Played[]? steps
 ---@return integer? runs of the shrinker
-function finding.shrunk(runner, handlers, given)
-  given = given or {}
+function finding.shrunk(runner, handlers, options)
+  options = options or {}
   local failure = runner.failure
   if not failure then
     return nil
@@ -154,32 +155,32 @@ function finding.shrunk(runner, handlers, given)
   -- The lines and warnings of these attempts are no part of the report.
   local other = Runner.new(runner.path, tables.copy(runner.options),
     tables.copy(runner.mode, { counts_lines = false }))
-  other.options.progress = given.progress or runner.options.progress
+  other.options.progress = options.progress or runner.options.progress
   other.has_memory = runner.has_memory
   local steps, small, runs = marked_steps(runner), nil, 0
   other:reset()
   origins.learn(handlers, other, (replay.run(other, steps, handlers)))
   for _, is_thorough in ipairs { false, true } do
-    if not (small or given.is_whole) then
+    if not (small or options.is_whole) then
       small, runs = finding.shrink(other, steps, failure.key, handlers,
         is_thorough)
     end
   end
   other:reset(true)
   steps = replay.run(other, small or steps, handlers, true)
-  local found = finding.at(runner, failure)
-  if given.is_searched and other.failure then
-    found = finding.at(other, other.failure)
+  local report = finding.at(runner, failure)
+  if options.is_searched and other.failure then
+    report = finding.at(other, other.failure)
   end
-  found.calls, found.is_confirmed = #steps, other.failure ~= nil
+  report.calls, report.is_confirmed = #steps, other.failure ~= nil
   if other.failure then
-    found.story = story.of_failure(other, steps)
+    report.story = story.of_failure(other, steps)
   else
-    found.story = story.of_failure(runner, {})
+    report.story = story.of_failure(runner, {})
   end
-  found.spec = spec.of(other, steps, handlers, other.failure or failure)
+  report.spec = spec.of(other, steps, handlers, other.failure or failure)
   other:close()
-  return found, steps, runs
+  return report, steps, runs
 end
 
 return finding

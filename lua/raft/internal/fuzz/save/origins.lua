@@ -44,7 +44,7 @@ end
 ---@param played raft.fuzz.Played[] with their answers
 function origins.learn(handlers, runner, played)
   local commands = Commands.new(runner.path, runner.options)
-  local marks, answers, found = {}, {}, {}
+  local marks, answers, is_origin = {}, {}, {}
   for _, step in ipairs(played) do
     if step.is_ok and step.verb == "propose" then
       local name = origins.name(step.value)
@@ -62,7 +62,8 @@ function origins.learn(handlers, runner, played)
       local value = argument.holder[argument.key]
       local mark = type(value) == "number" and marks[value - FIRST_MARK]
       if mark then
-        found[origins.name(call, argument.name or argument.key) .. mark] = true
+        is_origin[origins.name(call, argument.name or argument.key) .. mark] =
+          true
       end
     end
     if not is_query then
@@ -70,7 +71,7 @@ function origins.learn(handlers, runner, played)
     end
   end
   commands:close()
-  handlers.origins = found
+  handlers.origins = is_origin
 end
 
 return origins

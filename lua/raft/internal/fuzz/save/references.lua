@@ -110,11 +110,11 @@ end
 
 -- Ranks a place in an answer as the origin of an argument.
 local function rank_answer(call, argument, origin, place)
-  local name, wanted = argument.name, argument.wanted
+  local name, schema = argument.name, argument.wanted
   local field = place.name or "id"
   local is_id = field == "id" or field:find "_id$"
   local is_named = stem(name) == stem(field)
-  local is_from = wanted.from and wanted.from == origin.handler.name
+  local is_from = schema.from and schema.from == origin.handler.name
   if place.nth then
     return argument.is_token and GUESS or NONE
   elseif call.origins[origins.name(call.step.value, name or argument.key)
@@ -124,14 +124,14 @@ local function rank_answer(call, argument, origin, place)
     return is_named and DECLARED_NAME or DECLARED
   elseif argument.is_token then
     return is_named and NAMED_TOKEN or LIKELY
-  elseif wanted.from or AMOUNTS[name] or argument.is_chosen then
+  elseif schema.from or AMOUNTS[name] or argument.is_chosen then
     return NONE
   elseif is_named or is_id and name and (name:find "_id$"
      or name == origin.handler.name) then
     return LIKELY
   elseif is_id and type(argument.value) == "string" then
     return argument.is_new and GUESS or NONE
-  elseif wanted.kind or not is_id then
+  elseif schema.kind or not is_id then
     return NONE
   elseif call.handler == origin.handler then
     return is_parent(call, argument, origin) and GUESS or NONE
@@ -140,7 +140,7 @@ local function rank_answer(call, argument, origin, place)
 end
 
 local function from_answer(calls, argument)
-  local best, found = NONE, nil
+  local best, choice = NONE, nil
   for at = #calls - 1, 1, -1 do
     local origin = calls[at]
     -- An answer that repeats an argument is not its origin.
@@ -149,13 +149,13 @@ local function from_answer(calls, argument)
       local sent = origin.sent[argument.value]
       if rank > best and not (sent and (argument.is_token
          or sent.name and sent.name == place.name)) then
-        best, found = rank, reference_to(place, { of = "answer",
+        best, choice = rank, reference_to(place, { of = "answer",
           step = origin.step.name, was = argument.value,
           is_guess = rank == GUESS })
       end
     end
   end
-  return found
+  return choice
 end
 
 -- Puts the other arguments into a path, as in trips[trip].call, and counts
@@ -178,7 +178,7 @@ local function from_state(calls, argument, chosen)
     return nil
   end
   for at = #calls, math.max(#calls - STATES_MAX, 1), -1 do
-    local call, best, found = calls[at], -1, nil
+    local call, best, choice = calls[at], -1, nil
     call.states = call.states
       or places_in(call.step.state and call.step.state(), {}, {}, 0)
     for _, place in ipairs(call.states[argument.value] or {}) do
@@ -188,12 +188,12 @@ local function from_state(calls, argument, chosen)
           step = at < #calls and call.step.name or nil, was = argument.value })
         local count = anchor(calls[#calls], argument, reference, chosen)
         if count > best then
-          best, found = count, reference
+          best, choice = count, reference
         end
       end
     end
-    if found then
-      return found
+    if choice then
+      return choice
     end
   end
 end

@@ -133,23 +133,23 @@ function Script:resolve(step, state)
 end
 
 -- A range is no part of a shape, since a fix may narrow it.
-local function has_shape(wanted, value)
+local function has_shape(schema, value)
   if value == nil or type(value) == "userdata" then
-    return wanted.is_optional or wanted.is_nullable or wanted.kind == "any"
-  elseif type(value) ~= (LUA_TYPES[wanted.kind] or type(value)) then
+    return schema.is_optional or schema.is_nullable or schema.kind == "any"
+  elseif type(value) ~= (LUA_TYPES[schema.kind] or type(value)) then
     return false
   end
-  for name, field in pairs(wanted.fields or {}) do
+  for name, field in pairs(schema.fields or {}) do
     if not has_shape(field, value[name]) then
       return false
     end
   end
-  for name in pairs(wanted.fields and value or {}) do
-    if not wanted.fields[name] then
+  for name in pairs(schema.fields and value or {}) do
+    if not schema.fields[name] then
       return false
     end
   end
-  return not wanted.choices or tables.contains(wanted.choices, value)
+  return not schema.choices or tables.contains(schema.choices, value)
 end
 
 local function is_understood(handlers, step, call)
@@ -161,8 +161,8 @@ local function is_understood(handlers, step, call)
     return true
   end
   local types = { { kind = "text" } }
-  for at, wanted in ipairs(handler.types) do
-    types[at + 1] = wanted
+  for at, schema in ipairs(handler.types) do
+    types[at + 1] = schema
   end
   return has_shape({ fields = types }, call)
 end

@@ -85,9 +85,10 @@ end
 
 -- Other warnings would fail the spec early, and still after the fix.
 local function options_of(runner)
-  local given, seen = runner.options, { error = runner.mode.stops_at_errors }
-  local options = { machine_options = given.machine_options }
-  if not given.sandbox then
+  local run_options, seen = runner.options,
+    { error = runner.mode.stops_at_errors }
+  local options = { machine_options = run_options.machine_options }
+  if not run_options.sandbox then
     options.sandbox = false
   end
   for _, warning in ipairs(warnings.of(runner.handle:notes())) do
@@ -127,7 +128,7 @@ local function unit_test(runner, body)
 end
 
 local function replay(runner, steps)
-  local given, lines = runner.options, {}
+  local options, lines = runner.options, {}
   for at, step in ipairs(steps) do
     lines[at] = saved_text.guess_comment(step.value, "      ")
       .. saved_text.value { verb = step.verb, value = step.value,
@@ -135,10 +136,10 @@ local function replay(runner, steps)
         may_fail = step.may_fail, from_entry = step.from_entry,
         fired = step.timers } .. ","
   end
-  return REPLAY:format(source.value { machine = given.machine,
-    machine_options = given.machine_options, sandbox = given.sandbox,
+  return REPLAY:format(source.value { machine = options.machine,
+    machine_options = options.machine_options, sandbox = options.sandbox,
     allow_errors = not runner.mode.stops_at_errors or nil,
-    seed = given.seed }, table.concat(lines, "\n      "), "raft.lint")
+    seed = options.seed }, table.concat(lines, "\n      "), "raft.lint")
 end
 
 --- Returns the text of a spec with the steps that the runner has just played.

@@ -39,10 +39,10 @@ local function entries_of(log, last, steps)
 end
 
 local function machine_of(runner)
-  local given = runner.options
-  return { machine = runner.path, sandbox = given.sandbox,
-    options = given.machine_options, instructions = INSTRUCTIONS_MAX,
-    memory = 256 * 1024 * 1024, unsteady = given.seed * 1000 + 1 }
+  local options = runner.options
+  return { machine = runner.path, sandbox = options.sandbox,
+    options = options.machine_options, instructions = INSTRUCTIONS_MAX,
+    memory = 256 * 1024 * 1024, unsteady = options.seed * 1000 + 1 }
 end
 
 local function tell(runner, run)

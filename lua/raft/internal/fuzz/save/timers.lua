@@ -34,11 +34,11 @@ function timers.fired(notes, has_drained)
 end
 
 -- Returns a timer that is set and has not fired often enough, and its time.
-local function awaited(fired, notes, bytes, wanted)
+local function awaited(fired, notes, bytes, tick_us)
   local counts = timers.fired(notes) or {}
   for kind, count in ordered.pairs(fired) do
-    local left = wanted and (counts[kind] or 0) < count
-      and (kind == PLAIN and wanted
+    local left = tick_us and (counts[kind] or 0) < count
+      and (kind == PLAIN and tick_us
         or bytes and private.time_left(select(2, core.decode(bytes)), kind))
     if left then
       return kind, math.max(left, 0)

@@ -96,15 +96,15 @@ local function add_entries(self, family, list, depth)
 end
 
 --- Counts the features of a step, and keeps a short path to each.
----@param found table<string, integer[]> from features.of
+---@param by_family table<string, integer[]> from features.of
 ---@param depth integer of the state after that step
 ---@param take_start fun(): raft.fuzz.Start saves that state, if it is needed
 ---@return number fewest how often the step's rarest effect or pair was seen
-function Corpus:add(found, depth, take_start)
+function Corpus:add(by_family, depth, take_start)
   local by_feature, fewest, start = self.by_feature, math.huge, nil
   for _, family in ipairs(features.FAMILIES) do
-    add_entries(self, family, found[family], depth)
-    for _, feature in ipairs(found[family]) do
+    add_entries(self, family, by_family[family], depth)
+    for _, feature in ipairs(by_family[family]) do
       local entry = by_feature[feature]
       if entry then
         entry.seen = entry.seen + 1

@@ -34,13 +34,13 @@ local ADDED, REMOVED, RESHAPED, TWIN = 2, 3, 4, 5
 local EXACT, STRIDE, PEAK_MAX = 12, 4, 128 -- which peaks are features
 
 -- Returns the parts of the effect as a set, and the rows that have changed.
-local function compare_rows(before, view, found)
+local function compare_rows(before, view, by_family)
   local parts, changed = {}, {}
   for id, row in next, view.by_id do
     local old = before.by_id[id]
     if not old then
       parts[row.kind.hash * ADDED] = true
-      table.insert(found.shapes, row.shape)
+      table.insert(by_family.shapes, row.shape)
     else
       for column, value in next, row.cells do
         local was = old.cells[column]
@@ -53,11 +53,11 @@ local function compare_rows(before, view, found)
       end
       if old.shape ~= row.shape then
         parts[row.kind.hash * RESHAPED], changed[row] = true, old
-        table.insert(found.changes, row.shape + RESHAPED)
+        table.insert(by_family.changes, row.shape + RESHAPED)
       end
     end
     if view.counts[row.shape] == 2 and before.counts[row.shape] == 1 then
-      table.insert(found.shapes, row.shape + TWIN)
+      table.insert(by_family.shapes, row.shape + TWIN)
     end
   end
   for id, old in next, before.by_id do
@@ -74,23 +74,23 @@ end
 ---@param cause integer a hash of the command's name
 ---@return table<string, integer[]> by family; no effect: nothing has changed
 function features.of(before, view, cause)
-  local found = { effects = {}, changes = {}, shapes = {}, peaks = {},
+  local by_family = { effects = {}, changes = {}, shapes = {}, peaks = {},
     pairs = {} }
-  local parts, changed = compare_rows(before, view, found)
+  local parts, changed = compare_rows(before, view, by_family)
   for part in next, parts do
-    table.insert(found.effects, mix(cause, part))
+    table.insert(by_family.effects, mix(cause, part))
   end
   -- Only after all is learned, or the order of the rows would matter.
   for row, old in next, changed do
-    facts.add_new_pairs(old, row, found.pairs)
+    facts.add_new_pairs(old, row, by_family.pairs)
   end
   for column, peak in next, view.peaks do
     if peak - 1 == before.peaks[column] and peak % 1 == 0
        and (peak <= EXACT or peak % STRIDE == 0 and peak <= PEAK_MAX) then
-      table.insert(found.peaks, mix(column.hash, peak))
+      table.insert(by_family.peaks, mix(column.hash, peak))
     end
   end
-  return found
+  return by_family
 end
 
 return features

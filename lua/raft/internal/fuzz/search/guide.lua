@@ -197,13 +197,13 @@ function Guide:observe(step, ok, is_kept)
   elseif ok then
     note_names(self.rows, step, drawn)
     read(self)
-    local found = features.of(before, self.rows.view, drawn.name)
-    work.charge(self.runner, #found.pairs / PAIRS_PER_WORK)
-    has_worked = found.effects[1] ~= nil
-    self.has_climbed = found.peaks[1] ~= nil
+    local by_family = features.of(before, self.rows.view, drawn.name)
+    work.charge(self.runner, #by_family.pairs / PAIRS_PER_WORK)
+    has_worked = by_family.effects[1] ~= nil
+    self.has_climbed = by_family.peaks[1] ~= nil
     self.depth = self.depth + (has_worked and 1 or 0)
     if is_kept and not self.is_unread and #self.runner.steps <= STEPS_MAX then
-      gain = 1 / self.corpus:add(found, self.depth, function()
+      gain = 1 / self.corpus:add(by_family, self.depth, function()
         return { checkpoint = checkpoints.take(self.runner), depth = self.depth,
           bounds = self.parameters.bounds, chosen = 0 }
       end)

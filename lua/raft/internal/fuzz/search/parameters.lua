@@ -176,7 +176,7 @@ end
 
 -- Values from a narrow range meet each other, as the prices of two orders must.
 local function narrow(self, arg, weights)
-  local param, wanted = arg.param, arg.wanted
+  local param, schema = arg.param, arg.wanted
   local bound, most = self.bounds[param], -1
   if not bound or self.random:number(OTHER_BOUND_ODDS) == 1 then
     for _, one in ipairs(BOUNDS) do
@@ -189,14 +189,14 @@ local function narrow(self, arg, weights)
     self.bounds[param] = self.bounds[param] or bound
   end
   arg.choice = bound
-  local least, value = math.max(math.ceil(wanted.min), 1), nil
-  if bound > 0 and wanted.kind == "text" then
+  local least, value = math.max(math.ceil(schema.min), 1), nil
+  if bound > 0 and schema.kind == "text" then
     value = string.char(96 + self.random:number(3)):rep(least)
-  elseif bound > 0 and least <= wanted.max then
+  elseif bound > 0 and least <= schema.max then
     value = least - 1 + self.random:number(
-      math.floor(math.min(bound, wanted.max - least + 1)))
+      math.floor(math.min(bound, schema.max - least + 1)))
   end
-  if Samples.fits(wanted, value) then
+  if Samples.fits(schema, value) then
     arg.holder[arg.key] = value
   end
 end
@@ -204,9 +204,9 @@ end
 -- A few names cannot exceed a limit on seats or members. Some arguments keep
 -- their usual names, so that many players can join one table.
 local function rename(self, arg)
-  local value, wanted = arg.holder[arg.key], arg.wanted
+  local value, schema = arg.holder[arg.key], arg.wanted
   if type(value) == "string" and value:find "^%a+$" -- not a guessed duration
-     and not (wanted.from or wanted.examples)
+     and not (schema.from or schema.examples)
      and self.random:number(OLD_NAME_ODDS) > 1 then
     local name = ("%s%d"):format(value, self.random:number(NEW_NAMES))
     if fits(arg, name) then
@@ -266,8 +266,8 @@ function Parameters:fill(handler, sample)
     end
   end
   for _, arg in ipairs(list) do
-    local wanted = arg.wanted
-    if not wanted.kind or wanted.min and wanted.kind ~= "duration" then
+    local schema = arg.wanted
+    if not schema.kind or schema.min and schema.kind ~= "duration" then
       local param = self.known[arg.path] or { successes = 0, hits = {},
         best = 1, weights = {}, tries = {}, wins = {} }
       self.known[arg.path], arg.param = param, param
@@ -277,7 +277,7 @@ function Parameters:fill(handler, sample)
       end
       if arg.row and param.best >= BOUND then
         case = case + facts.refine(arg.row)
-      elseif wanted.kind and not (arg.row or wanted.from or wanted.examples)
+      elseif schema.kind and not (arg.row or schema.from or schema.examples)
       then
         narrow(self, arg, bound_weights_of(list))
       end
@@ -287,7 +287,7 @@ function Parameters:fill(handler, sample)
         take_literal(self, arg)
       end
       revive(self, arg)
-    elseif wanted.choices and arg.holder == call then
+    elseif schema.choices and arg.holder == call then
       case = case + self.rows.hashes[call[arg.key]]
     end
   end

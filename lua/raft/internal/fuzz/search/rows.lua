@@ -208,11 +208,11 @@ local function walk(self, row, path, value, depth)
   end
   table.sort(keys, is_before)
   local items = path.inner["*"] or add_path(self, path, "*")
-  local made ---@type raft.fuzz.Preset?
+  local new_preset ---@type raft.fuzz.Preset?
   if view.is_first and #keys > PRESET_ROWS then
-    made = { items = value, turns = {},
+    new_preset = { items = value, turns = {},
       period = math.ceil(#keys / PRESET_SHOWN) }
-    self.presets[row.id + path.hash] = made
+    self.presets[row.id + path.hash] = new_preset
   end
   for at, key in ipairs(keys) do
     local item, inner = value[key], add_row(view, row, items,
@@ -223,8 +223,8 @@ local function walk(self, row, path, value, depth)
         type(key))
     end
     view.counts[inner.shape] = (view.counts[inner.shape] or 0) + 1
-    if made and view.counts[inner.shape] > PRESET_SHOWN then
-      made.turns[key] = at % made.period
+    if new_preset and view.counts[inner.shape] > PRESET_SHOWN then
+      new_preset.turns[key] = at % new_preset.period
     end
     local id = is_records and type(item) == "table" and item.id or key
     if id == id then -- not NaN
@@ -239,16 +239,17 @@ local function walk(self, row, path, value, depth)
 end
 
 -- Keeps those parts of the library's state that decide what happens next.
-local function summary_of(own)
-  local due, first = private.place_timers(own.timers), nil
+local function summary_of(library)
+  local due, first = private.place_timers(library.timers), nil
   for place in next, due do
     if not first or place < first then
       first = place
     end
   end
   local timer = due[first]
-  return { _serial = own.timers.serial,
-    _waiters = own.lines.count, _next = timer and { [timer[1]] = timer[2] } }
+  return { _serial = library.timers.serial,
+    _waiters = library.lines.count,
+    _next = timer and { [timer[1]] = timer[2] } }
 end
 
 --- Reads a state into self.view.
@@ -258,12 +259,12 @@ function Rows:read(bytes)
     by_key = {}, counts = {}, may_widen = #self.columns < COLUMNS_MAX,
     is_first = self.view == nil }
   local state, known = bytes and select(2, core.decode(bytes)), #self.columns
-  local own = private.of(state)
-  if own then
-    state[private.FIELD] = summary_of(own)
+  local library = private.of(state)
+  if library then
+    state[private.FIELD] = summary_of(library)
     view.timer = state[private.FIELD]._next
-    view.leases = own.maps and own.maps[private.LEASES]
-    for name, map in next, own.maps or {} do
+    view.leases = library.maps and library.maps[private.LEASES]
+    for name, map in next, library.maps or {} do
       -- A built-in service's maps, such as "queue.taken", repeat its rows.
       if (self.is_field[name] or self.is_word[name]) and not name:find "%." then
         state[private.FIELD][name], self.is_field[name] = map, true

@@ -27,15 +27,15 @@ local function open(job, at)
 end
 
 -- If a declaration has examples, the machine may understand nothing else.
-local function fits(wanted, value)
-  local listed = wanted.choices or wanted.examples
+local function fits(schema, value)
+  local listed = schema.choices or schema.examples
   for _, choice in ipairs(listed or {}) do
     if choice == value then
       return true
     end
   end
-  return not listed and (wanted.kind == "text" or wanted.kind == "whole"
-    or wanted.kind == "number") and Samples.fits(wanted, value)
+  return not listed and (schema.kind == "text" or schema.kind == "whole"
+    or schema.kind == "number") and Samples.fits(schema, value)
 end
 
 -- Calls visit(value, argument, try, at) for each argument, the last one first.
@@ -132,11 +132,12 @@ end
 function values.add(job, first, second)
   for number, other in ipairs((select(2, open(job, second)))) do
     local step, arguments = open(job, first)
-    local own, more = arguments[number], other.holder[other.key]
-    local old = own and own.wanted == other.wanted and own.holder[own.key]
+    local argument, more = arguments[number], other.holder[other.key]
+    local old = argument and argument.wanted == other.wanted
+      and argument.holder[argument.key]
     if type(old) == "number" and type(more) == "number"
-       and fits(own.wanted, old + more) then
-      own.holder[own.key] = old + more
+       and fits(argument.wanted, old + more) then
+      argument.holder[argument.key] = old + more
       if job:try { [first] = step, [second] = false } then
         return true
       end
@@ -185,22 +186,22 @@ local function lower_scalar(job, old, argument, try)
 end
 
 local function lower_one(job, old, argument, try)
-  local wanted, absent = argument.wanted, nil
+  local schema, absent = argument.wanted, nil
   if type(argument.key) == "number" and argument.key < #argument.holder then
     absent = core.null
   end
-  if old == absent or wanted.is_optional and try(absent) then
+  if old == absent or schema.is_optional and try(absent) then
     return
-  elseif wanted.kind == "boolean" and old == true then
+  elseif schema.kind == "boolean" and old == true then
     try(false)
-  elseif wanted.kind == "list" and type(old) == "table" then
+  elseif schema.kind == "list" and type(old) == "table" then
     for at = #old, 1, -1 do
       local item = table.remove(old, at)
-      if #old < wanted.min or not try(old) then
+      if #old < schema.min or not try(old) then
         table.insert(old, at, item)
       end
     end
-  elseif fits(wanted, old) and not wanted.choices then
+  elseif fits(schema, old) and not schema.choices then
     lower_scalar(job, old, argument, try)
   end
 end

@@ -38,14 +38,14 @@ local function named_values(list)
   return values
 end
 
-local function add(found, value, other)
+local function add(constants, value, other)
   local word, number = word_of(value), tonumber(value.source or "") or 0
   if word and other.text then
-    found.words[other.text] = found.words[other.text] or {}
-    table.insert(found.words[other.text], word)
+    constants.words[other.text] = constants.words[other.text] or {}
+    table.insert(constants.words[other.text], word)
   elseif number > USUAL_MAX and number <= NUMBER_MAX then
     for near = math.floor(number) - 1, math.floor(number) + 1 do
-      table.insert(found.limits, near)
+      table.insert(constants.limits, near)
     end
   end
 end
@@ -54,16 +54,16 @@ end
 ---@param text string
 ---@return raft.fuzz.Literals
 function literals.compared(text)
-  local list, found = tokens.read(text), { limits = {}, words = {} }
+  local list, constants = tokens.read(text), { limits = {}, words = {} }
   local values = named_values(list)
   for at = 2, #list - 1 do
     if COMPARES[list[at].kind] then
       local left, right = list[at - 1], list[at + 1]
-      add(found, values[left.text] or left, right)
-      add(found, values[right.text] or right, left)
+      add(constants, values[left.text] or left, right)
+      add(constants, values[right.text] or right, left)
     end
   end
-  return found
+  return constants
 end
 
 --- Lists the calls such as self:refuse("sold_out") and
@@ -71,7 +71,7 @@ end
 ---@param text string
 ---@return { code: string, line: integer, file: string? }[]
 function literals.refusals(text)
-  local list, found = tokens.read(text), {}
+  local list, refusals = tokens.read(text), {}
   for at = 2, #list - 3 do
     local name, before = list[at].text, list[at - 1].kind
     if name == "refuse" and before == ":" or name == "refusal" and before == "."
@@ -79,11 +79,11 @@ function literals.refusals(text)
       local first = list[at + 1].kind == "(" and at + 2 or at + 1
       local code = word_of(list[first])
       if code and list[first + 1].kind ~= ".." then
-        table.insert(found, { code = code, line = list[at].line })
+        table.insert(refusals, { code = code, line = list[at].line })
       end
     end
   end
-  return found
+  return refusals
 end
 
 return literals

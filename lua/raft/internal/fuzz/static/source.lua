@@ -57,17 +57,17 @@ end
 -- Returns the positions where 'name' is read as a variable. Parts of longer
 -- names, fields and the targets of assignments do not count.
 local function uses_of(code, name)
-  local found, at = {}, 1
+  local positions, at = {}, 1
   while true do
     local first, last = code:find(name, at, true)
     if not first then
-      return found
+      return positions
     end
     local before, after = code:sub(first - 1, first - 1),
       code:sub(last + 1, last + 1)
     if not before:find("[%w_.:]") and not after:find("[%w_]")
        and not code:find("^%s*=[^=]", last + 1) then
-      found[#found + 1] = first
+      positions[#positions + 1] = first
     end
     at = last + 1
   end
@@ -79,19 +79,19 @@ end
 --- position
 function lint_source.unsteady(text)
   local code = lint_source.read(text)
-  local found = {}
+  local uses = {}
   for rank, row in ipairs(UNSTEADY) do
     for _, at in ipairs(uses_of(code, row[1])) do
       local _, breaks = code:sub(1, at):gsub("\n", "")
       local member = code:match("^%.[%a_][%w_]*", at + #row[1])
-      found[#found + 1] = { line = breaks + 1, rank = rank, at = at,
+      uses[#uses + 1] = { line = breaks + 1, rank = rank, at = at,
                             name = row[1] .. (member or ""), why = row[2] }
     end
   end
-  table.sort(found, function(a, b)
+  table.sort(uses, function(a, b)
     return a.at < b.at or a.at == b.at and a.rank < b.rank
   end)
-  return found
+  return uses
 end
 
 -- Returns the name in 'function M.name()' or in 'name = function()'.

@@ -21,10 +21,10 @@ local FAULTS = { cut = true, mend = true, crash = true, kill = true,
   start = true, pause = true, resume = true }
 
 -- Times count from the first request, with which the nemesis starts too.
-local function steps_of(given, result, duration_us)
+local function steps_of(options, result, duration_us)
   local steps, began = {}, result.history.operations[1].call_time
-  if given.additions then
-    return tables.append(tables.copy(given.faults), given.additions)
+  if options.additions then
+    return tables.append(tables.copy(options.faults), options.additions)
   end
   for _, row in ipairs(result.schedule.schedule) do
     local at = FAULTS[row[1]] and row.at and START_US + row.at - began
@@ -42,8 +42,8 @@ local function steps_of(given, result, duration_us)
 end
 
 -- Returns options of raft.maelstrom, without the steps from 'first' to 'last'.
-local function options_of(given, steps, first, last)
-  local o, kept = tables.copy(given), {}
+local function options_of(options, steps, first, last)
+  local o, kept = tables.copy(options), {}
   o.additions, o.faults, o.nemesis = {}, {}, nil
   for i, step in ipairs(steps) do
     if i < first or i > last then
@@ -56,13 +56,13 @@ end
 
 --- Removes steps in chunks, from halves down to single steps.
 ---@param original Scenario
----@param given table its options of raft.maelstrom
+---@param options table its options of raft.maelstrom
 ---@param new fun(given: table): Scenario
 ---@param result SimResult with its schedule
 ---@param path string of the small file
 ---@return string? text of the small file; nil: this way does not apply
 ---@return string? summary
-function shrink.run(original, given, new, result, path)
+function shrink.run(original, options, new, result, path)
   local identity = result.detail and result.detail.identity
   if identity ~= "no-lost-writes broken" and identity ~= "sum" then
     return nil
@@ -70,11 +70,11 @@ function shrink.run(original, given, new, result, path)
   then
     return nil -- the file would not find its program
   end
-  local steps, events = steps_of(given, result, original.options.duration), 0
+  local steps, events = steps_of(options, result, original.options.duration), 0
   local best
   local function try_without(first, last)
     processes.check_interrupt()
-    local o, kept = options_of(given, steps, first, last)
+    local o, kept = options_of(options, steps, first, last)
     o.seed, o.release = result.seed, core.version
     local candidate = new(o)
     candidate.folder = original.folder

@@ -50,14 +50,14 @@ add {
   judge = function()
     return function(event)
       local first
-      for _, one in ipairs(event.after) do
-        local leads = one.role == "leader" and one.state == "up"
+      for _, status in ipairs(event.after) do
+        local leads = status.role == "leader" and status.state == "up"
         if leads and first then
           return ("Members %d and %d both lead, but in the terms %d and %d:"
-            .. " only the later one can commit."):format(first.id, one.id,
-            first.term, one.term)
+            .. " only the later one can commit."):format(first.id, status.id,
+            first.term, status.term)
         end
-        first = leads and one or first
+        first = leads and status or first
       end
     end
   end,
@@ -116,18 +116,18 @@ add {
     local calls, writes, clock = {}, {}, 0
     return function(event)
       for _, call in ipairs(event.frame.calls or {}) do
-        local own = calls[call.id]
+        local record = calls[call.id]
         clock = clock + 1
-        if not own then
+        if not record then
           local key, value = call.text:match "^%a+ (%S+) ?(.*)$"
           calls[call.id] = { key = key, began = clock,
             value = value }
           writes[#writes + 1] = call.kind == "write" and calls[call.id] or nil
         elseif call.kind == "write" then
-          own.ended = call.outcome == "ok" and clock or nil
-          own.has_failed = call.outcome == "fail"
+          record.ended = call.outcome == "ok" and clock or nil
+          record.has_failed = call.outcome == "fail"
         elseif call.outcome == "ok"
-          and is_outdated(writes, own, (call.result:gsub('"', ""))) then
+          and is_outdated(writes, record, (call.result:gsub('"', ""))) then
           return ("“%s” has returned %s, although a newer value had been"
             .. " acknowledged. A linear read never does."):format(call.text,
             call.result)
@@ -148,8 +148,8 @@ add {
     local sent = {} -- the calls since too few members have been running
     return function(event)
       local running = {}
-      for id, one in ipairs(event.after) do
-        running[#running + 1] = one.state ~= "down" and id or nil
+      for id, status in ipairs(event.after) do
+        running[#running + 1] = status.state ~= "down" and id or nil
       end
       sent = #running <= 2 and sent or {}
       for _, call in ipairs(event.frame.calls or {}) do
@@ -167,9 +167,9 @@ add {
 local function note_majorities(stored, members, before, after)
   for index = before.durable + 1, after.durable do
     local term, ids = member.term_at(after, index), {}
-    for id, one in ipairs(members) do
-      ids[#ids + 1] = one.durable >= index
-        and member.term_at(one, index) == term and id or nil
+    for id, status in ipairs(members) do
+      ids[#ids + 1] = status.durable >= index
+        and member.term_at(status, index) == term and id or nil
     end
     if term and #ids * 2 > #members then
       stored[index] = stored[index] or {}

@@ -48,15 +48,15 @@ end
 local function violation_of(self, goes_on)
   local recorded = self.is_recording and self.subject.violation
   local broken = broken_rule(self)
-  local found = not goes_on and self.handle:result().violation
-  if not found and broken and (recorded and recorded.name == broken.name
+  local detected = not goes_on and self.handle:result().violation
+  if not detected and broken and (recorded and recorded.name == broken.name
      or not recorded and broken.time >= self.rules_from) then
     return broken
   end
-  local violation = found
+  local violation = detected
     or recorded and self:now() >= recorded.time and recorded
   return violation and { name = violation.name, text = violation.text,
-    time = violation.time, is_recorded = not found, rule = broken
+    time = violation.time, is_recorded = not detected, rule = broken
       and ("%s This rule was broken before: %s"):format(broken.rule,
         broken.text) } or nil
 end
@@ -70,23 +70,24 @@ end
 --- Adds the frames of what has happened since the last call.
 ---@param done number? for 'breathe'
 function Replay:collect(done)
-  local own, limits = self.reader, replay.limits
+  local frame_reader, limits = self.reader, replay.limits
   -- No time passes here, but a program takes the inputs that wait for it.
   local goes_on = self.handle:advance(0, true)
   for i, step in ipairs(self.handle:take_steps() or {}) do
-    own:read(step)
+    frame_reader:read(step)
     if i % 200 == 0 then
       self.breathe(done or 0)
     end
   end
-  own:add_notes((self.handle:counts()), self:now())
+  frame_reader:add_notes((self.handle:counts()), self:now())
   self.violation = violation_of(self, goes_on)
   if self.violation then
-    own:add_violation(self.violation)
+    frame_reader:add_violation(self.violation)
     self.ended = ("The check “%s” has failed.%s"):format(self.violation.name,
       self.violation.is_recorded
         and " It judges only this recording, not what you change." or "")
-  elseif #own.frames >= limits.frames or self:now() >= self.from + limits.us
+  elseif #frame_reader.frames >= limits.frames
+    or self:now() >= self.from + limits.us
   then
     self.ended = ("A play ends after %d events or %g simulated seconds. Save"
       .. " it, go back, or start over."):format(limits.frames, limits.us / 1e6)
@@ -125,11 +126,11 @@ end
 
 --- Discards the rest of the schedule, and the notes about it.
 function Replay:forget()
-  local own, kept = self.reader, {}
-  for i = 1, own.notes_read do
-    kept[i] = own.source.notes[i]
+  local frame_reader, kept = self.reader, {}
+  for i = 1, frame_reader.notes_read do
+    kept[i] = frame_reader.source.notes[i]
   end
-  own.source.notes, self.is_recording = kept, false
+  frame_reader.source.notes, self.is_recording = kept, false
   self.rules_from = math.min(self.rules_from, self:now())
   self.handle:forget_schedule()
 end

@@ -78,7 +78,7 @@ local function open(self, choice)
   if not subject then
     return message
   end
-  local made, shown = session.new(subject, function(done)
+  local new_session, shown = session.new(subject, function(done)
     if self.job and os.clock() >= self.pauses_at then
       coroutine.yield(done)
     end
@@ -86,7 +86,7 @@ local function open(self, choice)
   if self.session then
     self.session:close()
   end
-  self.choice, self.session, self.shown = choice, made, shown
+  self.choice, self.session, self.shown = choice, new_session, shown
   self.take, self.kept, self.has_moved = self.take + 1, 0, true
 end
 

@@ -12,17 +12,17 @@ local save = {}
 -- has failed a check of its scenario. An assertion or an expectation fails only
 -- if the scenario's code runs again, with the recorded random decisions.
 local function of_failure(subject)
-  local origin, read = subject.origin, subject.scenario:resolved()
+  local origin, options = subject.origin, subject.scenario:resolved()
   local function replay(rows)
-    if rows.live and read.workload then -- a shrunk run may have its own
-      rows.duration = schedule.time_text(read.duration)
-      rows.concurrency = read.concurrency
+    if rows.live and options.workload then -- a shrunk run may have its own
+      rows.duration = schedule.time_text(options.duration)
+      rows.concurrency = options.concurrency
     end
     return (origin or subject.scenario):of_schedule(rows)
       :run { record = true, bug = subject.bug }
   end
   local rows, method = shrink.repeating({ replay = replay,
-    is_scenario = origin ~= nil, sim_options = read.sim_options },
+    is_scenario = origin ~= nil, sim_options = options.sim_options },
     subject.result)
   rows = rows or subject.result.schedule
   return rows, method ~= "simulation" and subject.origin_head or subject.head,
@@ -43,18 +43,18 @@ function save.text(session)
     rows, fields = run:schedule(), subject.head
     hash = run.handle:result().trace_hash
   end
-  local made, head = {}, {}
+  local definition, head = {}, {}
   for name, value in pairs(rows) do
-    made[name] = value
+    definition[name] = value
   end
-  made.name, made.bug = subject.title, subject.bug
-  made.machine, made.of = nil, "-" -- the line for 'head'
+  definition.name, definition.bug = subject.title, subject.bug
+  definition.machine, definition.of = nil, "-" -- the line for 'head'
   for name, text in ordered.pairs(fields) do
     head[#head + 1] = ("\n  %s = %s,"):format(name, text)
   end
   return ("-- Saved by luaraft play. Run it with luaraft sim, or open it with"
     .. " luaraft play.\n-- The hash of its trace is %s.\n"):format(hash)
-    .. schedule.text(made):gsub('\n  of = "%-",', function()
+    .. schedule.text(definition):gsub('\n  of = "%-",', function()
       return table.concat(head)
     end, 1)
 end

@@ -31,10 +31,10 @@ function server.new_token()
 end
 
 -- Takes the same time wherever the texts differ.
-local function is_token(given, token)
-  local difference = #given == #token and 0 or 1
+local function is_token(candidate, token)
+  local difference = #candidate == #token and 0 or 1
   for i = 1, #token do
-    difference = difference + math.abs((given:byte(i) or 0) - token:byte(i))
+    difference = difference + math.abs((candidate:byte(i) or 0) - token:byte(i))
   end
   return difference == 0
 end

@@ -123,10 +123,10 @@ local function replay_to(self, count, time)
 end
 
 -- Returns how many frames two films begin with in common.
-local function common(one, other)
+local function common(left, right)
   local count = 0
-  for i, frame in ipairs(one) do
-    if not other[i] or other[i].t ~= frame.t or other[i].text ~= frame.text then
+  for i, frame in ipairs(left) do
+    if not right[i] or right[i].t ~= frame.t or right[i].text ~= frame.text then
       break
     end
     count = i

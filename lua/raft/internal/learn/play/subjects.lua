@@ -69,18 +69,19 @@ local function absolute(path)
     return path
   end
   local pipe = shell.open "pwd"
-  local folder = pipe:read "*l"
+  local dir = pipe:read "*l"
   pipe:close()
-  return folder .. "/" .. path:gsub("^%./", "")
+  return dir .. "/" .. path:gsub("^%./", "")
 end
 
 local function quoted(text)
   return (("%q"):format(text):gsub("\\\n", "\\n"))
 end
 
-local function handlers_of(made)
-  local read = made:resolved()
-  local machine = scenario_machine.of(read, made.folder, made.place)
+local function handlers_of(test_case)
+  local options = test_case:resolved()
+  local machine = scenario_machine.of(options, test_case.folder,
+    test_case.place)
   if machine and machine.machine == "raft.kv" then
     return line.KV
   end
@@ -120,7 +121,7 @@ end
 -- ---- new clusters -----------------------------------------------------------
 
 -- Returns a subject in which nothing happens unless the user acts.
-local function fresh(choice, title, given, head)
+local function fresh(choice, title, fields, head)
   local challenge, count = choice.challenge, choice.members or MEMBERS
   local options = sim.mix(TIMINGS, { clients = 0, settle_us = 0 },
     challenge and challenge.sim_options)
@@ -128,47 +129,47 @@ local function fresh(choice, title, given, head)
   for id = 1, count do
     rows[id] = { at = 0, "start", id }
   end
-  options.spares = not (given.program or challenge)
+  options.spares = not (fields.program or challenge)
     and math.min(SPARES, 15 - count) or nil
-  given.name, given.members, given.schedule = title, count, {}
-  local made = scenario.new(given)
-  made.place = ""
-  made:validate()
-  return complete({ title = title, scenario = made, challenge = challenge,
+  fields.name, fields.members, fields.schedule = title, count, {}
+  local test_case = scenario.new(fields)
+  test_case.place = ""
+  test_case:validate()
+  return complete({ title = title, scenario = test_case, challenge = challenge,
     head = head, schedule = { members = count, seed = choice.seed or 1,
       sim_options = options, starts = false, schedule = rows } }, choice)
 end
 
 local function of_machine(choice, name)
-  local found, message = test_subject.find(name)
-  if not found then
+  local machine, message = test_subject.find(name)
+  if not machine then
     error(message, 0)
   end
-  found = found:find "%.lua$" and absolute(found) or found
+  machine = machine:find "%.lua$" and absolute(machine) or machine
   return fresh(choice, name == "raft.kv" and "luaraft" or name,
-    { machine = found }, { machine = quoted(found) })
+    { machine = machine }, { machine = quoted(machine) })
 end
 
 -- Starts a program, and returns whether its state has the fields of Raft. If
 -- not, it is another protocol, to which Raft's properties do not apply.
-local function has_raft_state(given, members)
+local function has_raft_state(command, members)
   local is_raft
-  local made = scenario.new { program = given, members = members,
+  local test_case = scenario.new { program = command, members = members,
     duration = "1ms", settle = false, invariants = { look = function(state)
       if type(state.term) == "number" and state.role ~= nil then
         is_raft = true
       end
     end } }
-  made.place = ""
-  made:run() ---@diagnostic disable-line: discard-returns
+  test_case.place = ""
+  test_case:run() ---@diagnostic disable-line: discard-returns
   return is_raft
 end
 
 local function of_program(choice, path)
   local file, is_python = absolute(path), path:find "%.py$"
-  local given = is_python and { "python3", file } or file
-  local is_raft = has_raft_state(given, choice.members or MEMBERS)
-  return fresh(choice, path, { program = given, exactly_once = is_raft,
+  local command = is_python and { "python3", file } or file
+  local is_raft = has_raft_state(command, choice.members or MEMBERS)
+  return fresh(choice, path, { program = command, exactly_once = is_raft,
     invariants = is_raft and program.raft },
     { program = (is_python and '{ "python3", %s }' or "%s"):format(
       quoted(file)), exactly_once = is_raft and "true",
@@ -180,17 +181,17 @@ end
 -- Returns a schedule whose final settling, if it has one, is an action, since
 -- a play goes on after it.
 local function with_settle(recorded)
-  local made, options = tables.copy(recorded), recorded.sim_options
+  local copy, options = tables.copy(recorded), recorded.sim_options
   for _, row in ipairs(recorded.schedule) do
     if row[1] == "settle" then
-      return made
+      return copy
     end
   end
-  made.schedule = tables.copy(recorded.schedule)
-  made.schedule[#made.schedule + 1] = options.settle_us ~= 0
+  copy.schedule = tables.copy(recorded.schedule)
+  copy.schedule[#copy.schedule + 1] = options.settle_us ~= 0
     and options.checks ~= 0
     and { at = options.duration_us, after = 2 ^ 31, "settle" } or nil
-  return made
+  return copy
 end
 
 -- A history is checked after the run, but has gone wrong at the first answer
@@ -231,7 +232,7 @@ end
 
 local function of_scenario(choice, loaded)
   loaded:validate(choice.members)
-  local read = loaded:resolved()
+  local options = loaded:resolved()
   local result = loaded:run { seed = choice.seed, members = choice.members,
     bug = choice.bug, record = true }
   local origin = loaded
@@ -241,7 +242,7 @@ local function of_scenario(choice, loaded)
   end
   local named = { of = quoted(absolute(origin.path)) }
   local subject = of_result(choice, loaded, result, loaded:is_plain()
-    and not read.workload and { machine = quoted(read.machine) } or named)
+    and not options.workload and { machine = quoted(options.machine) } or named)
   subject.origin, subject.origin_head = origin, named
   return subject
 end
@@ -262,14 +263,14 @@ local function of_file(choice, path)
     end
     return of_program(choice, path)
   end
-  local found, loaded = kind.of(path)
-  if found == "scenario" then
+  local file_kind, loaded = kind.of(path)
+  if file_kind == "scenario" then
     return of_scenario(choice, loaded)
-  elseif found == "program" then
+  elseif file_kind == "program" then
     return of_program(choice, path)
-  elseif found == "machine" then
+  elseif file_kind == "machine" then
     return of_machine(choice, files.is_path(path) and path or "./" .. path)
-  elseif found == "options" then
+  elseif file_kind == "options" then
     return of_options(choice, path, loaded)
   end
   error(loaded, 0)

@@ -50,17 +50,17 @@ end
 --- Returns the next configuration on the way to the wanted one. That is a joint
 --- one if old and new majorities need not overlap (Diss. 4.1, 4.3).
 ---@param latest { voters: integer[] }
----@param wanted { voters: integer[], learners: integer[] }
+---@param target { voters: integer[], learners: integer[] }
 ---@return table
-function membership.towards(latest, wanted)
+function membership.towards(latest, target)
   local is_old, changes = {}, #latest.voters
   for _, id in ipairs(latest.voters) do
     is_old[id] = true
   end
-  for _, id in ipairs(wanted.voters) do
+  for _, id in ipairs(target.voters) do
     changes = changes + (is_old[id] and -1 or 1)
   end
-  return { voters = wanted.voters, learners = wanted.learners,
+  return { voters = target.voters, learners = target.learners,
     outgoing = changes > 1 and latest.voters or nil }
 end
 
