@@ -336,7 +336,7 @@ function Node:ready()
       entries[#entries + 1] = self.entries[index]
     end
   end
-  self.given = {
+  self.batch = {
     hard_state = self.hard_state, first = self.first, entries = entries,
     messages = self.messages, committed = self.committed, reads = self.reads,
     configuration = self.configuration,
@@ -345,13 +345,13 @@ function Node:ready()
   self.messages, self.committed, self.reads = {}, {}, {}
   self.configuration = nil
   self.ticket, self.hard_state, self.first, self.applied = nil, nil, nil, nil
-  return self.given
+  return self.batch
 end
 
 --- Confirms that the result of the last ready() is fully processed and durable.
 function Node:advance()
-  local batch = assert(self.given, "advance without ready")
-  self.given = nil
+  local batch = assert(self.batch, "advance without ready")
+  self.batch = nil
   if batch.ticket then
     self:event { kind = "persisted", ticket = batch.ticket }
   end

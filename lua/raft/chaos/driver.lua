@@ -157,7 +157,7 @@ function driver.load(name, dir, has_apps)
       definition.client and { "start" } or { "start", "call" })
     loaded = fields.read(definition, called, false)
   end
-  loaded.folder = (client_dir or "") .. "."
+  loaded.client_dir = (client_dir or "") .. "."
   check_programs(loaded, definition.name or called, definition.install)
   return loaded
 end

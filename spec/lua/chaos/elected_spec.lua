@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The ledger of a service that elects its leader has each member's own claim.
+-- The fault log of a system that elects its leader has each member's own claim.
 
 local connection = require "raft.chaos.driver.connection"
 local elected = require "raft.internal.chaos.external.elected"
@@ -19,7 +19,7 @@ describe("the leaders of a service", function ()
     function connection.close() end
     local roles = elected.new({ driver = { leads = print },
       member_count = 2 }, {
-      ledger = book,
+      fault_log = book,
       places = { connection_to = function (_, id)
         return { id = id }
       end },

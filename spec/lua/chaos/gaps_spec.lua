@@ -32,7 +32,7 @@ local function conclude(given)
     end,
     parts = { calls = { heard = heard },
       actions = { evidence = function() return {} end },
-      ledger = { crashes = crashes, records = { notes = {} } },
+      fault_log = { crashes = crashes, records = { notes = {} } },
       places = { driver = {}, is_in = is_in, starts = starts }, membership = {},
       links = { count_stopped = function() return given.cuts or {} end },
       processes = { status = function(_, id)

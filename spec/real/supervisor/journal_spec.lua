@@ -148,7 +148,7 @@ describe("a strict disk #once", function()
     local records = {}
     local devices = service_devices.new({ member_count = 1, seed = 1 }, {
       places = { dir_of = tostring }, needs = { device = function() end },
-      ledger = { count = function() end, note = function(_, kind, _, fields)
+      fault_log = { count = function() end, note = function(_, kind, _, fields)
         table.insert(records, { number = 1, time = 0, member = 1, term = 0,
           level = "info", kind = kind, fields = fields })
       end } })

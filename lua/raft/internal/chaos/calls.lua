@@ -158,7 +158,7 @@ local function finish(self, client, call, ok, ...)
   end
   if self.audit and kept.kind ~= "write" and (ok or done.code == "apply_failed")
   then
-    self.audit:add_question { value = kept.value, client = client.name,
+    self.audit:add_query { value = kept.value, client = client.name,
       time = core.wall(), failure = done.message }
   end
   -- Each lock and watch ends with a cancelled wait, which is no failure.

@@ -21,7 +21,7 @@ local tables = require "raft.internal.support.tables"
 ---@field records Records
 ---@field progress fun(result: SimResult, stage: string?)?
 ---@field seed integer
----@field calls Calls|ServiceCalls
+---@field calls Calls|ExternalCalls
 ---@field counts table<string, integer> how many faults of each kind occurred
 ---@field violation table? see SimResult
 ---@field listen fun(self, wait_us: number): boolean

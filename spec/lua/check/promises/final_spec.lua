@@ -306,7 +306,8 @@ describe("a final read that fails", function ()
     end)
     local h, parts = history.new(), { calls = { heard = { {} } },
       devices = { has_followed = nothing }, links = { count_stopped = nothing },
-      actions = { evidence = nothing }, ledger = { records = { notes = {} } } }
+      actions = { evidence = nothing },
+      fault_log = { records = { notes = {} } } }
     h:fail(h:invoke("final-1", "read", 1), nil, "not_leader")
     h:ok(h:invoke("final-1", "read", 2))
     assert.equal("not_leader", facts.collect(parts, h).members[1].final_error)

@@ -25,7 +25,7 @@ local tables = require "raft.internal.support.tables"
 ---@field store table the class of the store's back end
 ---@field plan AppPlan
 ---@field names table<integer, string>
----@field apps ServiceParts has no parts for leaders, membership or clients
+---@field apps ExternalParts has no parts for leaders, membership or clients
 ---@field requests AppRequests
 ---@field kept_requests table[] for reports, in the format of chaos/calls.lua
 ---@field has_started_apps boolean?
@@ -161,14 +161,14 @@ end
 local function on_exit(self, id, how, code)
   local parts, may_exit = self.apps, self.plan.apps[id].may_exit
   parts.processes:kill(id, "stopped")
-  parts.ledger:note("sim.stop", id, { code = how })
+  parts.fault_log:note("sim.stop", id, { code = how })
   if parts.processes.members[id].is_terminated then
     return
   elseif how == "exit" and NO_PROGRAM[code] then
     error(("%s cannot be started: %s"):format(self.names[id],
       parts.places:last_words(id)), 0)
   elseif may_exit or may_exit == nil and self.plan.restarts then
-    parts.ledger:count "exits"
+    parts.fault_log:count "exits"
     parts.processes:start(id, true)
   else
     violate(self, "member", id, ("has ended with %s %d, which only may_exit ="
@@ -261,8 +261,8 @@ local function bring_down(self, id, method, counter)
     self.has_hit_app = true
     parts.processes:suspend(id, method)
     parts.processes:kill(id, "down")
-    parts.ledger:count(counter)
-    parts.ledger:note("sim." .. method, id)
+    parts.fault_log:count(counter)
+    parts.fault_log:note("sim." .. method, id)
   end
 end
 
@@ -284,7 +284,7 @@ function AppCluster:crash(id, keeps)
   end
   bring_down(self, id, "crash", "crashes")
   if self.plan.apps[id].disk then
-    self.apps.ledger:lost_power(id, self.apps.devices:lose_power(id))
+    self.apps.fault_log:lost_power(id, self.apps.devices:lose_power(id))
   end
 end
 
@@ -334,8 +334,8 @@ function AppCluster:reset(from, to)
   if owns_link(self, from, to) then
     self.has_hit_app = true
     self.apps.links:reset(from, to)
-    self.apps.ledger:count "resets"
-    self.apps.ledger:note("sim.reset", 0, { from = from, to = to })
+    self.apps.fault_log:count "resets"
+    self.apps.fault_log:note("sim.reset", 0, { from = from, to = to })
   else
     self.store.reset(self, from, to)
   end
@@ -390,7 +390,7 @@ end
 
 local function new_parts(store, plan, options)
   local shared = store.parts or {}
-  local parts = { needs = plan.needs, ledger = fault_log.of(store) }
+  local parts = { needs = plan.needs, fault_log = fault_log.of(store) }
   parts.links = shared.links or links.new(options, parts, store.hosts)
   parts.places = places.new(options, parts.links, shared.programs)
   parts.devices = devices.new(options, parts)
@@ -407,7 +407,7 @@ local function new_parts(store, plan, options)
 end
 
 --- Adds an application to a back end that has not started a member yet.
----@param store any a RealCluster or a ServiceCluster
+---@param store any a RealCluster or a ExternalCluster
 ---@param plan AppPlan
 ---@param at { dir: string, host: string, port: integer } as for the store
 function app_cluster.attach(store, plan, at)

@@ -47,7 +47,7 @@ function evidence.examine(run)
   for id, app in pairs(cluster.plan.apps) do
     has_written[app] = has_written[app] or cluster.apps.devices:has_followed(id)
   end
-  for _, crash in ipairs(cluster.apps.ledger.crashes) do
+  for _, crash in ipairs(cluster.apps.fault_log.crashes) do
     local app = cluster.plan.apps[crash.member]
     if not has_written[app] then
       doubt(("the crashes of %s could lose no data: it wrote to no file in"

@@ -16,9 +16,9 @@ local tables = require "raft.internal.support.tables"
 ---@field names table<integer, string> such as "api" or "worker-2", by id
 ---@field apps table<integer, App> by id
 ---@field app_names string[] the keys of the option 'apps'
----@field folder string the working directory of the processes
+---@field app_dir string the working directory of the processes
 ---@field env table<string, string|number> for all of them, not yet expanded
----@field needs ServiceNeeds
+---@field needs ExternalNeeds
 ---@field restarts boolean the default of the option may_exit
 ---@field wants_namespaces boolean
 
@@ -78,7 +78,7 @@ function plan.new(setup, options, driver)
     namespaces = options.namespaces, owns_process = options.owns_process }
   return { first_id = member_count + 1, last_id = id, names = names,
     apps = apps,
-    app_names = app_names, folder = (setup.folder or "") .. ".", needs = needs,
+    app_names = app_names, app_dir = (setup.folder or "") .. ".", needs = needs,
     env = setup.read.env or {},
     restarts = rawget(setup.read.nemesis or {}, "tour_options") ~= nil,
     wants_namespaces = may_break_network(setup.read, member_count)
@@ -182,7 +182,7 @@ end
 
 --- Makes the driver with which chaos/external/processes.lua runs the processes.
 ---@param self AppPlan
----@param store RealCluster|ServiceCluster
+---@param store RealCluster|ExternalCluster
 ---@return table
 function plan.driver(self, store)
   local driver = { name = "apps", faults = {}, prints_to_pipe = true }
@@ -190,7 +190,7 @@ function plan.driver(self, store)
     return environment_of(self, store, place)
   end
   local function in_dir(place, command)
-    local words = { "/bin/sh", "-c", IN_DIR, "sh", place.dir, self.folder }
+    local words = { "/bin/sh", "-c", IN_DIR, "sh", place.dir, self.app_dir }
     add_other_variables(words, driver.environment(place))
     return tables.append(words, command)
   end

@@ -21,7 +21,7 @@ local json = require "raft.internal.support.json"
 ---@field timeout_us integer
 
 ---@class AppRequests
----@field places ServicePlaces
+---@field places ExternalPlaces
 ---@field open table[]
 local Requests = {}
 Requests.__index = Requests
@@ -30,7 +30,7 @@ local requests = {}
 
 local RETRY_US = 20 * 1000
 
----@param places ServicePlaces
+---@param places ExternalPlaces
 ---@return AppRequests
 function requests.new(places)
   return setmetatable({ places = places, open = {} }, Requests)

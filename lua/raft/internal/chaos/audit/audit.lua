@@ -25,7 +25,7 @@ local version = require "raft.internal.member.upgrade.version"
 ---@field read_time integer
 ---@field linked table<string, true>? the log files that have a second name
 ---@field process any?
----@field questions file*?
+---@field queries file*?
 local Audit = {}
 Audit.__index = Audit
 
@@ -63,16 +63,16 @@ function Audit:start()
   end
   assert(output.write(self.base .. ".options", "own",
     { version.encode { dirs = dirs, machine = self.machine } }))
-  self.questions = assert(io.open(self.base .. ".questions", "wb"))
-  self.questions:setvbuf "no"
+  self.queries = assert(io.open(self.base .. ".questions", "wb"))
+  self.queries:setvbuf "no"
   self.process =
     assert(members[1]:run_module("raft.internal.chaos.audit.replay", self.base))
 end
 
 ---@param query AuditQuery
-function Audit:add_question(query)
-  if self.questions then
-    Queries.write(self.questions, query)
+function Audit:add_query(query)
+  if self.queries then
+    Queries.write(self.queries, query)
   end
 end
 
@@ -197,8 +197,8 @@ end
 function Audit:close()
   if self.process then
     self.process:close()
-    self.questions:close()
-    self.process, self.questions = nil, nil
+    self.queries:close()
+    self.process, self.queries = nil, nil
   end
 end
 

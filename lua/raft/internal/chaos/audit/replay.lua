@@ -38,7 +38,7 @@ local function publish(self)
   if self.player then
     local notes = warnings.merge({}, self.earlier_notes)
     warnings.merge(notes, self.player.machine:notes())
-    report.notes = self.questions:corrected(notes)
+    report.notes = self.queries:corrected(notes)
     report.broken = self.player.machine:broken()
   end
   assert(output.swap(path, "own", version.encode(report)))
@@ -73,7 +73,7 @@ end
 local function maybe_restore(self)
   if self.restored < self.snapshot and self.snapshot <= self.player.index then
     self.restored = self.snapshot
-    local difference = states.restore(self.player, self.questions:sample())
+    local difference = states.restore(self.player, self.queries:sample())
     if difference and not self.report.difference then
       self.report.difference, difference.time = difference, self.report.time
     end
@@ -83,7 +83,7 @@ end
 local function apply(self, entry)
   local playing, report = self.player, self.report
   playing.machine:watch() -- the player may have opened another one
-  self.questions:ask(playing, entry.time)
+  self.queries:ask(playing, entry.time)
   local before = playing.proposed and log_replay.is_switch(entry)
     and playing.stored
     and state_diff.read(playing.machine, playing.stored.code,
@@ -193,7 +193,7 @@ local function catch_up(self)
     end
   end
   if self.is_last and self.player then
-    self.questions:ask(self.player, math.huge)
+    self.queries:ask(self.player, math.huge)
     maybe_restore(self)
     self.report.difference = self.report.difference
       or states.compare_members(self.player, logs, self.machine)
@@ -213,7 +213,7 @@ function replay.run(base)
   local report = { notes = {}, entries = 0, missed = 0, commands = 0,
     commands_failed = 0 }
   self.base, self.report, self.published = base, report, 0
-  self.questions, self.earlier_notes = Queries.open(base .. ".questions"), {}
+  self.queries, self.earlier_notes = Queries.open(base .. ".questions"), {}
   self.snapshot, self.restored = 0, 0 -- indexes of the members' snapshots
   repeat
     self.is_last = core.poll({ 0 }, {}, self.pause_us or PAUSE_US) > 0

@@ -19,8 +19,8 @@ local facts = {}
 
 ---@class RunEvidence
 ---@field members MemberEvidence[]
----@field crashes table[] see ServiceFaultLog
----@field exits table[] see ServiceFaultLog
+---@field crashes table[] see ExternalFaultLog
+---@field exits table[] see ExternalFaultLog
 ---@field rots { time_us: integer, member: integer, file: string, byte: integer,
 --- truncated: boolean }[]
 ---@field actions ActionEvidence[]
@@ -61,7 +61,7 @@ local function rots_of(notes)
   return rots
 end
 
----@param parts ServiceParts of a cluster that is not closed yet
+---@param parts ExternalParts of a cluster that is not closed yet
 ---@param history History?
 ---@return RunEvidence
 function facts.collect(parts, history)
@@ -74,10 +74,10 @@ function facts.collect(parts, history)
   if history then
     add_final_reads(rows, history)
   end
-  return { members = rows, crashes = parts.ledger.crashes, warnings = {},
-    rots = rots_of(parts.ledger.records.notes),
+  return { members = rows, crashes = parts.fault_log.crashes, warnings = {},
+    rots = rots_of(parts.fault_log.records.notes),
     actions = parts.actions:evidence(),
-    cuts = parts.links:count_stopped(), exits = parts.ledger.exits,
+    cuts = parts.links:count_stopped(), exits = parts.fault_log.exits,
     cuts_stop = parts.links.proxy and "connections" or "packets" }
 end
 

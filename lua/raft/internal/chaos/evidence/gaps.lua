@@ -28,14 +28,14 @@ local FAILED_WRITES_MIN = 20 -- in a row, for a warning
 
 ---@class GapSearch
 ---@field result SimResult
----@field read table the options of the scenario
----@field found StageFinding[]
+---@field options table the options of the scenario
+---@field findings StageFinding[]
 ---@field has_failed boolean?
 
 ---@param run EndedRun
 ---@return GapSearch
 local function new_search(run)
-  return { result = run.result, read = run.read, found = {},
+  return { result = run.result, options = run.read, findings = {},
     has_failed = (run.result.violation or run.result.not_applicable) ~= nil }
 end
 
@@ -46,16 +46,16 @@ end
 -- Only a run that would pass has such gaps: a failure may have ended it early.
 local function doubt(self, name, text)
   if not (self.has_failed or self.result.interrupted
-          or doubts.is_accepted(self.read, name)) then
+          or doubts.is_accepted(self.options, name)) then
     warn(self, text)
-    table.insert(self.found, { name = name, text = text, is_final = true })
+    table.insert(self.findings, { name = name, text = text, is_final = true })
   end
 end
 
 local function fail(self, text)
   warn(self, text)
   self.has_failed = true
-  table.insert(self.found, { name = "liveness", text = text })
+  table.insert(self.findings, { name = "liveness", text = text })
 end
 
 -- ---- members ---------------------------------------------------------------
@@ -199,7 +199,7 @@ end
 ---@param run EndedRun
 ---@return Findings
 function gaps.examine(run)
-  local service = run.handle --[[@as ServiceCluster]]
+  local service = run.handle --[[@as ExternalCluster]]
   if not service.is_open then
     return nil
   end
@@ -229,10 +229,10 @@ function gaps.examine(run)
   check_disks(self, service)
   check_cuts(self, service)
   if options.nemesis and not (service.journal.faults[1] or result.tour)
-     and result.ok and not self.found[1] then
+     and result.ok and not self.findings[1] then
     warn(self, "the nemesis has injected no fault")
   end
-  return self.found
+  return self.findings
 end
 
 -- ---- writes after the faults -----------------------------------------------
@@ -253,7 +253,7 @@ local function warn_of_failed_writes(self, service)
 end
 
 local function check_writes(self, service, cluster)
-  local options, workload = self.read, traits.of(self.read.workload)
+  local options, workload = self.options, traits.of(self.options.workload)
   local writer = workload.has_writer and options.workload:writer(cluster)
   if not writer then
     return warn_of_failed_writes(self, service)
@@ -274,7 +274,7 @@ local function check_writes(self, service, cluster)
     local text = "the run was interrupted before its last checks"
     self.result.interrupted = true
     warn(self, text)
-    table.insert(self.found, { name = "interrupted", text = text })
+    table.insert(self.findings, { name = "interrupted", text = text })
   elseif failure then
     report(self, ("no write succeeds after the faults have ended (%s)")
       :format(printable.line(failure)))
@@ -291,7 +291,7 @@ function gaps.examine_writes(run)
      and not cluster.recovery.sender then -- else the workload has tested that
     check_writes(self, run.handle, cluster)
   end
-  return self.found
+  return self.findings
 end
 
 --- Finds a member that has printed a forbidden line, or has exited, during the
@@ -299,7 +299,7 @@ end
 ---@param run EndedRun
 ---@return Findings
 function gaps.examine_output(run)
-  local service = run.handle --[[@as ServiceCluster]]
+  local service = run.handle --[[@as ExternalCluster]]
   return service.violation or service.find_forbidden(true)
 end
 

@@ -30,7 +30,7 @@ local function write_at(service, client, id, command)
 end
 
 --- Sends writes to each member in turn, until one succeeds.
----@param service ServiceCluster
+---@param service ExternalCluster
 ---@param new_command fun(): any
 ---@param limit_us integer the first round that begins after this is the last
 ---@return string? failure nil: a write has succeeded

@@ -22,8 +22,8 @@ local printable = require "raft.internal.support.printable"
 ---@field succeeded integer
 ---@field error string? of the latest attempt that has failed
 
----@class ServiceActions
----@field parts ServiceParts
+---@class ExternalActions
+---@field parts ExternalParts
 ---@field running table<string, ActionAttempt> by member and name
 ---@field rows table<string, ActionEvidence> by name
 local Actions = {}
@@ -33,8 +33,8 @@ local external_actions = {}
 
 local LIMIT_US = 30 * 1000 * 1000 -- then an action is abandoned
 
----@param parts ServiceParts
----@return ServiceActions
+---@param parts ExternalParts
+---@return ExternalActions
 function external_actions.new(parts)
   return setmetatable({ parts = parts, running = {}, rows = {} }, Actions)
 end
@@ -52,7 +52,7 @@ function Actions:begin(id, name)
   self.rows[name], row.begun = row, row.begun + 1
   self.running[key] = { name = name,
                         conn = self.parts.places:connection_to(id) }
-  self.parts.ledger:note("sim.action", id, { name = name })
+  self.parts.fault_log:note("sim.action", id, { name = name })
   return self.running[key]
 end
 
@@ -70,7 +70,7 @@ function Actions:run_once()
       row.error = attempt.error
     end
     if outcome then
-      self.parts.ledger:note("sim.action_end", attempt.conn.place.id,
+      self.parts.fault_log:note("sim.action_end", attempt.conn.place.id,
         { name = attempt.name, outcome = attempt.error or "ok" })
       connection.close(attempt.conn)
       self.running[key], attempt.is_over = nil, true

@@ -14,7 +14,7 @@
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 
----@class ServiceCallsOptions
+---@class ExternalCallsOptions
 ---@field driver table
 ---@field member_count integer
 ---@field now fun(): integer
@@ -24,7 +24,7 @@ local core = require "raft.core"
 ---@field is_cut fun(id: integer): boolean whether clients cannot reach the
 --- member
 
----@class ServiceCalls: ServiceCallsOptions
+---@class ExternalCalls: ExternalCallsOptions
 ---@field clients table[]
 ---@field kept table[] all client operations so far, for reports
 ---@field counts table<string, integer>
@@ -41,8 +41,8 @@ local RETRY_US = 20 * 1000
 local AWAY_US = 500 * 1000
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
----@param options ServiceCallsOptions
----@return ServiceCalls
+---@param options ExternalCallsOptions
+---@return ExternalCalls
 function external_calls.new(options)
   local self = setmetatable({ clients = {}, kept = {}, last = 0,
     outstanding = 0, counts = {}, heard = {} }, Calls)

@@ -18,7 +18,7 @@ local readiness = require "raft.internal.chaos.external.readiness"
 local real_clock = require "raft.internal.chaos.clock"
 local support = require "raft.internal.chaos.external.support"
 
----@class ServiceOptions
+---@class ExternalOptions
 ---@field driver table
 ---@field dir string
 ---@field member_count integer spares included
@@ -36,19 +36,19 @@ local support = require "raft.internal.chaos.external.support"
 ---@field workload string? the name of the scenario's workload
 ---@field warn fun(text: string)
 
----@class ServiceCluster: RealClock
+---@class ExternalCluster: RealClock
 ---@field driver table
 ---@field spares integer
 ---@field namespaces boolean?
 ---@field warn fun(text: string)
----@field needs ServiceNeeds
----@field parts ServiceParts
+---@field needs ExternalNeeds
+---@field parts ExternalParts
 ---@field find_forbidden fun(is_last: boolean?): table? see forbidden.lua
 ---@field is_open boolean? all members have started once
 ---@field late table<integer, string> why members have not recovered
 ---@field blind_waits integer? see CountedCall
-local ServiceCluster = setmetatable({}, { __index = real_clock })
-ServiceCluster.__index = ServiceCluster
+local ExternalCluster = setmetatable({}, { __index = real_clock })
+ExternalCluster.__index = ExternalCluster
 
 local external_cluster = {}
 
@@ -60,18 +60,18 @@ external_cluster.SETTLE_US = 5 * 1000 * 1000
 --- Makes a cluster that can only say which faults it lacks.
 ---@param options { driver: table, member_count: integer, spares: integer?,
 --- namespaces: boolean?, owns_process: boolean? }
----@return ServiceCluster
+---@return ExternalCluster
 function external_cluster.described(options)
   return setmetatable({ driver = options.driver,
     member_count = options.member_count,
     spares = options.spares or 0,
     namespaces = options.namespaces, needs = needs.new(options) },
-    ServiceCluster)
+    ExternalCluster)
 end
 
 --- Creates the directories of all members. No process is started.
----@param options ServiceOptions
----@return ServiceCluster
+---@param options ExternalOptions
+---@return ExternalCluster
 function external_cluster.new(options)
   local self = external_cluster.described(options)
   local parts = members.new_parts(options, self.needs)
@@ -79,19 +79,19 @@ function external_cluster.new(options)
   self.check_time, self.iteration_time, self.late = 0, 0, {}
   self.find_forbidden = forbidden.follow(parts)
   -- The event loop and the reports read these.
-  self.began, self.records = parts.ledger.began, parts.ledger.records
-  self.counts, self.calls = parts.ledger.counts, parts.calls
+  self.began, self.records = parts.fault_log.began, parts.fault_log.records
+  self.counts, self.calls = parts.fault_log.counts, parts.calls
   return self
 end
 
 -- ---- which faults are possible ---------------------------------------------
 
-function ServiceCluster:knows_leader()
+function ExternalCluster:knows_leader()
   return self.member_count == 1 or self.driver.has_leader == true
     or self.driver.leads ~= nil
 end
 
-ServiceCluster.lacks = support.lacks
+ExternalCluster.lacks = support.lacks
 
 -- ---- life cycle ------------------------------------------------------------
 
@@ -99,7 +99,7 @@ ServiceCluster.lacks = support.lacks
 --- nemesis cannot run, closes the cluster and ends the run as not applicable.
 ---@param nemesis table?
 ---@param missed { disks: boolean?, network: boolean? } by earlier attempts
-function ServiceCluster:open(nemesis, missed)
+function ExternalCluster:open(nemesis, missed)
   local parts, plan = self.parts, support.plan(self, nemesis)
   if plan.refusal then
     self:close()
@@ -120,21 +120,21 @@ end
 --- Returns the kinds of faults that have failed only because the cluster was
 --- not opened for them.
 ---@return { disks: boolean?, network: boolean? }
-function ServiceCluster:missed()
+function ExternalCluster:missed()
   return { disks = self.parts.devices.has_missed,
            network = self.parts.links.has_missed }
 end
 
 --- Returns the network namespaces, if any. The caller of 'open' closes them.
 ---@return Hosts?
-function ServiceCluster:network_hosts()
+function ExternalCluster:network_hosts()
   return self.parts.links.hosts
 end
 
 --- Waits for answers to clients and passes bytes between members.
 ---@param wait_us integer longest time to wait
 ---@return boolean any whether calls have ended
-function ServiceCluster:listen(wait_us)
+function ExternalCluster:listen(wait_us)
   local list = {}
   self.parts.calls:descriptors(list)
   self.parts.links:descriptors(list)
@@ -145,7 +145,7 @@ end
 
 --- Reads the members' output, announces or finds the leader, and detects
 --- processes that have exited.
-function ServiceCluster:check_members()
+function ExternalCluster:check_members()
   self.violation = self.violation or self.find_forbidden()
   self.parts.output:read(self:now())
   members.announce(self.parts)
@@ -160,7 +160,7 @@ end
 
 --- Ends all faults and gives the service some time to recover.
 ---@return boolean ok false if the run has failed, before or during this call
-function ServiceCluster:settle()
+function ExternalCluster:settle()
   self:heal()
   self.parts.links:calm()
   for id = 1, self.member_count do
@@ -182,12 +182,12 @@ function ServiceCluster:settle()
 end
 
 --- Ends all processes.
-function ServiceCluster:close()
+function ExternalCluster:close()
   members.close(self.parts)
 end
 
 --- Removes the files of a closed cluster, so that the run can start again.
-function ServiceCluster:remove_files()
+function ExternalCluster:remove_files()
   members.remove_files(self.parts)
 end
 
@@ -195,7 +195,7 @@ end
 
 --- Starts a member unless it is up, a spare or removed. After the first start
 --- of the last member, waits until the service can serve.
-function ServiceCluster:start(id)
+function ExternalCluster:start(id)
   if self.parts.processes:is_up(id) or not self.parts.places.is_in[id] then
     return
   end
@@ -206,22 +206,22 @@ function ServiceCluster:start(id)
   end
 end
 
-function ServiceCluster:freeze(ids)
+function ExternalCluster:freeze(ids)
   self.parts.processes:freeze(ids)
 end
 
 --- Kills the processes of a member. Its unsynced writes stay in the page cache.
-function ServiceCluster:kill(id)
+function ExternalCluster:kill(id)
   if members.stop(self.parts, id, "kill") then
-    self.parts.ledger:count "kills"
-    self.parts.ledger:note("sim.kill", id)
+    self.parts.fault_log:count "kills"
+    self.parts.fault_log:note("sim.kill", id)
   end
 end
 
 --- Cuts the power of a member. One that is down loses its unsynced writes too.
 ---@param id integer
 ---@param keeps string? see chaos/cluster/faults.lua
-function ServiceCluster:crash(id, keeps)
+function ExternalCluster:crash(id, keeps)
   if keeps then
     support.refuse(self, "lose_names")
   end
@@ -231,24 +231,24 @@ function ServiceCluster:crash(id, keeps)
     hosts:vanish(id)
   end
   local was_up = members.stop(self.parts, id, "crash")
-  self.parts.ledger:lost_power(id, self.parts.devices:lose_power(id))
+  self.parts.fault_log:lost_power(id, self.parts.devices:lose_power(id))
   if was_up then
-    self.parts.ledger:count "crashes"
-    self.parts.ledger:note("sim.crash", id)
+    self.parts.fault_log:count "crashes"
+    self.parts.fault_log:note("sim.crash", id)
   end
 end
 
-function ServiceCluster:pause(id)
+function ExternalCluster:pause(id)
   self.parts.processes:pause(id)
 end
 
-function ServiceCluster:resume(id)
+function ExternalCluster:resume(id)
   self.parts.processes:resume(id)
 end
 
 ---@param id integer
 ---@return table
-function ServiceCluster:status(id)
+function ExternalCluster:status(id)
   local status = self.parts.processes:status(id)
   local roles = self:shard_roles()
   if roles then
@@ -261,80 +261,80 @@ end
 
 -- ---- network ---------------------------------------------------------------
 
-function ServiceCluster:cut(from, to)
+function ExternalCluster:cut(from, to)
   self.parts.links:cut(from, to, self.iteration_time)
 end
 
-function ServiceCluster:mend(from, to)
+function ExternalCluster:mend(from, to)
   self.parts.links:mend(from, to, self.iteration_time)
 end
 
-function ServiceCluster:heal()
+function ExternalCluster:heal()
   self.parts.links:restore(self.iteration_time)
-  self.parts.ledger:note("sim.heal", nil, nil, self.iteration_time)
+  self.parts.fault_log:note("sim.heal", nil, nil, self.iteration_time)
 end
 
-function ServiceCluster:slow_link(from, to, us)
+function ExternalCluster:slow_link(from, to, us)
   self.parts.links:slow_link(from, to, us, self.iteration_time)
 end
 
-function ServiceCluster:set(name, value)
+function ExternalCluster:set(name, value)
   self.parts.links:set(name, value)
 end
 
 --- Closes the connections between two members. If one id is 0, closes all
 --- client connections to the other member.
-function ServiceCluster:reset(from, to)
+function ExternalCluster:reset(from, to)
   if from == CLIENTS or to == CLIENTS then
     self.parts.calls:reset(from == CLIENTS and to or from)
   else
     self.parts.links:reset(from, to)
   end
-  self.parts.ledger:count "resets"
-  self.parts.ledger:note("sim.reset", 0, { from = from, to = to })
+  self.parts.fault_log:count "resets"
+  self.parts.fault_log:note("sim.reset", 0, { from = from, to = to })
 end
 
 -- ---- disks and clocks ------------------------------------------------------
 
-function ServiceCluster:slow(id, us)
+function ExternalCluster:slow(id, us)
   self.parts.devices:slow(id, us)
 end
 
-function ServiceCluster:fill(id, bytes)
+function ExternalCluster:fill(id, bytes)
   self.parts.devices:fill(id, bytes)
 end
 
-function ServiceCluster:fail(id, part, nth)
+function ExternalCluster:fail(id, part, nth)
   self.parts.devices:fail(id, part, nth)
 end
 
-function ServiceCluster:lie(id, word)
+function ExternalCluster:lie(id, word)
   self.parts.devices:lie(id, word)
 end
 
-function ServiceCluster:may_lose(id)
+function ExternalCluster:may_lose(id)
   return self.parts.devices:may_lose(id)
 end
 
-function ServiceCluster:lose(id)
+function ExternalCluster:lose(id)
   self.parts.devices:lose(id)
 end
 
-function ServiceCluster:wipe(id)
+function ExternalCluster:wipe(id)
   self.parts.devices:wipe(id)
   self.parts.places:expect_start(id, "wiped")
 end
 
-function ServiceCluster:rot(id, aim)
+function ExternalCluster:rot(id, aim)
   return self.parts.devices:rot(id, aim)
 end
 
-function ServiceCluster:jump(id, us)
+function ExternalCluster:jump(id, us)
   self.parts.devices:jump(id, us)
 end
 
 -- Switching the drift off is harmless and therefore allowed.
-function ServiceCluster:drift(_, ppm)
+function ExternalCluster:drift(_, ppm)
   if ppm ~= 0 then
     support.refuse(self, "clock")
   end
@@ -347,7 +347,7 @@ end
 --- cannot find it, returns any running member, so that a scenario which waits
 --- for a leader goes on.
 ---@return integer?
-function ServiceCluster:leader()
+function ExternalCluster:leader()
   if self.driver.has_leader then
     return self.parts.places.primary
   elseif self.driver.leads then
@@ -360,45 +360,45 @@ function ServiceCluster:leader()
   end
 end
 
-function ServiceCluster:shard_roles()
+function ExternalCluster:shard_roles()
   local driver = self.driver
   if driver.several_leaders and driver.leads and not driver.has_leader then
     return self.parts.roles:claims()
   end
 end
 
-function ServiceCluster:is_electing()
+function ExternalCluster:is_electing()
   return self.parts.roles:is_electing()
 end
 
-function ServiceCluster:transfer(_, to)
+function ExternalCluster:transfer(_, to)
   self.is_refused = not self.parts.operator:transfer(to)
   if not self.is_refused then
     members.announce(self.parts)
   end
 end
 
-function ServiceCluster:refusal()
+function ExternalCluster:refusal()
   if self.is_refused then
     return "the next primary has not heard of the present one", "busy"
   end
 end
 
-function ServiceCluster:begin_action(id, name)
+function ExternalCluster:begin_action(id, name)
   return self.parts.actions:begin(id, name)
 end
 
-function ServiceCluster:takes_part(id)
+function ExternalCluster:takes_part(id)
   return self.parts.places.is_in[id] == true
 end
 
-function ServiceCluster:set_members(_, voters, learners)
+function ExternalCluster:set_members(_, voters, learners)
   support.check_membership(self, learners)
   self.parts.membership:request(voters)
   self.is_refused = false
 end
 
-function ServiceCluster:has_members(voters)
+function ExternalCluster:has_members(voters)
   local ids = {}
   for id = 1, self.member_count do
     if self:takes_part(id) then
@@ -411,7 +411,7 @@ end
 
 -- ---- clients ---------------------------------------------------------------
 
-function ServiceCluster:servers()
+function ExternalCluster:servers()
   local list = {}
   for id = 1, self.member_count do
     if members.serves(self.parts, id) and self.parts.processes:is_up(id)
@@ -422,32 +422,32 @@ function ServiceCluster:servers()
   return list
 end
 
-function ServiceCluster:pin(number, id)
+function ExternalCluster:pin(number, id)
   self.parts.calls:pin(number, id)
 end
 
 -- ---- reports ---------------------------------------------------------------
 
-function ServiceCluster:isolation()
+function ExternalCluster:isolation()
   return self.driver.isolation
 end
 
-function ServiceCluster:count_blind_waits()
+function ExternalCluster:count_blind_waits()
   return self.blind_waits
 end
 
-function ServiceCluster:process_logs()
+function ExternalCluster:process_logs()
   return self.parts.output:sources()
 end
 
-function ServiceCluster:with_output(records, span)
+function ExternalCluster:with_output(records, span)
   return self.parts.output:merge(records, span)
 end
 
-function ServiceCluster:service_report()
-  return { leaders = self.parts.ledger.leaders }
+function ExternalCluster:service_report()
+  return { leaders = self.parts.fault_log.leaders }
 end
 
-interface.implement(ServiceCluster, "service", support.refuse)
+interface.implement(ExternalCluster, "service", support.refuse)
 
 return external_cluster

@@ -13,7 +13,7 @@ local not_applicable = require("raft.internal.chaos.process").not_applicable
 local printable = require "raft.internal.support.printable"
 local random = require "raft.internal.support.random"
 
----@class ServiceDisk
+---@class ExternalDisk
 ---@field dir string the directory of the member
 ---@field handle SupervisorHandle? nil: the member has no supervisor
 ---@field has_setuid boolean? its command line cannot run under one
@@ -22,11 +22,11 @@ local random = require "raft.internal.support.random"
 ---@field is_faulted boolean? its disk is full or has failed
 ---@field is_lost boolean? it has lost data
 
----@class ServiceDevices
+---@class ExternalDevices
 ---@field driver table
----@field needs ServiceNeeds
----@field ledger ServiceFaultLog
----@field members ServiceDisk[]
+---@field needs ExternalNeeds
+---@field fault_log ExternalFaultLog
+---@field members ExternalDisk[]
 ---@field founders integer how many of them are not spares
 ---@field generator raft.support.Random chooses what rots, and how a strict
 --- disk fails
@@ -36,16 +36,16 @@ Devices.__index = Devices
 
 local external_devices = {}
 
----@param options ServiceOptions
----@param parts ServiceParts
----@return ServiceDevices
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalDevices
 function external_devices.new(options, parts)
   local members = {}
   for id = 1, options.member_count do
     members[id] = { dir = parts.places:dir_of(id), broken = {} }
   end
   return setmetatable({ driver = options.driver, needs = parts.needs,
-    ledger = parts.ledger, members = members,
+    fault_log = parts.fault_log, members = members,
     founders = options.member_count - (options.spares or 0),
     generator = random.new(options.seed) }, Devices)
 end
@@ -245,13 +245,13 @@ end
 function Devices:lose_power(id)
   local loss = handle_of(self, id, "disk", "crash"):lose_power(draw_of(self))
   for _, change in ipairs(loss.undone) do
-    self.ledger:count "undone_names"
-    self.ledger:note("sim.undone", id, { change = change.verb,
+    self.fault_log:count "undone_names"
+    self.fault_log:note("sim.undone", id, { change = change.verb,
       file = shown(self, id, change.path), to = shown(self, id, change.to) })
   end
   for _, cut in ipairs(loss.cuts) do
-    self.ledger:count "cut_writes"
-    self.ledger:note("sim.cut_write", id, { file = shown(self, id, cut.path),
+    self.fault_log:count "cut_writes"
+    self.fault_log:note("sim.cut_write", id, { file = shown(self, id, cut.path),
       byte = cut.at })
   end
   return loss.bytes
@@ -265,9 +265,9 @@ function Devices:has_followed(id)
 end
 
 local function note_disk(self, kind, counter, id, on)
-  self.ledger:note(kind, id, { on = on })
+  self.fault_log:note(kind, id, { on = on })
   if on then
-    self.ledger:count(counter)
+    self.fault_log:count(counter)
   end
 end
 
@@ -299,8 +299,8 @@ function Devices:fail(id, part, nth)
       .. " %s"):format(part, self.driver.name))
   elseif order(self, id, "fail", nth, 0) then
     self.members[id].is_faulted = true
-    self.ledger:count "disk_failures"
-    self.ledger:note("sim.disk_failed", id)
+    self.fault_log:count "disk_failures"
+    self.fault_log:note("sim.disk_failed", id)
   end
 end
 
@@ -309,7 +309,7 @@ end
 function Devices:lie(id, word)
   if order(self, id, "lie", word == "on" and 1 or 0, 0) then
     self.members[id].is_lost = true
-    self.ledger:note("sim.lie", id, { on = word == "on" })
+    self.fault_log:note("sim.lie", id, { on = word == "on" })
   end
 end
 
@@ -342,8 +342,8 @@ end
 ---@param id integer a member that is down
 function Devices:wipe(id)
   damage.wipe(self.members[id].dir)
-  self.ledger:count "wipes"
-  self.ledger:note("sim.wipe", id)
+  self.fault_log:count "wipes"
+  self.fault_log:note("sim.wipe", id)
 end
 
 --- Damages a file of a member that is down.
@@ -355,9 +355,9 @@ function Devices:rot(id, options)
   local path, at = damage.rot(self.members[id].handle.dir, draw_of(self),
     options)
   if path then
-    self.ledger:count "rots"
-    self.ledger:note("sim.rot", id, { file = shown(self, id, path), byte = at,
-      truncated = options.truncate == true })
+    self.fault_log:count "rots"
+    self.fault_log:note("sim.rot", id, { file = shown(self, id, path),
+      byte = at, truncated = options.truncate == true })
   end
   return path ~= nil
 end
@@ -371,8 +371,8 @@ function Devices:jump(id, us)
   local devices = us ~= 0 and handle_of(self, id, "clock", "clock")
   if devices then
     order(self, id, "wall", (devices.faults.wall or 0) + us, 0)
-    self.ledger:count "jumps"
-    self.ledger:note("sim.clock", id, { back = us < 0, by = math.abs(us) })
+    self.fault_log:count "jumps"
+    self.fault_log:note("sim.clock", id, { back = us < 0, by = math.abs(us) })
   end
 end
 

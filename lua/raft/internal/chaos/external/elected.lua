@@ -9,12 +9,12 @@
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 
----@class ServiceRoles
+---@class ExternalRoles
 ---@field driver table
 ---@field member_count integer
----@field ledger ServiceFaultLog
----@field places ServicePlaces
----@field processes ServiceProcesses
+---@field fault_log ExternalFaultLog
+---@field places ExternalPlaces
+---@field processes ExternalProcesses
 ---@field roles table<integer, table> by member: its connection and last answer
 ---@field led_time integer when a member last led, or no majority was running
 ---@field problem string|false|nil why the last 'leads' has ended early
@@ -30,21 +30,21 @@ local FRESH_US = 1000 * 1000 -- an older answer does not count
 
 external_elected.elections = { limit_us = 10 * 1000 * 1000 } -- longest wait
 
----@param options ServiceOptions
----@param parts ServiceParts
----@return ServiceRoles
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalRoles
 function external_elected.new(options, parts)
   return setmetatable({ driver = options.driver,
     member_count = options.member_count,
-    ledger = parts.ledger, places = parts.places, processes = parts.processes,
-    roles = {}, led_time = 0 }, Roles)
+    fault_log = parts.fault_log, places = parts.places,
+    processes = parts.processes, roles = {}, led_time = 0 }, Roles)
 end
 
 -- Records a member's answer: its term if it leads, or else false.
 local function set_term(self, id, term)
   local role, leads = self.roles[id], term ~= false
   if leads ~= (role.term ~= false) then
-    self.ledger:claimed(id, leads)
+    self.fault_log:claimed(id, leads)
   end
   role.term = term
 end
@@ -69,14 +69,14 @@ local function ask(self, id)
   local outcome, term = connection.poll(role.conn, self.driver.leads,
     math.max(pause, ASK_US), ANSWER_US)
   if outcome then
-    role.time = self.ledger:now()
+    role.time = self.fault_log:now()
     role.follows = outcome == "ok" and not term
     self.problem = outcome ~= "ok" and tostring(term)
     if outcome ~= "ok" or not term then
       term = false
     end
     set_term(self, id, term == true and 0 or term)
-  elseif role.term and self.ledger:now() - role.time > FRESH_US then
+  elseif role.term and self.fault_log:now() - role.time > FRESH_US then
     set_term(self, id, false)
   end
 end
@@ -122,18 +122,19 @@ end
 function Roles:is_electing()
   return self.driver.leads ~= nil and not self.driver.has_leader
     and not self:leader() and has_majority(self)
-    and self.ledger:now() - self.led_time < external_elected.elections.limit_us
+    and self.fault_log:now() - self.led_time
+      < external_elected.elections.limit_us
 end
 
 --- Gives the members the whole time for an election, from now on.
 function Roles:expect_election()
-  self.led_time = self.ledger:now()
+  self.led_time = self.fault_log:now()
 end
 
 --- Returns a warning if 'leads' has never found a leader.
 ---@return string?
 function Roles:warning()
-  if self.driver.leads and not self.ledger.leaders[1] then
+  if self.driver.leads and not self.fault_log.leaders[1] then
     return ("driver %s: 'leads' has found no leader within %.0f s%s; faults"
       .. " that need one come late or never"):format(self.driver.name,
       external_elected.elections.limit_us / 1e6,
@@ -158,7 +159,7 @@ function Roles:run_once()
     self:expect_election()
   end
   if leader then
-    self.ledger:elected(leader)
+    self.fault_log:elected(leader)
   end
 end
 

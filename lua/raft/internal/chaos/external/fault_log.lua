@@ -6,7 +6,7 @@
 local core = require "raft.core"
 local records = require "raft.internal.chaos.records"
 
----@class ServiceFaultLog
+---@class ExternalFaultLog
 ---@field began integer monotonic time at the start of the run
 ---@field records Records
 ---@field counts table<string, integer>
@@ -22,7 +22,7 @@ local fault_log = {}
 
 ---@param keep integer how many trace records are kept
 ---@param first_leader integer? the member that leads from the start
----@return ServiceFaultLog
+---@return ExternalFaultLog
 function fault_log.new(keep, first_leader)
   return setmetatable({ began = core.now(),
     records = records.new { member_count = 0, wall = core.wall(), keep = keep },
@@ -33,7 +33,7 @@ end
 
 --- Makes a ledger that adds faults to the records and counts of a back end.
 ---@param backend RealClock
----@return ServiceFaultLog
+---@return ExternalFaultLog
 function fault_log.of(backend)
   return setmetatable({ began = backend.began, records = backend.records,
     counts = backend.counts, crashes = {}, exits = {}, leaders = {} }, FaultLog)

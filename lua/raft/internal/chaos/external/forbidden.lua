@@ -14,13 +14,13 @@ local forbidden = {}
 local SHOWN_BYTES = 1000
 
 --- Begins to follow the logs of the members, which have not started yet.
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@return fun(is_last: boolean?): table? poll returns a violation for the next
 --- such line; see tail.follow
 function forbidden.follow(parts)
   local patterns, logs = parts.places.driver.never_prints, {}
   if patterns then
-    for id = 1, parts.places.given.member_count do
+    for id = 1, parts.places.options.member_count do
       logs[id] = { id = id, path = parts.places:log_of(id) }
     end
   end
@@ -34,7 +34,7 @@ function forbidden.follow(parts)
   return function(is_last)
     local line, id = poll(is_last)
     if line then
-      local now = parts.ledger:now()
+      local now = parts.fault_log:now()
       parts.output:read(now) -- so that the report has the line by this time
       line = printable.line(shorten.keep_first(line, SHOWN_BYTES))
       return { name = "member", time = now, printed = line,

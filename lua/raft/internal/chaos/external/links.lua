@@ -24,15 +24,15 @@ local proxy = require "raft.internal.chaos.external.proxy"
 ---@field links integer[][] each has a sender and a receiver
 ---@field stopped integer packets; with the proxy, connections
 
----@class ServiceLinks
----@field given ServiceOptions
----@field needs ServiceNeeds
----@field ledger ServiceFaultLog
+---@class ExternalLinks
+---@field options ExternalOptions
+---@field needs ExternalNeeds
+---@field fault_log ExternalFaultLog
 ---@field hosts Hosts?
 ---@field proxy Proxy?
 ---@field cuts table<string, integer> how often each link has been cut
 ---@field slow table<string, integer[]> the ends of each link that has a delay
----@field made CutEvidence[]
+---@field cut_log CutEvidence[]
 ---@field blocking table<string, CutEvidence> by link
 ---@field has_missed boolean? a fault has failed only for lack of namespaces
 local Links = {}
@@ -52,30 +52,30 @@ local function link_key(from, to)
 end
 
 --- Creates the links. Links:open gives them namespaces or a proxy.
----@param options ServiceOptions
----@param parts ServiceParts
+---@param options ExternalOptions
+---@param parts ExternalParts
 ---@param hosts Hosts? namespaces that exist already
----@return ServiceLinks
+---@return ExternalLinks
 function external_links.new(options, parts, hosts)
-  return setmetatable({ given = options, needs = parts.needs, hosts = hosts,
-    ledger = parts.ledger, cuts = {}, slow = {}, made = {}, blocking = {} },
-    Links)
+  return setmetatable({ options = options, needs = parts.needs, hosts = hosts,
+    fault_log = parts.fault_log, cuts = {}, slow = {}, cut_log = {},
+    blocking = {} }, Links)
 end
 
 -- ---- namespaces or proxy ---------------------------------------------------
 
 local function peer_port(self, id)
-  return self.given.port + id + (self.given.driver.peer_port or 0)
+  return self.options.port + id + (self.options.driver.peer_port or 0)
 end
 
 local function new_proxy(self, pids)
-  local shares_ports = self.given.driver.cuts == "shared_ports"
+  local shares_ports = self.options.driver.cuts == "shared_ports"
   local function sender_of(link)
     local own, other = link:ports()
     return own and other and owner.of(own, other, pids())
   end
-  return proxy.new { host = self.given.host,
-    member_count = self.given.member_count,
+  return proxy.new { host = self.options.host,
+    member_count = self.options.member_count,
     port = function(id)
       return peer_port(self, id)
     end,
@@ -91,7 +91,7 @@ end
 ---@param pids fun(): table<integer, integer> returns the process ids of the
 --- members, by which a shared port of the proxy tells who has connected
 function Links:open(is_needed, pids)
-  local options = self.given
+  local options = self.options
   local is_wanted = options.driver.faults.network or is_needed
   if options.namespaces or is_wanted and not self.needs:network() then
     self.hosts = chaos_hosts.new {
@@ -113,7 +113,7 @@ local function hosts_for(self, method)
     local need = self.needs:network()
     self.has_missed = not need
     not_applicable(("cluster:%s on %s needs %s"):format(method,
-      self.given.driver.name,
+      self.options.driver.name,
       need or "a driver with faults = { network = true }"))
   end
   return self.hosts
@@ -150,7 +150,7 @@ end
 ---@param id integer
 ---@return string
 function Links:host_of(id)
-  return self.hosts and self.hosts:address(id) or self.given.host
+  return self.hosts and self.hosts:address(id) or self.options.host
 end
 
 --- Returns the port at which one member reaches another.
@@ -195,14 +195,14 @@ end
 
 -- Notes that a link between members is blocked. Returns the number of its cut.
 local function note_cut(self, from, to, time)
-  local cut = self.made[#self.made]
+  local cut = self.cut_log[#self.cut_log]
   if not cut or cut.time_us ~= time then
     cut = { time_us = time, links = {}, stopped = 0 }
-    self.made[#self.made + 1] = cut
+    self.cut_log[#self.cut_log + 1] = cut
   end
   table.insert(cut.links, { from, to })
   self.blocking[link_key(from, to)] = cut
-  return #self.made
+  return #self.cut_log
 end
 
 -- Adds 'by' to a link's cut count. The link is blocked while the count is above
@@ -233,8 +233,8 @@ function Links:cut(from, to, time)
     hosts_for(self, "cut")
   end
   change(self, from, to, 1, time)
-  self.ledger:count "partitions"
-  self.ledger:note("sim.cut", 0, { from = from, to = to }, time)
+  self.fault_log:count "partitions"
+  self.fault_log:note("sim.cut", 0, { from = from, to = to }, time)
 end
 
 --- Undoes one call of cut. A link that was cut twice stays blocked until it is
@@ -244,13 +244,13 @@ end
 ---@param time integer of its trace record
 function Links:mend(from, to, time)
   change(self, from, to, -1, time)
-  self.ledger:note("sim.mend", 0, { from = from, to = to }, time)
+  self.fault_log:note("sim.mend", 0, { from = from, to = to }, time)
 end
 
 --- Restores all links that were cut or slowed down.
 ---@param time integer of the trace records
 function Links:restore(time)
-  local last = self.given.last_id or self.given.member_count
+  local last = self.options.last_id or self.options.member_count
   for from = CLIENTS, last do
     for to = CLIENTS, last do
       change(self, from, to, -math.huge, time)
@@ -264,14 +264,14 @@ end
 --- Ends the run as not applicable if its partitions had no effect, because the
 --- members do not talk through the proxy or the relay.
 function Links:check_cuts()
-  local service = self.given.driver.name
-  if not self.made[1] then
+  local service = self.options.driver.name
+  if not self.cut_log[1] then
     return
   elseif self.proxy and not self.proxy.is_used then
     not_applicable(("the partitions cut nothing: no member of %s has connected"
       .. " to another at place.port_of or place.shared_port_of")
       :format(service))
-  elseif self.hosts and not self.given.namespaces
+  elseif self.hosts and not self.options.namespaces
          and not self.hosts:is_used() then
     not_applicable(("the partitions cut nothing: no member of %s has sent a"
       .. " packet to another at place.host_of"):format(service))
@@ -281,12 +281,12 @@ end
 --- Returns the cuts of the run, with what they had stopped at the first call.
 ---@return CutEvidence[]
 function Links:count_stopped()
-  if self.hosts and self.made[1] then
+  if self.hosts and self.cut_log[1] then
     for number, packets in ipairs(self.hosts:count_stopped()) do
-      self.made[number].stopped = packets
+      self.cut_log[number].stopped = packets
     end
   end
-  return self.made
+  return self.cut_log
 end
 
 --- Closes the connections between two members.
@@ -324,8 +324,8 @@ function Links:slow_link(from, to, us, time)
   if self.hosts or us > 0 then
     hosts_for(self, "slow_link"):slow(from, to, us)
     self.slow[link_key(from, to)] = us > 0 and { from, to } or nil
-    self.ledger:count("slow_links", us > 0 and 1 or 0)
-    self.ledger:note("sim.slow_link", 0, { from = from, to = to, by = us },
+    self.fault_log:count("slow_links", us > 0 and 1 or 0)
+    self.fault_log:note("sim.slow_link", 0, { from = from, to = to, by = us },
       time)
   end
 end

@@ -5,7 +5,7 @@
 --
 -- Each part owns its state, also what it knows about each member. Others may
 -- read it, but change it only through the part's functions. A part uses only
--- those that stand before it in ServiceParts.
+-- those that stand before it in ExternalParts.
 
 local actions = require "raft.internal.chaos.external.actions"
 local calls = require "raft.internal.chaos.external.calls"
@@ -20,25 +20,25 @@ local places = require "raft.internal.chaos.external.places"
 local processes = require "raft.internal.chaos.external.processes"
 local programs = require "raft.internal.chaos.external.programs"
 
----@class ServiceParts
----@field needs ServiceNeeds what is missing for a supervisor or namespaces
----@field ledger ServiceFaultLog the faults and leaders so far
----@field links ServiceLinks the namespaces or the proxy, and the cuts
+---@class ExternalParts
+---@field needs ExternalNeeds what is missing for a supervisor or namespaces
+---@field fault_log ExternalFaultLog the faults and leaders so far
+---@field links ExternalLinks the namespaces or the proxy, and the cuts
 ---@field programs ClientPrograms the processes of the driver's client program
----@field places ServicePlaces what the driver is told, such as the primary
----@field devices ServiceDevices the supervisors, and the faults of disks
----@field processes ServiceProcesses which members are up or paused
----@field operator ServiceOperator which members have heard of the primary
----@field roles ServiceRoles which members say that they lead
----@field membership ServiceMembership the changes that are under way
----@field actions ServiceActions those of the driver that are under way
----@field output ServiceOutput what the members have printed
----@field calls ServiceCalls the clients
+---@field places ExternalPlaces what the driver is told, such as the primary
+---@field devices ExternalDevices the supervisors, and the faults of disks
+---@field processes ExternalProcesses which members are up or paused
+---@field operator ExternalOperator which members have heard of the primary
+---@field roles ExternalRoles which members say that they lead
+---@field membership ExternalMembership the changes that are under way
+---@field actions ExternalActions those of the driver that are under way
+---@field output ExternalOutput what the members have printed
+---@field calls ExternalCalls the clients
 
 local members = {}
 
 --- Returns whether clients may connect to a member.
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@param id integer
 ---@return boolean
 function members.serves(parts, id)
@@ -57,7 +57,7 @@ end
 local function new_calls(options, parts)
   return calls.new { driver = options.driver,
     member_count = options.member_count, now = function()
-      return parts.ledger:now()
+      return parts.fault_log:now()
     end,
     connection_to = function(id)
       return parts.places:connection_to(id)
@@ -74,12 +74,12 @@ local function new_calls(options, parts)
 end
 
 --- Creates the parts, and the directories of all members.
----@param options ServiceOptions
----@param needs ServiceNeeds
----@return ServiceParts
+---@param options ExternalOptions
+---@param needs ExternalNeeds
+---@return ExternalParts
 function members.new_parts(options, needs)
   local parts, logs = { needs = needs }, {}
-  parts.ledger = fault_log.new(options.keep_traces,
+  parts.fault_log = fault_log.new(options.keep_traces,
     options.driver.has_leader and 1 or nil)
   parts.links = links.new(options, parts)
   parts.programs = programs.new(options)
@@ -93,15 +93,15 @@ function members.new_parts(options, needs)
   for id = 1, options.last_id or options.member_count do
     logs[id] = { id = id, log = parts.places:log_of(id) }
   end
-  parts.output = output.new(options.dir, logs, parts.ledger.records)
+  parts.output = output.new(options.dir, logs, parts.fault_log.records)
   parts.calls = new_calls(options, parts)
   return parts
 end
 
 --- Gives the spares, which do not run yet, devices that faults can hit.
----@param parts ServiceParts
+---@param parts ExternalParts
 function members.equip_spares(parts)
-  for id = 1, parts.places.given.member_count do
+  for id = 1, parts.places.options.member_count do
     if not parts.places.is_in[id] then
       parts.devices:command(id, {})
     end
@@ -109,7 +109,7 @@ function members.equip_spares(parts)
 end
 
 --- Starts a member that is not up.
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@param id integer
 ---@param is_delayed boolean? see Processes:start
 function members.start(parts, id, is_delayed)
@@ -124,7 +124,7 @@ local function clean_up(parts, id, state)
 end
 
 --- Kills the processes of a member, and returns whether it was up.
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@param id integer
 ---@param method string names the fault in messages
 ---@return boolean
@@ -138,12 +138,12 @@ function members.stop(parts, id, method)
 end
 
 --- Takes the next step in making the members follow the appointed leader.
----@param parts ServiceParts
+---@param parts ExternalParts
 function members.announce(parts)
-  for id = 1, parts.places.given.member_count do
+  for id = 1, parts.places.options.member_count do
     if parts.operator:must_restart(id) then
       members.stop(parts, id, "transfer")
-      parts.ledger:note("sim.kill", id)
+      parts.fault_log:note("sim.kill", id)
       members.start(parts, id)
     end
   end
@@ -152,14 +152,14 @@ end
 
 local function dismiss(parts, id)
   if members.stop(parts, id, "set_members") then
-    parts.ledger:note("sim.kill", id)
+    parts.fault_log:note("sim.kill", id)
   end
   parts.places:remove(id)
 end
 
 --- Takes the next step in changing the membership. Starts a member that the
 --- service has added, and kills one that it has removed.
----@param parts ServiceParts
+---@param parts ExternalParts
 function members.change(parts)
   local done = parts.membership:run_once()
   if not done then
@@ -172,16 +172,16 @@ function members.change(parts)
     end
     parts.places:add(id)
     members.start(parts, id)
-    parts.ledger:count "added_members"
+    parts.fault_log:count "added_members"
   elseif step == "remove_member" then
     dismiss(parts, id)
-    parts.ledger:count "removed_members"
+    parts.fault_log:count "removed_members"
   end
 end
 
 --- Gives up the changes of the membership. A member that may have been removed
 --- counts as removed.
----@param parts ServiceParts
+---@param parts ExternalParts
 function members.end_changes(parts)
   for id in pairs(parts.places.is_in) do
     if parts.membership:is_leaving(id) then
@@ -204,7 +204,7 @@ end
 
 --- Cleans up after a member if it has exited by itself, and starts it again if
 --- it has done so by design.
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@param id integer
 ---@return table? violation see SimResult; nil: it has not exited, it may exit,
 --- or a fault of its disk explains the exit
@@ -215,8 +215,8 @@ function members.check(parts, id)
   end
   local status = how == "exit" and code or 128 + code
   clean_up(parts, id, "stopped")
-  parts.ledger:exited(id, status)
-  parts.ledger:note("sim.stop", id, {})
+  parts.fault_log:exited(id, status)
+  parts.fault_log:note("sim.stop", id, {})
   parts.devices:check_exit(id, parts.places:last_words(id))
   if how == "exit" and NO_PROGRAM[code] then
     error(("member %d cannot be started: %s"):format(id,
@@ -224,37 +224,37 @@ function members.check(parts, id)
   elseif parts.membership:is_leaving(id) then
     return nil
   elseif may_exit(parts, id, status) then
-    parts.ledger:count "exits"
+    parts.fault_log:count "exits"
     members.start(parts, id, true)
   elseif not parts.devices:excuses_exit(id) then
-    return { name = "member", time = parts.ledger:now(),
+    return { name = "member", time = parts.fault_log:now(),
       text = ("member %d has ended; its log ends with: %s"):format(id,
         parts.places:last_words(id)) }
   end
 end
 
 --- Ends all processes, and closes all files and connections.
----@param parts ServiceParts
+---@param parts ExternalParts
 function members.close(parts)
   parts.actions:close()
   parts.membership:give_up()
-  for id = 1, parts.places.given.member_count do
+  for id = 1, parts.places.options.member_count do
     if parts.processes:is_up(id) then
       clean_up(parts, id, "down")
     end
   end
   parts.processes:close()
-  parts.output:close(parts.ledger:now())
+  parts.output:close(parts.fault_log:now())
   parts.calls:close()
   parts.programs:close()
   parts.links:close()
 end
 
 --- Removes the directories and logs of the members, which must be down.
----@param parts ServiceParts
+---@param parts ExternalParts
 function members.remove_files(parts)
   parts.devices:remove_files()
-  for id = 1, parts.places.given.member_count do
+  for id = 1, parts.places.options.member_count do
     os.remove(parts.places:log_of(id))
   end
 end

@@ -18,12 +18,12 @@ local connection = require "raft.chaos.driver.connection"
 ---@field problem any why that has failed
 ---@field due number? when the next attempt begins
 
----@class ServiceMembership
+---@class ExternalMembership
 ---@field driver table
 ---@field member_count integer
----@field places ServicePlaces
----@field processes ServiceProcesses
----@field wanted table<integer, true>? nil: nothing has been requested
+---@field places ExternalPlaces
+---@field processes ExternalProcesses
+---@field target table<integer, true>? nil: nothing has been requested
 ---@field change MembershipChange?
 ---@field failure string? which change has been given up, and why
 local Membership = {}
@@ -34,9 +34,9 @@ local external_membership = {}
 local RETRY_US = 200 * 1000
 local ANSWER_US = 10 * 1000 * 1000 -- then the next member is asked
 
----@param options ServiceOptions
----@param parts ServiceParts
----@return ServiceMembership
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalMembership
 function external_membership.new(options, parts)
   return setmetatable({ driver = options.driver,
     member_count = options.member_count,
@@ -46,18 +46,18 @@ end
 --- Sets the members that the service should have.
 ---@param ids integer[]
 function Membership:request(ids)
-  self.wanted = {}
+  self.target = {}
   for _, id in ipairs(ids) do
-    self.wanted[id] = true
+    self.target[id] = true
   end
 end
 
 local function next_change(self)
   local removal
   for id = 1, self.member_count do
-    if self.wanted[id] and not self.places.is_in[id] then
+    if self.target[id] and not self.places.is_in[id] then
       return { id = id, step = "add_member", asked = 0 }
-    elseif self.places.is_in[id] and not self.wanted[id] then
+    elseif self.places.is_in[id] and not self.target[id] then
       removal = { id = id, step = "remove_member", asked = id }
     end
   end
@@ -67,7 +67,7 @@ end
 --- Returns the change that is under way, or else begins the next one.
 ---@return MembershipChange? change nil: the service has the wanted members
 function Membership:pending()
-  if self.wanted and not self.change then
+  if self.target and not self.change then
     self.change = next_change(self)
   end
   return self.change
@@ -96,7 +96,7 @@ function Membership:give_up()
     self.failure = ("'%s' has not succeeded for member %d (%s)"):format(
       change.step, change.id, tostring(change.problem or "no answer"))
   end
-  self.change, self.wanted = nil, nil
+  self.change, self.target = nil, nil
 end
 
 -- Makes the next attempt, on the next member, or goes on with the current one.

@@ -7,8 +7,8 @@ local chaos_hosts = require "raft.internal.chaos.hosts"
 local supervisor = require "raft.internal.chaos.supervisor.handle"
 
 --- The host is probed only once, because each probe starts a process.
----@class ServiceNeeds
----@field given { driver: table, namespaces: boolean?, owns_process: boolean?,
+---@class ExternalNeeds
+---@field options { driver: table, namespaces: boolean?, owns_process: boolean?,
 ---  is_forecast: boolean? }
 ---@field of_supervisor string|false|nil nil: not probed yet
 ---@field of_namespaces string|false|nil
@@ -19,16 +19,16 @@ local needs = {}
 
 ---@param options { driver: table, namespaces: boolean?, owns_process: boolean?
 --- }
----@return ServiceNeeds
+---@return ExternalNeeds
 function needs.new(options)
-  return setmetatable({ given = options }, Needs)
+  return setmetatable({ options = options }, Needs)
 end
 
 --- Says what is missing for faults of a device.
 ---@param device "disk"|"clock"
 ---@return string? need nil: nothing
 function Needs:device(device)
-  local faults = self.given.driver.faults
+  local faults = self.options.driver.faults
   if device == "clock" and not faults.clock then
     return "a driver with faults = { clock = true }"
   elseif device == "disk" and faults.disk == false then
@@ -37,7 +37,7 @@ function Needs:device(device)
     self.of_supervisor = supervisor.obstacle() or false
   end
   -- A run tries anyway: the service may get its user from a user namespace.
-  if self.given.is_forecast and self.given.driver.user then
+  if self.options.is_forecast and self.options.driver.user then
     return self.of_supervisor or supervisor.obstacle_of_root()
   end
   return self.of_supervisor or nil
@@ -61,7 +61,7 @@ end
 ---@return string? need nil: nothing
 function Needs:network()
   if self.of_namespaces == nil then
-    self.of_namespaces = find_need(self.given)
+    self.of_namespaces = find_need(self.options)
   end
   return self.of_namespaces or nil
 end

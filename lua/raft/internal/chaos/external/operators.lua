@@ -10,19 +10,19 @@
 local connection = require "raft.chaos.driver.connection"
 local not_applicable = require("raft.internal.chaos.process").not_applicable
 
----@class ServiceAnnouncement
+---@class ExternalAnnouncement
 ---@field conn DriverConnection? on which the member hears of the primary
 ---@field is_pending boolean? it has yet to hear
 ---@field has_heard boolean? it has heard of the current primary
 ---@field start_term integer? the term in which it has started
 
----@class ServiceOperator
+---@class ExternalOperator
 ---@field driver table
----@field ledger ServiceFaultLog
----@field links ServiceLinks
----@field places ServicePlaces
----@field processes ServiceProcesses
----@field members ServiceAnnouncement[]
+---@field fault_log ExternalFaultLog
+---@field links ExternalLinks
+---@field places ExternalPlaces
+---@field processes ExternalProcesses
+---@field members ExternalAnnouncement[]
 local Operator = {}
 Operator.__index = Operator
 
@@ -31,15 +31,15 @@ local external_operators = {}
 local RETRY_US = 50 * 1000
 local ANSWER_US = 10 * 1000 * 1000 -- then the announcement is repeated
 
----@param options ServiceOptions
----@param parts ServiceParts
----@return ServiceOperator
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalOperator
 function external_operators.new(options, parts)
   local members = {}
   for id = 1, options.member_count do
     members[id] = {}
   end
-  return setmetatable({ driver = options.driver, ledger = parts.ledger,
+  return setmetatable({ driver = options.driver, fault_log = parts.fault_log,
     links = parts.links, places = parts.places, processes = parts.processes,
     members = members }, Operator)
 end
@@ -106,7 +106,7 @@ function Operator:transfer(to)
     return false
   end
   self.places:appoint(to)
-  self.ledger:appointed(to)
+  self.fault_log:appointed(to)
   for id, member in ipairs(self.members) do
     self:disconnect(id)
     member.is_pending, member.has_heard = true, false

@@ -13,7 +13,7 @@ local json = require "raft.internal.support.json"
 local printable = require "raft.internal.support.printable"
 local shorten = require "raft.internal.support.shorten"
 
----@class ServiceOutput
+---@class ExternalOutput
 ---@field path string of all.log
 ---@field file file*? nil: closed
 ---@field records Records its notes are the faults
@@ -235,7 +235,7 @@ end
 ---@param dir string the directory of the run, where all.log is written
 ---@param members { id: integer, log: string }[]
 ---@param records Records
----@return ServiceOutput
+---@return ExternalOutput
 function external_output.new(dir, members, records)
   local path, logs = dir .. "/all.log", {}
   for i, member in ipairs(members) do

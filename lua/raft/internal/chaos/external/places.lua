@@ -15,10 +15,10 @@ local shell = require "raft.internal.support.shell"
 local shorten = require "raft.internal.support.shorten"
 local tables = require "raft.internal.support.tables"
 
----@class ServicePlaces
----@field given ServiceOptions
+---@class ExternalPlaces
+---@field options ExternalOptions
 ---@field driver table
----@field links ServiceLinks
+---@field links ExternalLinks
 ---@field programs ClientPrograms
 ---@field primary integer the leader that the test has appointed
 ---@field term integer counts the appointments
@@ -33,17 +33,17 @@ local external_places = {}
 
 local PORT_STEP = 20 -- between named ports; more than there can be members
 
----@param options ServiceOptions
----@param links ServiceLinks
+---@param options ExternalOptions
+---@param links ExternalLinks
 ---@param programs ClientPrograms
----@return ServicePlaces
+---@return ExternalPlaces
 function external_places.new(options, links, programs)
   local is_in = {}
   for id = 1, options.member_count - (options.spares or 0) do
     is_in[id] = true
   end
-  return setmetatable({ given = options, driver = options.driver, links = links,
-    programs = programs, primary = 1, term = 1, starts = {},
+  return setmetatable({ options = options, driver = options.driver,
+    links = links, programs = programs, primary = 1, term = 1, starts = {},
     is_in = is_in, was_added = {} }, Places)
 end
 
@@ -57,7 +57,7 @@ end
 -- Root really becomes the user if that user can reach the run's directory.
 -- Otherwise it takes the user's number in a user namespace.
 local function find_account(self)
-  local user, dir = self.driver.user, self.given.dir
+  local user, dir = self.driver.user, self.options.dir
   if not user or select(2, shell.finish "id -u") ~= "0" then
     return { words = {} }
   end
@@ -143,16 +143,16 @@ end
 ---@return DriverPlace
 function Places:of(id)
   local driver, links = self.driver, self.links
-  local spares = self.given.spares or 0
+  local spares = self.options.spares or 0
   local place = { service = driver.name, id = id, spares = spares,
-    nodes = self.given.member_count - spares,
+    nodes = self.options.member_count - spares,
     members = ordered.keys(self.is_in),
     was_added = self.was_added[id] == true,
     dir = self:dir_of(id), host = links:host_of(id),
-    port = self.given.port + id, ports = {}, leader = self.primary,
+    port = self.options.port + id, ports = {}, leader = self.primary,
     term = self.term, start = self.starts[id] or "first",
     settings = driver.settings, options = driver.options,
-    workload = self.given.workload, programs = self.programs }
+    workload = self.options.workload, programs = self.programs }
   for at, name in ipairs(driver.ports or {}) do
     place.ports[name] = place.port + at * PORT_STEP
   end
@@ -211,7 +211,7 @@ end
 ---@param id integer
 ---@return string
 function Places:dir_of(id)
-  return ("%s/%d"):format(self.given.dir, id)
+  return ("%s/%d"):format(self.options.dir, id)
 end
 
 --- Returns the file with what a member prints.

@@ -10,22 +10,22 @@ local log_pipe = require "raft.internal.chaos.external.log_pipe"
 local not_applicable = require("raft.internal.chaos.process").not_applicable
 local ordered = require "raft.ordered"
 
----@class ServiceProcess
+---@class ExternalProcess
 ---@field state "up"|"down"|"stopped" stopped: it has exited by itself
 ---@field paused boolean?
 ---@field is_terminated boolean? it has got SIGTERM since its start
 ---@field process any as from core.process_start; nil: it is not up
----@field mark string? see family.new_mark
+---@field mark string? see process_tree.new_mark
 ---@field suspended Suspended?
 ---@field pipe LogPipe?
 
----@class ServiceProcesses
+---@class ExternalProcesses
 ---@field driver table
----@field ledger ServiceFaultLog
----@field links ServiceLinks
----@field places ServicePlaces
----@field devices ServiceDevices
----@field members ServiceProcess[]
+---@field fault_log ExternalFaultLog
+---@field links ExternalLinks
+---@field places ExternalPlaces
+---@field devices ExternalDevices
+---@field members ExternalProcess[]
 ---@field names table<integer, string> of the processes of an application
 ---@field sweeper Sweeper?
 ---@field is_set_up boolean?
@@ -38,16 +38,16 @@ local SETUP_US = 120 * 1000 * 1000 -- longest time for one member's set-up
 local POLL_US = 20 * 1000
 
 --- Creates the directories of all members. No process is started.
----@param options ServiceOptions
----@param parts ServiceParts
----@return ServiceProcesses
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalProcesses
 function external_processes.new(options, parts)
   local members = {}
   for id = options.first_id or 1, options.member_count do
     file_tree.make(parts.places:dir_of(id))
     members[id] = { state = "down" }
   end
-  return setmetatable({ driver = options.driver, ledger = parts.ledger,
+  return setmetatable({ driver = options.driver, fault_log = parts.fault_log,
     links = parts.links, places = parts.places, devices = parts.devices,
     members = members, names = options.names or {} }, Processes)
 end
@@ -177,7 +177,7 @@ function Processes:start(id, is_delayed)
   member.process = start_process(self, id, words, is_delayed)
   self.places:expect_start(id, "again")
   member.state, member.paused, member.is_terminated = "up", false, false
-  self.ledger:note("sim.start", id, { life = 1 })
+  self.fault_log:note("sim.start", id, { life = 1 })
 end
 
 --- Makes what the supervised members have written durable. Works once.
@@ -232,8 +232,8 @@ function Processes:pause(id)
     self:suspend(id, "pause")
     self.devices:pause(id, member.process)
     member.paused = true
-    self.ledger:count "pauses"
-    self.ledger:note("sim.pause", id)
+    self.fault_log:count "pauses"
+    self.fault_log:note("sim.pause", id)
   end
 end
 
@@ -244,7 +244,7 @@ function Processes:resume(id)
     member.suspended:resume()
     member.process:signal "CONT"
     member.paused, member.suspended = false, nil
-    self.ledger:note("sim.resume", id)
+    self.fault_log:note("sim.resume", id)
   end
 end
 

@@ -25,7 +25,7 @@ local Program = {}
 Program.__index = Program
 
 ---@class ClientPrograms
----@field given ServiceOptions
+---@field options ExternalOptions
 ---@field by_name table<string, ClientProgram>
 ---@field sweeper Sweeper?
 ---@field last_id integer of all requests
@@ -103,21 +103,23 @@ end
 
 -- ---- all of a run ----------------------------------------------------------
 
----@param options ServiceOptions
+---@param options ExternalOptions
 ---@return ClientPrograms
 function programs.new(options)
-  return setmetatable({ given = options, by_name = {}, last_id = 0 }, Programs)
+  return setmetatable({ options = options, by_name = {}, last_id = 0 },
+    Programs)
 end
 
 -- The sweeper's tag is for processes that leave the group.
 local SHELL = '%s; exec 2>> "$1"; CDPATH= cd -- "$2" && shift 2 && exec "$@"'
 
 local function start(self, name, place)
-  local driver = self.given.driver
-  local log = ("%s/%s.log"):format(self.given.dir, name)
+  local driver = self.options.driver
+  local log = ("%s/%s.log"):format(self.options.dir, name)
   self.sweeper = self.sweeper or process_tree.new_sweeper()
   local plan = { "/bin/sh", "-c", SHELL:format(self.sweeper.tag), "sh", log,
-    driver.folder, has_pipes = true, environment = { "PYTHONUNBUFFERED=1" } }
+    driver.client_dir, has_pipes = true,
+    environment = { "PYTHONUNBUFFERED=1" } }
   for _, word in ipairs(place.wrap(driver.client)) do
     table.insert(plan, word)
   end
@@ -169,7 +171,7 @@ end
 function Programs:warn_once(text)
   if not self.has_warned then
     self.has_warned = true
-    self.given.warn(text)
+    self.options.warn(text)
   end
 end
 

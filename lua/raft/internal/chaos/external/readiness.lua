@@ -124,7 +124,7 @@ end
 --- Waits until the members that have just started can serve. Without the
 --- driver's function 'ready', waits until they listen, if they use TCP.
 ---@param loop RealClock
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@param warn fun(text: string)
 function readiness.await_start(loop, parts, warn)
   local start_us = limit_of(parts, "start", readiness.opening.limit_us)
@@ -153,7 +153,7 @@ end
 --- Waits for the driver's actions. Then waits for the changes of the
 --- membership, as long as each gets done in time.
 ---@param loop RealClock
----@param parts ServiceParts
+---@param parts ExternalParts
 function readiness.await_changes(loop, parts)
   while next(parts.actions.running) and not is_over(loop) do
     loop:run_once(RETRY_US)
@@ -175,7 +175,7 @@ end
 --- Waits until the members are ready again. One that does not get ready fails
 --- the run only at its end, because the final reads may find a graver fault.
 ---@param loop RealClock
----@param parts ServiceParts
+---@param parts ExternalParts
 ---@param blind_us integer how long to wait if the driver cannot tell, and for a
 --- member that has lost data
 ---@return table<integer, string> late why members are not ready

@@ -21,7 +21,7 @@ local function only_luaraft(service, what)
 end
 
 --- Ends the run as not applicable, because of a method of the cluster.
----@param service ServiceCluster
+---@param service ExternalCluster
 ---@param method string
 function support.refuse(service, method)
   not_applicable(only_luaraft(service, "cluster:" .. method))
@@ -36,7 +36,7 @@ local function membership_need(driver)
 end
 
 --- Ends the run as not applicable unless the service can change its members.
----@param service ServiceCluster
+---@param service ExternalCluster
 ---@param learners integer[]?
 function support.check_membership(service, learners)
   local need = membership_need(service.driver)
@@ -100,7 +100,7 @@ local function need_of(service, fault, o, is_mixed)
 end
 
 --- Says why a nemesis cannot inject its fault into a service.
----@param service ServiceCluster
+---@param service ExternalCluster
 ---@param fault FaultRow
 ---@param o table the options of the nemesis
 ---@param is_mixed boolean? the fault is part of nemesis.mix
@@ -127,16 +127,16 @@ function support.lacks(service, fault, o, is_mixed)
   end
 end
 
----@class ServicePlan
+---@class ExternalPlan
 ---@field refusal string? why the nemesis cannot run at all
 ---@field left_out string[] the faults that it goes without
 ---@field uses table<FaultNeed, true> what its other faults need
 
 --- Asks a nemesis which faults it has, before any member has started. Only
 --- ready-made nemeses can say that.
----@param service ServiceCluster
+---@param service ExternalCluster
 ---@param nemesis table?
----@return ServicePlan
+---@return ExternalPlan
 function support.plan(service, nemesis)
   local plan, is_listed = { left_out = {}, uses = {} }, {}
   local function lacks(_, fault, o, is_mixed)

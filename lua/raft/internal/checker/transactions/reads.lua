@@ -22,7 +22,7 @@ local levels = require "raft.internal.checker.transactions.levels"
 ---@field finals table<string, Transaction> by final reader: its last read
 ---@field is_lost table<any, boolean> by element
 ---@field txn Transaction? the last one that was examined
----@field own any[] its appends so far
+---@field appends any[] its appends so far
 ---@field version any the version that it has read first
 
 ---@class AnomalyFinding the first example of an anomaly that is no cycle
@@ -133,13 +133,13 @@ local function check_read(findings, order, txn, list, rank)
   if order.finals[txn.process] == txn then
     check_final(findings, order, txn)
   end
-  local version = version_of(key, txn, list, order.own)
+  local version = version_of(key, txn, list, order.appends)
   if not version then
     note(findings, "internal", { txn = txn, key = key })
     return
   elseif key.is_intermediate[version] then
     note_element(findings, "G1b", txn, key, version)
-  elseif order.own == NONE then
+  elseif order.appends == NONE then
     table.insert(order.readers, txn)
     table.insert(order.counts, count)
   end
@@ -151,8 +151,8 @@ end
 
 local function check_append(findings, order, txn, element)
   local version = order.version
-  if order.own ~= NONE then
-    table.insert(order.own, element)
+  if order.appends ~= NONE then
+    table.insert(order.appends, element)
     return
   elseif version then
     if order.updater[version] then
@@ -161,14 +161,14 @@ local function check_append(findings, order, txn, element)
     end
     order.updater[version] = txn
   end
-  order.own = { element }
+  order.appends = { element }
 end
 
 local function check_transaction(findings, orders, txn, rank)
   for _, step in ipairs(txn.steps) do
     local order = orders[step[2]]
     if order.txn ~= txn then
-      order.txn, order.own, order.version = txn, NONE, nil
+      order.txn, order.appends, order.version = txn, NONE, nil
     end
     if step[1] == "append" then
       check_append(findings, order, txn, step[3])
@@ -196,7 +196,7 @@ function reads.examine(all, rank)
   for _, key in ipairs(all.keys) do
     orders[key.name] = { key = key, elements = {}, seen_by = {}, readers = {},
       counts = {}, updater = {}, seen = {}, reads = 0, last_call = 0,
-      finals = {}, is_lost = {}, is_forked = false, own = NONE }
+      finals = {}, is_lost = {}, is_forked = false, appends = NONE }
   end
   for _, txn in ipairs(all.txns) do
     txn.is_committed = txn.outcome == "ok"

@@ -66,7 +66,7 @@ local function check_steps(findings, all, orders, txn, rank)
     local step = txn.steps[i]
     local order, value, name, other = orders[step[2]], step[3] or NIL, nil, nil
     if order.txn ~= txn then
-      order.txn, order.own, order.version = txn, false, false
+      order.txn, order.written, order.version = txn, false, false
     end
     local version = order.version
     if step[1] == "w" then
@@ -75,10 +75,10 @@ local function check_steps(findings, all, orders, txn, rank)
       elseif version then
         version.updater = txn.id
       end
-      order.own = value
-    elseif not order.own then
+      order.written = value
+    elseif not order.written then
       name, other = check_read(order, txn, value, rank), order.key.writer[value]
-    elseif order.own ~= value then
+    elseif order.written ~= value then
       name = "internal"
     end
     if name then

@@ -38,7 +38,7 @@ local warnings = require "raft.internal.member.watcher.warnings"
 ---@class DriveRun
 ---@field cluster Cluster
 ---@field subject DriveSubject
----@field read DriveOptions
+---@field options DriveOptions
 ---@field free Client[] clients without a call
 ---@field named table<string, Client> the client of each caller. Its calls
 --- occupy a client of 'free' too, which limits how many calls overlap
@@ -67,7 +67,7 @@ local READS = { "linear", "follower" }
 function Run.new(cluster, options)
   local subject = Subject.new(cluster, options)
   local self = setmetatable({ cluster = cluster, subject = subject,
-    read = options,
+    options = options,
     free = {}, named = {}, busy = 0, notes_read = 0, report = subject.report,
     script = Script.new(), played = {}, pending = {}, needs_state = {} }, Run)
   for _, step in ipairs(options.steps or {}) do
@@ -152,7 +152,7 @@ local function send(self, call)
   self:in_background(function()
     local function try(sent) return sender:try(verb, sent, call_options) end
     local ok, result, code
-    if drive_steps.is_call(call.given) then
+    if drive_steps.is_call(call.drive_step) then
       value, ok, result, code = durations.send(call, value, try)
       call.value = value
     else
@@ -160,7 +160,7 @@ local function send(self, call)
     end
     call.is_ok, call.answer = ok == true and result ~= false, result
     self.pending[call.name or ""] = nil
-    if drive_steps.is_call(call.given) then
+    if drive_steps.is_call(call.drive_step) then
       self.script:note(self.subject.commands.handlers, call, value, ok, result)
     end
     if not ok then
@@ -214,10 +214,10 @@ local STEPS = {}
 function STEPS.propose(self, generator)
   local call = self.current
   await_client(self, generator)
-  for _, reference in ipairs(drive_steps.references(call.given)) do
+  for _, reference in ipairs(drive_steps.references(call.drive_step)) do
     await(self, function() return not self.pending[reference.step] end)
   end
-  call.state = read_state(self, call.given)
+  call.state = read_state(self, call.drive_step)
   local value, is_skipped = self.script:resolve(call, call.state)
   if is_skipped then
     table.remove(self.played)
@@ -257,7 +257,7 @@ local AMID_UPGRADE = { "crash", "crash_all", "partition", "pause", "restore" }
 
 -- Calls wait meanwhile, since one version need not accept those of the other.
 function STEPS.upgrade(self, generator)
-  await(self, function() return #self.free == self.read.clients end)
+  await(self, function() return #self.free == self.options.clients end)
   self:in_background(function()
     self.cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
     local fault, texts = pick(generator, AMID_UPGRADE), self.report.texts
@@ -296,9 +296,9 @@ end
 local function perform(self, step)
   local is_numbered = drive_steps.is_numbered(step)
   local current = is_numbered and {} or tables.copy(step)
-  current.verb, current.given, self.current = step[1], step, current
+  current.verb, current.drive_step, self.current = step[1], step, current
   current.is_generated = self.subject.commands.source ~= nil
-    or self.read.upgrade_from ~= nil
+    or self.options.upgrade_from ~= nil
   table.insert(self.report.steps, step)
   table.insert(self.played, current)
   if step[1] == "sleep" then
@@ -340,7 +340,7 @@ end
 function Run:conclude(result)
   local last = self.current
   if last and (last.verb == "call" or last.verb == "ask"
-     or drive_steps.is_call(last.given) and not last.state) then
+     or drive_steps.is_call(last.drive_step) and not last.state) then
     table.remove(self.played) -- the run has ended before it was sent
   end
   if last and last.verb == "advance" and not last.timers then
@@ -383,7 +383,7 @@ end
 ---@param us integer for how long, not counting an upgrade
 function Run:play_for(us)
   self.cluster:await_leader()
-  if self.read.upgrade_from then
+  if self.options.upgrade_from then
     perform_for(self, us / 3)
     perform(self, drive_steps.upgrade(self.cluster))
     perform_for(self, us * 2 / 3)

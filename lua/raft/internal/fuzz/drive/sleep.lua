@@ -91,7 +91,7 @@ end
 ---@param has_drained any see timers.fired
 function sleep.count_timers(self, has_drained)
   local handle = self.cluster.handle
-  if self.read.steps and handle.kind == "simulator" then
+  if self.options.steps and handle.kind == "simulator" then
     self.current.timers = timers.fired(handle:notes(), has_drained)
   end
 end

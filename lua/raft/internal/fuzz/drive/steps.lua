@@ -115,12 +115,13 @@ end
 
 local function of_one(step, is_numbered)
   if step.verb == "advance" then
-    local way = step.given == nil and "leap" or step.given[3]
+    local way = step.drive_step == nil and "leap" or step.drive_step[3]
     return { "sleep", quantity.duration_text(step.value), way,
       name = step.name, prolong = step.prolong, fired = step.fired }
   elseif step.verb == "upgrade"
-     or is_numbered and steps.is_numbered(step.given) then
-    return { step.given[1], step.given[2], background = step.background }
+     or is_numbered and steps.is_numbered(step.drive_step) then
+    return { step.drive_step[1], step.drive_step[2],
+      background = step.background }
   end
   local saved = { step.verb, step.value }
   for name in pairs(FIELDS) do

@@ -15,7 +15,7 @@ local test_subject = require "raft.machine.subject"
 
 ---@class DriveSubject
 ---@field cluster Cluster
----@field read DriveOptions
+---@field options DriveOptions
 ---@field report DriveReport
 ---@field commands raft.fuzz.Commands of the active version
 ---@field earlier table[]? the latest successes, until the upgrade
@@ -36,8 +36,9 @@ local function load(self, name)
   local versions = self.cluster.versions
   local machine = assert(test_subject.find(name, versions.folder))
   local commands = Commands.new(machine, { seed = 1,
-    sandbox = self.read.sandbox, instructions = versions.machine.instructions,
-    machine_options = self.read.machine_options })
+    sandbox = self.options.sandbox,
+    instructions = versions.machine.instructions,
+    machine_options = self.options.machine_options })
   local report = self.report
   self.commands = commands
   report.is_guessed = not (commands.source or commands.handlers.is_declared)
@@ -50,8 +51,8 @@ end
 ---@param options DriveOptions
 ---@return DriveSubject
 function Subject.new(cluster, options)
-  local self = setmetatable({ cluster = cluster, read = options, failures = 0,
-    earlier = options.upgrade_from and {},
+  local self = setmetatable({ cluster = cluster, options = options,
+    failures = 0, earlier = options.upgrade_from and {},
     report = { steps = {}, texts = {}, handlers = core.map {}, leapt_us = 0,
       counts = { commands = 0, succeeded = 0, declined = 0, questions = 0,
         answered = 0 } } }, Subject)
@@ -106,7 +107,7 @@ end
 local function switch(self)
   local generator = self.commands.generator
   self.commands:close()
-  load(self, self.read.machine)
+  load(self, self.options.machine)
   self.commands.generator = generator
   for _, success in ipairs(self.earlier or {}) do
     self.commands:note(success[1], success[2], success[3])
@@ -117,9 +118,9 @@ end
 --- Upgrades to the new version, and tries again if a fault prevents that.
 function Subject:upgrade()
   for _ = 1, ATTEMPTS do
-    local ok, result = self.cluster:upgrade(self.read.machine,
-      { timeout = "10s", variables = self.read.variables,
-        renames = self.read.renames })
+    local ok, result = self.cluster:upgrade(self.options.machine,
+      { timeout = "10s", variables = self.options.variables,
+        renames = self.options.renames })
     if ok and result.number > 1 then
       return switch(self)
     elseif ok then
@@ -139,7 +140,8 @@ local function ceased_remark(self, seed)
     return nil
   end
   return { kind = "ceased", key = "ceased", count = 0, is_guess = true,
-    place = self.read.machine, text = ("in seed %.0f, no command has succeeded"
+    place = self.options.machine,
+    text = ("in seed %.0f, no command has succeeded"
       .. " since %.3f s; the last of %d failures in a row: %s"):format(seed,
       self.success_time / 1e6, self.failures, self.last_failure) }
 end
@@ -161,16 +163,16 @@ function Subject:conclude(result, script)
   end
   if remark then
     self.report.remark = { kind = "refused", key = "refused", count = 0,
-      place = self.read.machine, text = remark,
-      is_guess = not script.is_early or self.read.expect ~= nil }
+      place = self.options.machine, text = remark,
+      is_guess = not script.is_early or self.options.expect ~= nil }
   end
   if problem then
     return { name = "outdated_calls", text = problem }
   elseif self.earlier then
     return { name = "no_upgrade",
       text = ("the upgrade to %s never took effect: %s"):format(
-        self.read.machine, self.upgrade_failure or "no step asks for it") }
-  elseif not self.read.steps and counts.succeeded == 0 then
+        self.options.machine, self.upgrade_failure or "no step asks for it") }
+  elseif not self.options.steps and counts.succeeded == 0 then
     return { name = "no_command", text = ("none of %d commands succeeded, so"
       .. " nothing was tested%s; give the machine a function commands(random)"
       .. " whose commands succeed"):format(counts.commands,

@@ -16,7 +16,7 @@ local UNDECLARED = {}
 ---@field holder table the value is holder[key]
 ---@field key any
 ---@field name string? of the parameter or the field
----@field wanted table its declaration; empty if it has none
+---@field schema table its declaration; empty if it has none
 ---@field path string? the same in each call of the handler. Only parameters and
 --- their declared parts have one
 
@@ -27,7 +27,7 @@ end
 local function add(list, holder, key, name, schema, path)
   local value = holder[key]
   schema = schema or UNDECLARED
-  list[#list + 1] = { holder = holder, key = key, name = name, wanted = schema,
+  list[#list + 1] = { holder = holder, key = key, name = name, schema = schema,
     path = path }
   if type(value) ~= "table" or getmetatable(value) == Script.REFERENCE then
     return

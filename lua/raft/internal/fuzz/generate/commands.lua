@@ -26,7 +26,7 @@ local subject = require "raft.machine.subject"
 ---@field vocabulary table see lint_source.vocabulary
 ---@field handlers raft.fuzz.Handlers those of a service
 ---@field invariants integer how many the machine has
----@field given integer how many requests the generator has got
+---@field requests integer how many requests the generator has got
 ---@field source raft.core.Machine? an instance that runs the machine's
 --- commands(random), if there is such a function
 ---@field asked any[]? the latest queries of that function, if it asks any
@@ -89,7 +89,7 @@ end
 local function new_guessing(name, options)
   local machine, path = assert(subject.find(name))
   local self = setmetatable({ generator = random.new(options.seed),
-    text = input.read(path), given = 0 }, Commands)
+    text = input.read(path), requests = 0 }, Commands)
   self.vocabulary = limits.uncounted(function()
     return vocabulary_of(texts_of(machine, path))
   end)
@@ -137,7 +137,7 @@ end
 
 --- Returns the author's commands, if the service has built-in ones too.
 ---@return raft.machine.Handler[]?
-function Commands:own()
+function Commands:user_commands()
   local handlers, is_built_in = {}, {}
   for _, name in ipairs(self.open or {}) do
     is_built_in[name] = true
@@ -237,9 +237,9 @@ end
 
 -- Passes a request to the machine's generator (machine/generator.lua).
 local function request(self, random_bits, value)
-  self.given = self.given + 1
+  self.requests = self.requests + 1
   local results, message = self.source:apply {
-    { index = self.given, random = random_bits, command = value },
+    { index = self.requests, random = random_bits, command = value },
   }
   local result = results and results[1]
   if not result or result.status ~= "ok" then

@@ -130,7 +130,7 @@ end
 -- Returns the suspects that remain, with the types that have succeeded.
 local function run_trials(commands, runner)
   local suspects, by_name = refusing_at_once(commands, runner), {}
-  local generator, user_commands = commands.generator, commands:own()
+  local generator, user_commands = commands.generator, commands:user_commands()
   for calls = 0, CALLS_MAX - 1, 2 do
     local share = math.max(calls / CALLS_MAX, runner.work / WORK_MAX)
     if not suspects[1] or share >= 1 then
@@ -141,7 +141,7 @@ local function run_trials(commands, runner)
       if runner.failure then
         break
       end
-    elseif runner.wanted and generator:number(PAUSE_ODDS) == 1 then
+    elseif runner.tick_at and generator:number(PAUSE_ODDS) == 1 then
       runner:play(runner:step("advance",
         math.min(runner:until_tick(), PAUSE_MAX_US)))
     end

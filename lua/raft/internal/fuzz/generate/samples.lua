@@ -15,7 +15,7 @@ local ordered = require "raft.ordered"
 ---@field random raft.support.Random of the call that is being made
 ---@field used table<string, any> that call's values so far, by name
 ---@field sources table<string, table> a success of each command, for that call
----@field own table? a success of the same command, which that call varies
+---@field template table? a success of the same command, which that call varies
 ---@field model table? the success from which that call takes values
 ---@field room number how many more bytes and items that call may have
 local Samples = {}
@@ -110,7 +110,8 @@ end
 
 -- Returns a value that the service may already know, or nil.
 local function known(self, schema, name)
-  local previous, model = self.own and self.own[name], self.model or {}
+  local previous, model =
+    self.template and self.template[name], self.model or {}
   if previous and not self.used[name] and not one_in(self, 4) then
     return previous
   elseif self.sources[schema.from] then
@@ -250,7 +251,7 @@ function Samples:call(handler, random)
   for _, name in ipairs(self.names) do
     self.sources[name] = pick(self, self.successes[name])
   end
-  self.own = one_in(self, 3) and self.sources[handler.name] or nil
+  self.template = one_in(self, 3) and self.sources[handler.name] or nil
   for _, schema in ipairs(handler.types) do
     self.model = self.model or self.sources[schema.from]
   end
@@ -259,7 +260,7 @@ function Samples:call(handler, random)
     call[i + 1] = sample(self, schema, handler.parameters[i])
   end
   -- A right may come with a role, as shown by the command, or with ownership.
-  local like = self.own or self.model
+  local like = self.template or self.model
   if not like or one_in(self, 3) then
     like = self.sources[handler.name]
   end

@@ -154,7 +154,7 @@ end
 -- Goes from tick to tick, until each recurring timer has run.
 local function await_timers(runner, has_time)
   local last = #runner.log + AWAITED_TICKS
-  while not runner.failure and runner.wanted and #runner.log < last
+  while not runner.failure and runner.tick_at and #runner.log < last
     and schedules.awaited(runner.handle:notes())[1] and has_time() do
     jump(runner, math.max(runner:until_tick(), 1))
   end
@@ -168,7 +168,7 @@ end
 function strategies.timed(runner, commands, has_time)
   local tally = mix(runner, commands, has_time, function(tally, step)
     if #tally.commands % JUMP_EVERY == 0 then
-      local us = runner.wanted and runner:until_tick() or JUMP_IDLE
+      local us = runner.tick_at and runner:until_tick() or JUMP_IDLE
       jump(runner, math.min(us, JUMP_MAX))
     end
     local handler = commands.handlers:find(step.value)

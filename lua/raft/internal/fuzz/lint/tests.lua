@@ -182,7 +182,7 @@ function tests.run(runner, commands, seen)
   end
   finding = finding or findings.shrunk(runner, commands.handlers)
   if options.sandbox and runner.handle then
-    seen.slips = mistakes.find(runner.handle, options.machine)
+    seen.mistakes = mistakes.find(runner.handle, options.machine)
   end
   runner:close()
   seen.is_complete = not finding

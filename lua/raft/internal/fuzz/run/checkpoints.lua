@@ -13,7 +13,7 @@ local work = require "raft.internal.fuzz.run.work"
 
 local checkpoints = {}
 
-local CLOCKS = { "index", "time", "wall", "counted", "wanted", "is_busy" }
+local CLOCKS = { "index", "time", "wall", "counted", "tick_at", "is_busy" }
 local LISTS = { "steps", "log", "results" } -- a sequence only appends to them
 
 --- Returns the present point of the sequence, for checkpoints.resume.

@@ -72,7 +72,7 @@ local work = require "raft.internal.fuzz.run.work"
 ---@field time integer of the last entry; it may be ahead of 'wall'
 ---@field wall integer the member's clock
 ---@field counted integer the time that the next tick will report
----@field wanted integer? the count at which the machine wants that tick
+---@field tick_at integer? the count at which the machine wants that tick
 ---@field seed integer of the current step
 ---@field seeded integer the last index before that step
 ---@field work number see run/work.lua
@@ -176,7 +176,7 @@ local function apply(self, entry)
   elseif self.is_thorough then
     results[1].instructions = self.handle:status().instructions
   end
-  self.wanted, self.results[#self.log] = results.next_tick, results[1]
+  self.tick_at, self.results[#self.log] = results.next_tick, results[1]
   check_entry(self, entry, results)
   return results[1].status == "ok", results[1].value
 end
@@ -190,7 +190,7 @@ local function settle(self)
   local most = self.is_busy and 1 or TICKS_BRIEF
   self.is_busy = false
   for _ = 1, self.mode.drains_ticks and TICKS_MAX or most do
-    if self.failure or not self.wanted or self.counted < self.wanted then
+    if self.failure or not self.tick_at or self.counted < self.tick_at then
       return
     end
     tick(self)
@@ -207,12 +207,12 @@ local function advance(self, us, from_entry)
   local start, jumps = math.max(self.wall, self.time), 0
   while self.wall < start + us and not self.failure do
     local jump = start + us - self.wall
-    if self.wanted then
-      jump = math.min(jump, self.wanted - self.counted)
+    if self.tick_at then
+      jump = math.min(jump, self.tick_at - self.counted)
       self.counted = self.counted + jump
     end
     self.wall, jumps = self.wall + jump, jumps + 1
-    if self.wanted then
+    if self.tick_at then
       tick(self)
       settle(self)
     end
@@ -229,7 +229,7 @@ end
 --- Returns a time that ends just past the tick that the machine wants.
 ---@return integer us
 function Runner:until_tick()
-  return math.ceil((self.wanted - self.counted) / 1000) * 1000
+  return math.ceil((self.tick_at - self.counted) / 1000) * 1000
 end
 
 --- Makes a step. With equal seeds, two steps would draw equal random ids.
@@ -370,7 +370,7 @@ function Runner:reset(is_thorough)
   self.has_ticks = self.handle:status().has_ticks
   self.index, self.seed, self.seeded = OWN_ENTRIES, 0, 0
   self.wall, self.time, self.counted = START + 1, START + OWN_ENTRIES - 1, 0
-  self.wanted, self.is_busy = self.has_ticks and 0 or nil, false
+  self.tick_at, self.is_busy = self.has_ticks and 0 or nil, false
   settle(self)
 end
 

@@ -37,7 +37,7 @@ local SLACKS_US = { 100000, 0, -100000, 10000 }
 ---@field handlers raft.fuzz.Handlers
 ---@field wording string? of the failure
 ---@field runs integer
----@field made Scenario? the latest that has failed
+---@field scenario Scenario? the latest that has failed
 ---@field result SimResult? its result
 ---@field played table[]? its steps
 
@@ -63,7 +63,7 @@ local function play(case, steps, is_numbered)
     has_moved = made.latest and made.latest.has_moved }
   case.runs = case.runs + 1
   if wording_of(result) == case.wording and result.driven then
-    case.made, case.result, case.played = made, result, made.latest.played
+    case.scenario, case.result, case.played = made, result, made.latest.played
     outcome.played = case.played
   end
   return outcome
@@ -94,7 +94,7 @@ local function confirm_bare(case, played)
 end
 
 local function text_of(case)
-  local options, texts = case.made.driven, case.result.driven.texts
+  local options, texts = case.scenario.driven, case.result.driven.texts
   local lines = { "-- It fails until this is fixed:",
     "-- " .. printable.line(case.result.violation.text),
     'local raft = require "raft"', 'local saved = require "raft.saved"', "",
@@ -106,7 +106,7 @@ local function text_of(case)
   end
   local fired = {}
   for _, step in ipairs(case.played) do
-    fired[step.given] = step.timers
+    fired[step.drive_step] = step.timers
   end
   table.insert(lines, "  steps = {")
   for at, step in ipairs(options.steps) do
@@ -197,9 +197,9 @@ function failure.of_seed(subject, first, watch)
       return nil
     end
   end
-  local told = story.of_shrunk(case.made, first, subject)
+  local told = story.of_shrunk(case.scenario, first, subject)
   return text_of(case), ("%d of %d steps in %d runs"):format(
-      #case.made.driven.steps, #first.driven.steps, case.runs),
+      #case.scenario.driven.steps, #first.driven.steps, case.runs),
     told, told and "" or steps_text(case.result.driven)
 end
 
@@ -239,7 +239,8 @@ function failure.of_search(subject, runner, options, progress)
   local path, listed = base:gsub("%-%d+$", "") .. "_found_spec.lua", ""
   if report.is_confirmed and runner.failure.key ~= kind
      and confirm_bare(case, played) then
-    saved.scenario, saved.result, saved.kind = case.made, case.result, "small"
+    saved.scenario, saved.result, saved.kind = case.scenario, case.result,
+      "small"
     path, text = base .. "-small.lua", text_of(case)
     listed = report.story and "" or steps_text(case.result.driven)
     saved.steps = listed

@@ -56,7 +56,7 @@ function logged.steps(entries, played, clock)
       local call = calls[2] and table.remove(calls, 1) or calls[1]
       table.insert(steps, { value = value, caller = entry.client, seed = at,
         verb = entry.kind == "query" and "query" or "propose",
-        is_ok = call.is_ok, answer = call.answer, given = call.given,
+        is_ok = call.is_ok, answer = call.answer, drive_step = call.drive_step,
         is_generated = call.is_generated })
     end
   end
@@ -67,7 +67,8 @@ end
 -- The numbers that have made a call once are the most likely to make it again.
 local function can_draw(commands, step)
   local wanted = bytes_of(step.value, step.caller)
-  commands.generator = random.new(step.given and tonumber(step.given[2]) or 1)
+  commands.generator =
+    random.new(step.drive_step and tonumber(step.drive_step[2]) or 1)
   commands.generator:draw() -- the step's delay
   for _ = 1, DRAWS_MAX do
     local value, message = commands:draw()

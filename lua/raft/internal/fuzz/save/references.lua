@@ -110,7 +110,7 @@ end
 
 -- Ranks a place in an answer as the origin of an argument.
 local function rank_answer(call, argument, origin, place)
-  local name, schema = argument.name, argument.wanted
+  local name, schema = argument.name, argument.schema
   local field = place.name or "id"
   local is_id = field == "id" or field:find "_id$"
   local is_named = stem(name) == stem(field)
@@ -203,10 +203,10 @@ local function link_call(calls, arguments, chosen)
   local call, open = calls[#calls], {}
   for _, argument in ipairs(arguments) do
     local value = argument.holder[argument.key]
-    if is_scalar(value) and not argument.wanted.choices then
+    if is_scalar(value) and not argument.schema.choices then
       argument.value, call.sent[value] = value, call.sent[value] or argument
       argument.is_token = is_token(value) and not chosen[value]
-        and not AMOUNTS[argument.name] and value ~= argument.wanted.max
+        and not AMOUNTS[argument.name] and value ~= argument.schema.max
       argument.is_new = not chosen[value]
       argument.is_chosen = chosen[value] and chosen[value][argument.name]
       local reference = from_answer(calls, argument)

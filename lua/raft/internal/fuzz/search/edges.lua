@@ -33,7 +33,7 @@ end
 ---@param observe fun(step: raft.fuzz.Step, ok: boolean?)
 function Edges:maybe_wait(observe)
   local runner = self.player.runner
-  if runner.wanted and self.player.commands.generator:number(2) == 1 then
+  if runner.tick_at and self.player.commands.generator:number(2) == 1 then
     local us = runner:until_tick() - LAST_MOMENT_US
     if us > 0 and us <= Player.PAUSE_MAX then
       local step = runner:step("advance", us)

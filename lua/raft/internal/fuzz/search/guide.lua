@@ -139,7 +139,7 @@ function Guide:draw()
   local tries, gains, most = self.tries, self.gains, -1
   work.charge(self.runner, DRAW_WORK)
   work.charge_size(self.runner, "scan", self.rows.view.size)
-  local has_timer = self.runner.wanted
+  local has_timer = self.runner.tick_at
     and self.commands.generator:number(TIMER_ODDS) == 1
   for i = 1, CANDIDATES + (has_timer and 1 or 0) do
     local drawn = i > CANDIDATES and timer_candidate(self)

@@ -19,7 +19,8 @@ local work = require "raft.internal.fuzz.run.work"
 ---@field is_too_large boolean? see raft.fuzz.Guide
 ---@field edges raft.fuzz.Edges? once the search tries those
 ---@field guide raft.fuzz.Guide
----@field own raft.machine.Handler[]? the commands that are not built in
+---@field user_commands raft.machine.Handler[]? the commands that are not built
+--- in
 ---@field random_calls integer the calls of random rounds
 ---@field vain_rounds integer of play_unproven, since one has had a success
 ---@field features_at integer the player's calls when 'features' last changed
@@ -64,7 +65,7 @@ local USUAL_COMMANDS = 25
 local UNPROVEN_ODDS = 4 -- of a step in a round for those that never succeeded
 
 local function own_commands(self)
-  return self.own or self.player.commands.handlers.command
+  return self.user_commands or self.player.commands.handlers.command
 end
 
 -- Lists the author's commands that have never succeeded.
@@ -134,7 +135,7 @@ end
 function Guided.new(runner, commands, limit)
   runner.has_memory = memory.is_evident(commands)
   local self = setmetatable({ random_calls = 0, features = 0, features_at = 0,
-    guide_at = 0, vain_rounds = 0, own = commands:own(),
+    guide_at = 0, vain_rounds = 0, user_commands = commands:user_commands(),
     guide = Guide.new(runner, commands) }, Guided)
   self.player = Player.new(runner, commands, function(calls)
     return limit(calls, note_progress(self, calls))
@@ -167,7 +168,7 @@ local function play_short(self)
   local player, commands = self.player, self.player.commands
   local left = NEW_STATE_LENGTH
   if commands.generator:number(BUILT_IN_ODDS) > 1 then
-    commands.mix = self.own
+    commands.mix = self.user_commands
   end
   if self.guide:begin(commands.generator:number(NEW_STATE_ODDS) > 1) then
     left = commands:pick(LENGTHS)
@@ -175,7 +176,7 @@ local function play_short(self)
   player:recall()
   local function observe(step, ok)
     -- The many shapes of built-in services would crowd out the author's.
-    self.guide:observe(step, ok, commands.mix == self.own)
+    self.guide:observe(step, ok, commands.mix == self.user_commands)
   end
   local kinds = commands:pick(MIXES)
   local is_late = self.edges and commands.generator:number(LATE_ODDS) == 1
@@ -213,7 +214,7 @@ local function play_unproven(self)
   while player:has_room() do
     local is_preferred = commands.generator:number(UNPROVEN_ODDS) == 1
     local value = commands:invent("command",
-      is_preferred and unproven or self.own)
+      is_preferred and unproven or self.user_commands)
     player:play(player:call_step { value = value, caller = commands:caller() })
   end
   player.runner.work, self.vain_rounds = spent, self.vain_rounds + 1

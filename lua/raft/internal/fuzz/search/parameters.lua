@@ -85,7 +85,7 @@ local function weight_of(arg, column)
   local share = ((param.hits[column] or 0) + 1) / (param.successes + 1)
   local is_id = is_named or column.is_key and arg.name:find "%f[%a]id$"
   if column.type ~= type(arg.holder[arg.key])
-     and (arg.wanted.kind or not is_id) then
+     and (arg.schema.kind or not is_id) then
     share = 0
   end
   local cube = share * share * share -- pow() differs between C libraries
@@ -136,8 +136,8 @@ end
 
 -- A handler without declarations may rely on numbers like the guessed ones.
 local function fits(arg, value)
-  if arg.wanted.kind then
-    return Samples.fits(arg.wanted, value)
+  if arg.schema.kind then
+    return Samples.fits(arg.schema, value)
   end
   return type(value) == "string" or value > 0 and value % 1 == 0
 end
@@ -176,7 +176,7 @@ end
 
 -- Values from a narrow range meet each other, as the prices of two orders must.
 local function narrow(self, arg, weights)
-  local param, schema = arg.param, arg.wanted
+  local param, schema = arg.param, arg.schema
   local bound, most = self.bounds[param], -1
   if not bound or self.random:number(OTHER_BOUND_ODDS) == 1 then
     for _, one in ipairs(BOUNDS) do
@@ -204,7 +204,7 @@ end
 -- A few names cannot exceed a limit on seats or members. Some arguments keep
 -- their usual names, so that many players can join one table.
 local function rename(self, arg)
-  local value, schema = arg.holder[arg.key], arg.wanted
+  local value, schema = arg.holder[arg.key], arg.schema
   if type(value) == "string" and value:find "^%a+$" -- not a guessed duration
      and not (schema.from or schema.examples)
      and self.random:number(OLD_NAME_ODDS) > 1 then
@@ -223,11 +223,11 @@ local function take_literal(self, arg)
   if type(arg.holder[arg.key]) == "string" then
     list = self.literals.words[arg.name] or {}
   end
-  if list[1] and not (arg.wanted.from or arg.wanted.examples)
+  if list[1] and not (arg.schema.from or arg.schema.examples)
      and self.random:number(LITERAL_ODDS) == 1 then
     local value = list[self.random:number(#list)]
     if fits(arg, value)
-       and (arg.wanted.kind or type(value) == "string" or value <= GUESS_MAX)
+       and (arg.schema.kind or type(value) == "string" or value <= GUESS_MAX)
     then
       arg.holder[arg.key], arg.is_literal, arg.choice = value, true, nil
     end
@@ -238,7 +238,7 @@ end
 local function revive(self, arg)
   local living = self.rows.view.leases
   if living and next(living) and not living[arg.holder[arg.key]]
-     and (arg.wanted.from == leases.GRANT or leases.is_name(arg.name))
+     and (arg.schema.from == leases.GRANT or leases.is_name(arg.name))
      and self.random:number(ENDED_LEASE_ODDS) > 1 then
     local ids = ordered.keys(living)
     arg.holder[arg.key] = ids[self.random:number(#ids)]
@@ -259,14 +259,14 @@ function Parameters:fill(handler, sample)
     local kind = type(arg.holder[arg.key])
     if arg.path and (kind == "string" or kind == "number") then
       list[#list + 1] = arg
-    elseif kind == "boolean" and arg.wanted.kind == "boolean" then
+    elseif kind == "boolean" and arg.schema.kind == "boolean" then
       -- Samples are mostly false. Here the case tells which value is rare.
       arg.holder[arg.key] = self.random:number(2) == 1
       case = case + self.rows.hashes[arg.holder[arg.key]]
     end
   end
   for _, arg in ipairs(list) do
-    local schema = arg.wanted
+    local schema = arg.schema
     if not schema.kind or schema.min and schema.kind ~= "duration" then
       local param = self.known[arg.path] or { successes = 0, hits = {},
         best = 1, weights = {}, tries = {}, wins = {} }

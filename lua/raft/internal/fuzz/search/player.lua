@@ -109,7 +109,7 @@ end
 function Player:pause_step(mix)
   local runner, generator = self.runner, self.commands.generator
   local us = self.commands:pick(PAUSES) * generator:number(5)
-  local kind = runner.wanted and self.commands:pick(mix)
+  local kind = runner.tick_at and self.commands:pick(mix)
   if kind == "before_timer" then
     us = math.ceil(runner:until_tick() / 1e5 * generator:number(99)) * 1000
   elseif kind == "past_timer" then

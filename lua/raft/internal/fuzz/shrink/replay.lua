@@ -23,7 +23,7 @@ local function await_timers(runner, step, script)
   local handle = runner.handle
   timers.await(script, step.fired, function()
     return handle:notes(), handle:view "state",
-      not runner.failure and runner.wanted and runner:until_tick() or nil
+      not runner.failure and runner.tick_at and runner:until_tick() or nil
   end, function(us) runner:play(tables.copy(step, { value = us })) end)
 end
 
@@ -36,7 +36,7 @@ local function play_saved(runner, step)
 end
 
 local function play(runner, step, script, handlers, is_saved)
-  local had_timer = runner.wanted
+  local had_timer = runner.tick_at
   local ok, answer
   if is_saved and (step.verb == "propose" or step.verb == "query") then
     ok, answer = play_saved(runner, step)
@@ -49,7 +49,7 @@ local function play(runner, step, script, handlers, is_saved)
     end
     step.value = answer
     step.timers = runner.is_thorough and timers.fired(runner.handle:notes(),
-      had_timer and not runner.wanted) or nil
+      had_timer and not runner.tick_at) or nil
   elseif step.verb ~= "probe" then
     step.is_ok, step.answer = ok and answer ~= false, answer
     script:note(handlers, step, step.value, ok, answer)

@@ -63,7 +63,7 @@ local function changed(job, first, change)
     local step, arguments = open(job, at)
     for _, argument in ipairs(arguments) do
       local new = change(argument.holder[argument.key], argument.name)
-      if new and fits(argument.wanted, new) then
+      if new and fits(argument.schema, new) then
         argument.holder[argument.key], changes[at] = new, step
       end
     end
@@ -82,8 +82,8 @@ end
 ---@param job raft.fuzz.Job
 function values.raise(job)
   each(job, function(old, argument, try)
-    local most = math.min(argument.wanted.max or 0, PLENTY)
-    if type(old) == "number" and old < most and fits(argument.wanted, most) then
+    local most = math.min(argument.schema.max or 0, PLENTY)
+    if type(old) == "number" and old < most and fits(argument.schema, most) then
       try(most)
     end
   end)
@@ -95,7 +95,7 @@ function values.unify(job)
   local seen = {}
   each(job, function(old, argument)
     local name = argument.name
-    if fits(argument.wanted, old) and not argument.wanted.choices then
+    if fits(argument.schema, old) and not argument.schema.choices then
       seen[name] = seen[name] or old
       if seen[name] ~= old then
         replace(job, old, seen[name], type(old) == "number" and name)
@@ -133,10 +133,10 @@ function values.add(job, first, second)
   for number, other in ipairs((select(2, open(job, second)))) do
     local step, arguments = open(job, first)
     local argument, more = arguments[number], other.holder[other.key]
-    local old = argument and argument.wanted == other.wanted
+    local old = argument and argument.schema == other.schema
       and argument.holder[argument.key]
     if type(old) == "number" and type(more) == "number"
-       and fits(argument.wanted, old + more) then
+       and fits(argument.schema, old + more) then
       argument.holder[argument.key] = old + more
       if job:try { [first] = step, [second] = false } then
         return true
@@ -154,12 +154,12 @@ function values.vary(job)
     for dropped = at + 1, #job.steps do
       for _, other in ipairs((select(2, open(job, dropped)))) do
         local value = other.holder[other.key]
-        local news = argument.wanted.choices or { value }
+        local news = argument.schema.choices or { value }
         if type(old) == "number" and type(value) == "number" then
           news = { value, old - value }
         end
         for _, new in ipairs(other.name == argument.name and news or {}) do
-          if new ~= old and fits(argument.wanted, new) and try(new, dropped)
+          if new ~= old and fits(argument.schema, new) and try(new, dropped)
           then
             return
           end
@@ -177,7 +177,7 @@ local function lower_scalar(job, old, argument, try)
     elseif type(old) == "number" and old < 0 then
       new = -new
     end
-    if fits(argument.wanted, new) and (replace(job, old, new)
+    if fits(argument.schema, new) and (replace(job, old, new)
        or type(old) == "number" and (try(new)
          or replace(job, old, new, argument.name))) then
       return
@@ -186,7 +186,7 @@ local function lower_scalar(job, old, argument, try)
 end
 
 local function lower_one(job, old, argument, try)
-  local schema, absent = argument.wanted, nil
+  local schema, absent = argument.schema, nil
   if type(argument.key) == "number" and argument.key < #argument.holder then
     absent = core.null
   end

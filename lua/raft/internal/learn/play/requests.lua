@@ -38,7 +38,7 @@ local tables = require "raft.internal.support.tables"
 ---@field setup table? what is being played; only if 'keep' is 0
 
 ---@class Play
----@field given PlayChoice of the command line
+---@field first_choice PlayChoice of the command line
 ---@field choice PlayChoice
 ---@field session PlaySession
 ---@field take integer
@@ -124,8 +124,8 @@ function REQUESTS.open(self, request)
     return open(self, { story = request.story, challenge = challenge,
       bug = not challenge and self.choice.bug or nil })
   end
-  return open(self, changed(self.given, { story = false, challenge = false,
-    bug = self.choice.bug or false }))
+  return open(self, changed(self.first_choice, { story = false,
+    challenge = false, bug = self.choice.bug or false }))
 end
 
 function REQUESTS.bug(self, request)
@@ -208,7 +208,7 @@ local function setup_of(self)
     example = subject.example, usages = subject.usages,
     stories = stories.list(), story = self.choice.story,
     challenges = menu, challenge = subject.challenge and subject.challenge.name,
-    bugs = bugs, bug = subject.bug, has_file = self.given.file ~= nil }
+    bugs = bugs, bug = subject.bug, has_file = self.first_choice.file ~= nil }
 end
 
 --- Performs a request of the page.
@@ -263,7 +263,7 @@ end
 ---@return Play?
 ---@return string? message
 function play.new(choice)
-  local self = setmetatable({ given = choice, take = 0 }, Play)
+  local self = setmetatable({ first_choice = choice, take = 0 }, Play)
   local message = limits.interpreted(open, self, choice)
   return not message and self or nil, message
 end
