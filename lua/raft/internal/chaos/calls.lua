@@ -16,7 +16,7 @@ local tables = require "raft.internal.support.tables"
 ---@field keep integer only the first 'keep' operations are kept for reports
 ---@field certificates ChaosCertificates?
 ---@field new_handle function core.client, or its like for raft.plain
----@field audit Audit? receives the questions
+---@field audit Audit? receives the queries
 ---@field kept table[]
 ---@field clients table[]
 ---@field fds integer[]

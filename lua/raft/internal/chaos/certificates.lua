@@ -10,7 +10,7 @@ local file_tree = require "raft.internal.support.file_tree"
 local shell = require "raft.internal.support.shell"
 
 ---@class ChaosCertificates
----@field dir string the folder, for members and clients
+---@field dir string the directory, for members and clients
 ---@field member_count integer
 ---@field renewals integer
 ---@field due integer time of the next renewal
@@ -72,7 +72,7 @@ end
 
 --- Renews one certificate if a renewal is due; the members and the client take
 --- turns. The interval between renewals grows during the run to limit disk use,
---- because the folder keeps a copy of every certificate.
+--- because the directory keeps a copy of every certificate.
 ---@param now integer microseconds since the run began
 function Certificates:maybe_renew(now)
   if now < self.due then

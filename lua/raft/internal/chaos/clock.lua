@@ -5,7 +5,7 @@
 --
 -- These methods are part of backend/interface.lua. They are shared by
 -- chaos/cluster.lua (luaraft members) and chaos/external/cluster.lua (other
--- services). Each of these two modules must define listen(wait_us), which waits
+-- systems). Each of these two modules must define listen(wait_us), which waits
 -- and returns whether any call has finished, and check_members(), which detects
 -- processes that have exited. A run ends at the first violation, or when the
 -- user interrupts it.

@@ -45,7 +45,8 @@ local KEPT_REQUESTS, KEPT_BODY_BYTES = 200000, 200 -- bound a report's memory
 -- Exit codes of a shell if a program does not exist or cannot be executed.
 local NO_PROGRAM = { [126] = true, [127] = true }
 
--- A service shares its links and its output with the application.
+-- Whether the store is luaraft. An external store already handles the links and
+-- the output of the application.
 local function is_luaraft(self)
   return self.kind == "processes"
 end
@@ -112,7 +113,7 @@ function AppCluster:start(id)
   end
   if id == self.member_count and not self.has_started_apps then
     self.has_started_apps = true
-    if is_luaraft(self) then -- a service has waited by itself
+    if is_luaraft(self) then -- an external system has waited by itself
       await(self, function() return self:leader() end)
     end
     if not self.violation then -- a failed set-up would hide the store's error

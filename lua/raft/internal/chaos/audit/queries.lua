@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- queries.lua - repeats the clients' questions, which no log holds, on the
+-- queries.lua - repeats the clients' queries, which no log holds, on the
 -- watched machine. They reach the replaying process through a file.
 --
--- Only its time places a question among the entries, so it may meet another
+-- Only its time places a query among the entries, so it may meet another
 -- state than on the member. Then the member's answer decides about Lua errors.
 
 local log_replay = require "raft.internal.member.log_replay"
@@ -42,7 +42,7 @@ function Queries.open(path)
     Queries)
 end
 
--- A question that is later, or only partly written, stays in the file.
+-- A query that is later, or only partly written, stays in the file.
 local function take_before(file, time)
   local start = file:seek()
   local query = version.decode(file:read(tonumber(file:read() or "") or 0))
@@ -62,7 +62,7 @@ local function correct(self, failure, count)
   end
 end
 
---- Asks the questions that were answered up to a time.
+--- Asks the queries that were answered up to a time.
 ---@param playing raft.upgrade.LogReplay
 ---@param time number
 function Queries:ask(playing, time)
@@ -80,7 +80,7 @@ function Queries:ask(playing, time)
   end
 end
 
---- Returns the first distinct questions that members have answered so far, even
+--- Returns the first distinct queries that members have answered so far, even
 --- if the replay has not reached their time.
 ---@return AuditQuery[]
 function Queries:sample()

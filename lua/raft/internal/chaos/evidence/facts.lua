@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- facts.lua - collects the evidence for a run of another service: which members
--- have answered, and what the faults have done.
+-- facts.lua - collects the evidence for a run of an external system: which
+-- members have answered, and what the faults have done.
 
 local is_final = require("raft.internal.checker.promises.objects").is_final
 local members = require "raft.internal.chaos.external.members"

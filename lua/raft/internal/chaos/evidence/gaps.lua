@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- gaps.lua - decides whether the evidence for a run of another service supports
--- a pass.
+-- gaps.lua - decides whether the evidence for a run of an external system
+-- supports a pass.
 --
 -- A member that does not recover fails the run, unless a fault has destroyed
 -- its data. A member that was never heard, or faults that could not reach the
--- service, make the run inconclusive. Each gap is also a warning.
+-- system, make the run inconclusive. Each gap is also a warning.
 
 local core = require "raft.core"
 local doubts = require "raft.internal.checker.doubts"
@@ -152,9 +152,9 @@ local function unreached(evidence, parts)
   return ids, has_reached
 end
 
--- A crash that drops no bytes is normal for a service that syncs. But one that
--- has accepted data without a write to its files keeps it out of our reach.
--- Some of its members may have no files by design, such as routers.
+-- A crash that drops no bytes is normal for an external system that syncs. But
+-- one that has accepted data without a write to its files keeps it out of our
+-- reach. Some of its members may have no files by design, such as routers.
 local function check_disks(self, service)
   local ids, has_reached = unreached(self.result.evidence, service.parts)
   if not (ids[1] and has_acknowledged_write(service)) then
@@ -281,8 +281,8 @@ local function check_writes(self, service, cluster)
   end
 end
 
---- Finds out whether the service still accepts writes. After a fault of its
---- disk, a service may rightly wait for an operator.
+--- Finds out whether the system still accepts writes. After a fault of its
+--- disk, an external system may rightly wait for an operator.
 ---@param run EndedRun after gaps.examine
 ---@return Findings
 function gaps.examine_writes(run)

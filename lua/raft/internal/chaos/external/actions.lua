@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- actions.lua - runs the functions in a driver's table 'actions': what an
--- operator does to a live service, such as a compaction or a move of a shard.
+-- operator does to a live system, such as a compaction or a move of a shard.
 --
 -- An action runs once, in the background, so that faults can interrupt it. It
 -- is no call of a client, and is in neither the history nor the statistics.

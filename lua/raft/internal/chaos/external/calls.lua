@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua - the clients of an external service such as Redis, with the
+-- calls.lua - the clients of an external system such as Redis, with the
 -- methods of chaos/calls.lua.
 --
 -- Each client has one connection and one request at a time. The driver's
@@ -194,7 +194,7 @@ local function step(self, client)
   if not call then
     return
   elseif task and task.is_starting and not self.is_cut(client.member) then
-    call.deadline = self.now() + call.time_us -- that is not the service's time
+    call.deadline = self.now() + call.time_us -- that is not the system's time
     proceed(self, client)
   elseif self.now() >= call.deadline then
     local was_sent = client.conn and connection.has_sent(client.conn)

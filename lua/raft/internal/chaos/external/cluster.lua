@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- cluster.lua - a cluster of an external service such as Redis: processes of
+-- cluster.lua - a cluster of an external system such as Redis: processes of
 -- this computer, started by a driver (chaos/driver.lua).
 --
 -- This cluster is a back end (backend/interface.lua). It inherits its event
@@ -54,7 +54,8 @@ local external_cluster = {}
 
 local CLIENTS = 0 -- the id that stands for all clients
 
--- Time that a service gets to recover if its driver has no function 'ready'.
+-- Time that an external system gets to recover if its driver has no function
+-- 'ready'.
 external_cluster.SETTLE_US = 5 * 1000 * 1000
 
 --- Makes a cluster that can only say which faults it lacks.
@@ -158,7 +159,7 @@ function ExternalCluster:check_members()
   end
 end
 
---- Ends all faults and gives the service some time to recover.
+--- Ends all faults and gives the system some time to recover.
 ---@return boolean ok false if the run has failed, before or during this call
 function ExternalCluster:settle()
   self:heal()
@@ -194,7 +195,7 @@ end
 -- ---- processes -------------------------------------------------------------
 
 --- Starts a member unless it is up, a spare or removed. After the first start
---- of the last member, waits until the service can serve.
+--- of the last member, waits until the system can serve.
 function ExternalCluster:start(id)
   if self.parts.processes:is_up(id) or not self.parts.places.is_in[id] then
     return
@@ -343,9 +344,9 @@ end
 -- ---- leaders ---------------------------------------------------------------
 
 --- Returns the member that the test has made the primary, even if it is down.
---- For a service that elects its own leader, returns that leader. If the driver
---- cannot find it, returns any running member, so that a scenario which waits
---- for a leader goes on.
+--- For an external system that elects its own leader, returns that leader. If
+--- the driver cannot find it, returns any running member, so that a scenario
+--- which waits for a leader goes on.
 ---@return integer?
 function ExternalCluster:leader()
   if self.driver.has_leader then

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- devices.lua - faults of the disks and clocks of an external service.
+-- devices.lua - faults of the disks and clocks of an external system.
 --
 -- The methods mirror those of chaos/cluster/faults.lua. Members run under a
 -- supervisor (chaos/supervisor/) only if the driver opts in or the scenario is
@@ -83,7 +83,7 @@ end
 
 --- Returns the command line with which a member starts.
 ---@param id integer
----@param words table the command line of the service
+---@param words table the command line of the system
 ---@return table
 function Devices:command(id, words)
   local member = self.members[id]
@@ -111,8 +111,8 @@ end
 ---@param id integer
 ---@return number? pid nil: it has no supervisor, or that has not reported yet
 function Devices:supervised_pid(id)
-  local own = self.members[id].handle
-  return own and tonumber(own:report "pid" or "")
+  local supervisor = self.members[id].handle
+  return supervisor and tonumber(supervisor:report "pid" or "")
 end
 
 --- Makes what a supervised member has written durable. Works once.
@@ -179,11 +179,13 @@ end
 ---@param id integer
 ---@param last_words string
 function Devices:check_exit(id, last_words)
-  local own = self.members[id].handle
-  if own and own:report "denied" and not own:report "flush" then
+  local supervisor = self.members[id].handle
+  if supervisor and supervisor:report "denied"
+    and not supervisor:report "flush" then
     error({ not_applicable = ("member %d has ended after it was denied %s,"
       .. " whose writes cannot be followed for faults of disks and clocks; its"
-      .. " log ends with: %s"):format(id, own:report "denied", last_words) }, 0)
+      .. " log ends with: %s"):format(id, supervisor:report "denied",
+      last_words) }, 0)
   end
 end
 
@@ -200,12 +202,13 @@ end
 ---@param id integer
 ---@return boolean?
 function Devices:excuses_exit(id)
-  local own = self.members[id].handle
-  return self:is_lost(id) or own and own:report "error" == "injected"
+  local supervisor = self.members[id].handle
+  return self:is_lost(id)
+    or supervisor and supervisor:report "error" == "injected"
 end
 
 -- Sets a fault of a device, and returns whether anything has changed. 'off' is
--- the value that ends the fault, which is allowed for every service.
+-- the value that ends the fault, which is allowed for every system.
 local function order(self, id, name, value, off)
   local member, device = self.members[id], name == "wall" and "clock" or "disk"
   if value ~= off then

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- elected.lua - finds the leader of a service that elects one itself.
+-- elected.lua - finds the leader of an external system that elects one itself.
 --
 -- Each member is asked regularly, with the driver's function 'leads'. Nothing
 -- waits for the answers, because this process also passes the members' messages

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- fault_log.lua - what has happened in a run of an external service: its
+-- fault_log.lua - what has happened in a run of an external system: its
 -- faults, how many of each kind, and its leaders.
 
 local core = require "raft.core"
@@ -31,7 +31,7 @@ function fault_log.new(keep, first_leader)
     FaultLog)
 end
 
---- Makes a ledger that adds faults to the records and counts of a back end.
+--- Makes a log that adds faults to the records and counts of a back end.
 ---@param backend RealClock
 ---@return ExternalFaultLog
 function fault_log.of(backend)

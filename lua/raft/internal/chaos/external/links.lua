@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- links.lua - the links between members of an external service, and those to
+-- links.lua - the links between members of an external system, and those to
 -- its clients: cuts, resets, and faults of packets such as loss and delays.
 --
 -- There are two ways to cut a link between members. Either the members reach
@@ -9,8 +9,8 @@
 -- (chaos/hosts.lua). The proxy also works where namespaces are forbidden.
 --
 -- Faults of packets need namespaces. Namespaces hide the rest of the computer
--- from a service, so a run has them only if the user or the driver asks for
--- them, or the scenario is known to need them.
+-- from an external system, so a run has them only if the user or the driver
+-- asks for them, or the scenario is known to need them.
 
 local chaos_hosts = require "raft.internal.chaos.hosts"
 local not_applicable = require("raft.internal.chaos.process").not_applicable
@@ -264,17 +264,17 @@ end
 --- Ends the run as not applicable if its partitions had no effect, because the
 --- members do not talk through the proxy or the relay.
 function Links:check_cuts()
-  local service = self.options.driver.name
+  local driver_name = self.options.driver.name
   if not self.cut_log[1] then
     return
   elseif self.proxy and not self.proxy.is_used then
     not_applicable(("the partitions cut nothing: no member of %s has connected"
       .. " to another at place.port_of or place.shared_port_of")
-      :format(service))
+      :format(driver_name))
   elseif self.hosts and not self.options.namespaces
          and not self.hosts:is_used() then
     not_applicable(("the partitions cut nothing: no member of %s has sent a"
-      .. " packet to another at place.host_of"):format(service))
+      .. " packet to another at place.host_of"):format(driver_name))
   end
 end
 

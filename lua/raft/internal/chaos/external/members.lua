@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- members.lua - creates the parts of a cluster of an external service, and
+-- members.lua - creates the parts of a cluster of an external system, and
 -- takes the steps that involve several: starting and stopping a member.
 --
 -- Each part owns its state, also what it knows about each member. Others may
@@ -158,7 +158,7 @@ local function dismiss(parts, id)
 end
 
 --- Takes the next step in changing the membership. Starts a member that the
---- service has added, and kills one that it has removed.
+--- system has added, and kills one that it has removed.
 ---@param parts ExternalParts
 function members.change(parts)
   local done = parts.membership:run_once()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- membership.lua - adds and removes members of an external service, with the
+-- membership.lua - adds and removes members of an external system, with the
 -- driver's functions 'add_member' and 'remove_member'.
 --
 -- It works as a careful operator does: one member at a time, additions first,
@@ -43,7 +43,7 @@ function external_membership.new(options, parts)
     places = parts.places, processes = parts.processes }, Membership)
 end
 
---- Sets the members that the service should have.
+--- Sets the members that the system should have.
 ---@param ids integer[]
 function Membership:request(ids)
   self.target = {}
@@ -65,7 +65,7 @@ local function next_change(self)
 end
 
 --- Returns the change that is under way, or else begins the next one.
----@return MembershipChange? change nil: the service has the wanted members
+---@return MembershipChange? change nil: the system has the wanted members
 function Membership:pending()
   if self.target and not self.change then
     self.change = next_change(self)

@@ -36,7 +36,7 @@ function Needs:device(device)
   elseif self.of_supervisor == nil then
     self.of_supervisor = supervisor.obstacle() or false
   end
-  -- A run tries anyway: the service may get its user from a user namespace.
+  -- A run tries anyway: the system may get its user from a user namespace.
   if self.options.is_forecast and self.options.driver.user then
     return self.of_supervisor or supervisor.obstacle_of_root()
   end

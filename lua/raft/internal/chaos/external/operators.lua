@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- operators.lua - appoints the leader of a service that does not elect one
--- itself.
+-- operators.lua - appoints the leader of an external system that does not elect
+-- one itself.
 --
 -- The test chooses the leader (the "primary"), as an operator would. The
 -- driver's function 'appoint' announces it to each member, as soon as that

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- output.lua - puts what the members of another service print on the time line
--- of a run.
+-- output.lua - puts what the members of an external system print on the time
+-- line of a run.
 --
--- Every service writes times in its own way, or not at all, so a line gets the
+-- Every system writes times in its own way, or not at all, so a line gets the
 -- time at which it is read here: a few milliseconds after it was written. The
 -- lines go to the file all.log, together with the faults, and not into memory.
 -- A member that floods its log cannot slow the run: what exceeds its allowance
@@ -231,7 +231,7 @@ function Output:merge(records, span)
   return merged
 end
 
---- Begins to follow the logs of a service's members.
+--- Begins to follow the logs of an external system's members.
 ---@param dir string the directory of the run, where all.log is written
 ---@param members { id: integer, log: string }[]
 ---@param records Records

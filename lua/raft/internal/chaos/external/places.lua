@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- places.lua - the members of an external service as its driver sees them:
+-- places.lua - the members of an external system as its driver sees them:
 -- their directories, files, ports, user and appointed leader.
 
 local connection = require "raft.chaos.driver.connection"
@@ -194,7 +194,7 @@ function Places:expect_start(id, kind)
   self.starts[id] = kind
 end
 
---- Notes that the service has got a member, which starts with an empty disk.
+--- Notes that the system has got a member, which starts with an empty disk.
 ---@param id integer
 function Places:add(id)
   self.is_in[id], self.was_added[id], self.starts[id] = true, true, "first"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- process_tree.lua - signals all processes of one member of an external
--- service.
+-- system.
 --
 -- A signal to the member's process group misses the processes that have left
 -- that group, as all children of PostgreSQL do. A process belongs to a member

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- processes.lua - starts, suspends and kills the processes of an external
--- service. They start as its driver says, after a one-time set-up.
+-- system. They start as its driver says, after a one-time set-up.
 
 local core = require "raft.core"
 local process_tree = require "raft.internal.chaos.external.process_tree"
@@ -101,10 +101,10 @@ end
 
 -- ---- starting --------------------------------------------------------------
 
--- A service may start child processes. A watchdog shell in the service's
--- process group kills that group, and all processes with the member's mark,
--- when the test runner exits. The shell is detached, so that the service does
--- not see a child process that it did not start.
+-- An external system may start child processes. A watchdog shell in the
+-- system's process group kills that group, and all processes with the member's
+-- mark, when the test runner exits. The shell is detached, so that the system
+-- does not see a child process that it did not start.
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
   .. 'grep -qs "^NSpid:.[0-9]*$" /proc/self/status &&'
   .. ' grep -lszxF "$0" /proc/[0-9]*/environ | cut -d/ -f3) 0) &);'

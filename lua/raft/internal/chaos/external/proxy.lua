@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- proxy.lua - passes bytes between the members of an external service, so that
+-- proxy.lua - passes bytes between the members of an external system, so that
 -- the links between them can be cut.
 --
 --   member 2 ─► 127.1.2.3:40001 ("2>1") ─► member 1
 --   any member ─► 127.1.2.3:40001 (a shared port) ─► member 1
 --
--- The proxy listens on one port for each ordered pair of members. Some services
+-- The proxy listens on one port for each ordered pair of members. Some systems
 -- require that all peers reach a member at the same address. For those, the
 -- proxy has one shared port per member instead. On a shared port it identifies
 -- the sender by the process that owns the socket (chaos/external/owner.lua),

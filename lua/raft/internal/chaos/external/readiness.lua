@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- readiness.lua - waits until an external service can serve: before the first
+-- readiness.lua - waits until an external system can serve: before the first
 -- fault, and after the last. The event loop (chaos/clock.lua) runs meanwhile.
 
 local connection = require "raft.chaos.driver.connection"
@@ -112,7 +112,7 @@ local function await_bootstrap(loop, parts, start_us, warn)
     end, driver.handshake, attempts))
 end
 
--- Waits for the first leader, if the service elects one.
+-- Waits for the first leader, if the system elects one.
 local function await_election(loop, roles)
   roles:expect_election()
   while roles:is_electing() and not is_over(loop) do
@@ -141,7 +141,7 @@ function readiness.await_start(loop, parts, warn)
   if driver.ready then
     demand(parts, "is not ready", start_us, await_ready(loop, parts, all))
   end
-  -- Services such as ZooKeeper leave the files of their first start to the
+  -- Systems such as ZooKeeper leave the files of their first start to the
   -- kernel, which writes them long before any real power loss.
   parts.processes:flush()
   local warning = await_election(loop, parts.roles)

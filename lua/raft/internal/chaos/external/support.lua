@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- support.lua - which faults can be injected into an external service: what the
+-- support.lua - which faults can be injected into an external system: what the
 -- column 'needs' of backend/faults.lua means for a driver and this computer.
 --
 -- A nemesis asks before the run, and leaves out what is missing. A scenario
@@ -15,16 +15,16 @@ local support = {}
 
 local LUARAFT = "members of luaraft"
 
-local function only_luaraft(service, what)
+local function only_luaraft(external, what)
   return ("%s works only with %s, not with %s"):format(what, LUARAFT,
-    service.driver.name)
+    external.driver.name)
 end
 
 --- Ends the run as not applicable, because of a method of the cluster.
----@param service ExternalCluster
+---@param external ExternalCluster
 ---@param method string
-function support.refuse(service, method)
-  not_applicable(only_luaraft(service, "cluster:" .. method))
+function support.refuse(external, method)
+  not_applicable(only_luaraft(external, "cluster:" .. method))
 end
 
 local function membership_need(driver)
@@ -35,16 +35,16 @@ local function membership_need(driver)
   end
 end
 
---- Ends the run as not applicable unless the service can change its members.
----@param service ExternalCluster
+--- Ends the run as not applicable unless the system can change its members.
+---@param external ExternalCluster
 ---@param learners integer[]?
-function support.check_membership(service, learners)
-  local need = membership_need(service.driver)
+function support.check_membership(external, learners)
+  local need = membership_need(external.driver)
   if learners and learners[1] then
-    support.refuse(service, "set_members with learners")
+    support.refuse(external, "set_members with learners")
   elseif need then
     not_applicable(("cluster:set_members on %s needs %s"):format(
-      service.driver.name, need))
+      external.driver.name, need))
   end
 end
 
@@ -59,12 +59,12 @@ local function action_need(driver, action_name)
     or "NAME")
 end
 
--- Returns what a fault needs of this service. The proxy of a driver can cut and
+-- Returns what a fault needs of this system. The proxy of a driver can cut and
 -- reset links without namespaces.
-local function means_of(service, fault, o)
-  local has_proxy = service.driver.cuts and not service.namespaces
+local function means_of(external, fault, o)
+  local has_proxy = external.driver.cuts and not external.namespaces
   if fault.needs == "cuts" then
-    return not (has_proxy or service.namespaces) and "network"
+    return not (has_proxy or external.namespaces) and "network"
   elseif fault.needs == "resets" then
     return not has_proxy and "network"
   elseif fault.name == "crash" and targets.are_apps(o.target) then
@@ -76,54 +76,55 @@ end
 -- Returns what the driver or the host lacks, and words to add in a message.
 -- 'mix' and 'everything' use a fault of disks or packets only if the driver has
 -- opted in, so that a scenario keeps its verdict.
-local function need_of(service, fault, o, is_mixed)
-  local means = means_of(service, fault, o)
+local function need_of(external, fault, o, is_mixed)
+  local means = means_of(external, fault, o)
   if not fault.on.service then
     return LUARAFT
   elseif not means then
     return nil
   elseif means == "appoint" then
-    return not service.driver.appoint and "a driver with the function 'appoint'"
+    return not external.driver.appoint
+      and "a driver with the function 'appoint'"
   elseif means == "actions" then
-    return action_need(service.driver, o.name)
+    return action_need(external.driver, o.name)
   elseif means == "add_member" then
-    return membership_need(service.driver)
+    return membership_need(external.driver)
   elseif means == "clock" then
-    return service.needs:device "clock"
-  elseif is_mixed and not service.driver.faults[means] then
+    return external.needs:device "clock"
+  elseif is_mixed and not external.driver.faults[means] then
     return ("a driver with faults = { %s = true }"):format(means),
       " to be part of a mix"
   elseif means == "network" then
-    return service.needs:network()
+    return external.needs:network()
   end
-  return service.needs:device "disk"
+  return external.needs:device "disk"
 end
 
---- Says why a nemesis cannot inject its fault into a service.
----@param service ExternalCluster
+--- Says why a nemesis cannot inject its fault into an external system.
+---@param external ExternalCluster
 ---@param fault FaultRow
 ---@param o table the options of the nemesis
 ---@param is_mixed boolean? the fault is part of nemesis.mix
 ---@return Lack?
-function support.lacks(service, fault, o, is_mixed)
+function support.lacks(external, fault, o, is_mixed)
   local name, general = fault.name, faults.row(fault.name)
   if not general.on.service then
-    return { text = only_luaraft(service, "nemesis." .. name), need = LUARAFT,
+    return { text = only_luaraft(external, "nemesis." .. name), need = LUARAFT,
              fault = name }
   end
-  local need, purpose = need_of(service, fault, o, is_mixed)
+  local need, purpose = need_of(external, fault, o, is_mixed)
   if need and (fault.needs ~= general.needs or not fault.on.service) then
     name = ('%s { kind = "%s" }'):format(name, fault.kind)
   elseif need and o.name then
     name = ('%s { name = "%s" }'):format(name, o.name)
-  elseif not need and fault.needs ~= "appoint" and not service:knows_leader()
+  elseif not need and fault.needs ~= "appoint" and not external:knows_leader()
          and (o.target == "leader" or o.target == "follower") then
     name = ('%s { target = "%s" }'):format(name, o.target)
     need = "a driver that finds the leader ('leads' or 'has_leader')"
   end
   if need then
     return { need = need, fault = name, text = ("nemesis.%s on %s needs %s%s")
-      :format(name, service.driver.name, need, purpose or "") }
+      :format(name, external.driver.name, need, purpose or "") }
   end
 end
 
@@ -134,14 +135,14 @@ end
 
 --- Asks a nemesis which faults it has, before any member has started. Only
 --- ready-made nemeses can say that.
----@param service ExternalCluster
+---@param external ExternalCluster
 ---@param nemesis table?
 ---@return ExternalPlan
-function support.plan(service, nemesis)
+function support.plan(external, nemesis)
   local plan, is_listed = { left_out = {}, uses = {} }, {}
   local function lacks(_, fault, o, is_mixed)
-    local lack = support.lacks(service, fault, o, is_mixed)
-    local means = means_of(service, fault, o)
+    local lack = support.lacks(external, fault, o, is_mixed)
+    local means = means_of(external, fault, o)
     if lack and not is_listed[lack.fault] then
       is_listed[lack.fault] = true
       table.insert(plan.left_out, lack.fault)
@@ -150,14 +151,14 @@ function support.plan(service, nemesis)
     end
     return lack
   end
-  local need = service.spares > 0 and membership_need(service.driver)
+  local need = external.spares > 0 and membership_need(external.driver)
   if need then
-    plan.refusal = ("spares of %s need %s"):format(service.driver.name, need)
+    plan.refusal = ("spares of %s need %s"):format(external.driver.name, need)
   elseif nemesis and type(nemesis.lack) == "function" then
     plan.refusal = nemesis.lack(nemesis_needs.stand_in(
-      { kind = service.kind, lacks = lacks },
-      service.member_count - service.spares,
-      service.spares))
+      { kind = external.kind, lacks = lacks },
+      external.member_count - external.spares,
+      external.spares))
   end
   return plan
 end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- wire.lua - non-blocking TCP connections and listeners, for testing external
--- services. They offer descriptors for polling.
+-- systems. They offer descriptors for polling.
 
 local core = require "raft.core"
 

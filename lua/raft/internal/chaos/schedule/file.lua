@@ -46,9 +46,9 @@ end
 function file.scenario(plan, original)
   local values = fields_of(plan, original.path or original.name)
   values.nemesis = nemesis.schedule(plan.faults)
-  local made = scenario.new(values)
-  made.base, made.folder = original, original.folder
-  return made
+  local replay = scenario.new(values)
+  replay.base, replay.folder = original, original.folder
+  return replay
 end
 
 local function add_fields(parts, values, names)

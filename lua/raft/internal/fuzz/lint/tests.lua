@@ -75,13 +75,13 @@ end
 ---@return table? finding
 local function test_cluster(runner, commands, has_time, seen)
   local path, options = runner.path, runner.options
-  local made = require("raft.scenario") {
+  local scenario = require("raft.scenario") {
     name = "lint", members = 3, machine = path, sandbox = options.sandbox,
     machine_options = options.machine_options,
     sim_options = { apply_us = 2000 },
     run = new_run(commands, random.new(options.seed + 1), has_time, seen),
   }
-  local result = made:run { seed = options.seed, story = true }
+  local result = scenario:run { seed = options.seed, story = true }
   runner:note(result.watched)
   if result.violation and result.violation.name == "invariant" then
     return { kind = "invariant", text = result.violation.text,

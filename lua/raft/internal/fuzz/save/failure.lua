@@ -57,13 +57,14 @@ local function play(case, steps, is_numbered)
   processes.check_interrupt()
   local options = tables.copy(case.options)
   options.steps = drive_steps.of_played(steps, is_numbered)
-  local made = case.subject.scenario.remake(options)
-  local result = made:run { lines = case.counts_lines }
+  local scenario = case.subject.scenario.remake(options)
+  local result = scenario:run { lines = case.counts_lines }
   local outcome = { work = RUN_CALLS + result.events / EVENTS_PER_CALL,
-    has_moved = made.latest and made.latest.has_moved }
+    has_moved = scenario.latest and scenario.latest.has_moved }
   case.runs = case.runs + 1
   if wording_of(result) == case.wording and result.driven then
-    case.scenario, case.result, case.played = made, result, made.latest.played
+    case.scenario, case.result, case.played =
+      scenario, result, scenario.latest.played
     outcome.played = case.played
   end
   return outcome

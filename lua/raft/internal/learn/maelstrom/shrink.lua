@@ -57,7 +57,7 @@ end
 --- Removes steps in chunks, from halves down to single steps.
 ---@param original Scenario
 ---@param options table its options of raft.maelstrom
----@param new fun(given: table): Scenario
+---@param new fun(options: table): Scenario
 ---@param result SimResult with its schedule
 ---@param path string of the small file
 ---@return string? text of the small file; nil: this way does not apply
