@@ -16,7 +16,7 @@ local tables = require "raft.internal.support.tables"
 ---@field keep integer only the first 'keep' operations are kept for reports
 ---@field certificates ChaosCertificates?
 ---@field new_handle function core.client, or its like for raft.plain
----@field audit Audit? receives the questions
+---@field audit Audit? receives the queries
 ---@field kept table[]
 ---@field clients table[]
 ---@field fds integer[]
@@ -33,17 +33,17 @@ local RETRY_US = 10 * 1000
 local NO_FORWARD = true
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
----@param given { addresses: string[], now: function, keep: integer,
+---@param options { addresses: string[], now: function, keep: integer,
 --- certificates: ChaosCertificates?, is_plain: boolean?, audit: Audit? } 'keep'
 --- is the number of operations to keep for reports
 ---@return Calls
-function chaos_calls.new(given)
+function chaos_calls.new(options)
   return setmetatable({
-    addresses = given.addresses, now = given.now, keep = given.keep,
+    addresses = options.addresses, now = options.now, keep = options.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
-    outstanding = 0, counts = {}, certificates = given.certificates,
-    audit = given.audit,
-    new_handle = given.is_plain and require("raft.internal.chaos.plain").new
+    outstanding = 0, counts = {}, certificates = options.certificates,
+    audit = options.audit,
+    new_handle = options.is_plain and require("raft.internal.chaos.plain").new
       or core.client,
   }, Calls)
 end
@@ -158,7 +158,7 @@ local function finish(self, client, call, ok, ...)
   end
   if self.audit and kept.kind ~= "write" and (ok or done.code == "apply_failed")
   then
-    self.audit:add_question { value = kept.value, client = client.name,
+    self.audit:add_query { value = kept.value, client = client.name,
       time = core.wall(), failure = done.message }
   end
   -- Each lock and watch ends with a cancelled wait, which is no failure.

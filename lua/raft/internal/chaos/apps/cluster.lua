@@ -10,10 +10,10 @@
 local app_plan = require "raft.internal.chaos.apps.plan"
 local core = require "raft.core"
 local devices = require "raft.internal.chaos.external.devices"
-local faults = require "raft.internal.chaos.apps.faults"
 local file_tree = require "raft.internal.support.file_tree"
 local fault_log = require "raft.internal.chaos.external.fault_log"
 local links = require "raft.internal.chaos.external.links"
+local not_applicable = require("raft.internal.chaos.process").not_applicable
 local output = require "raft.internal.chaos.external.output"
 local places = require "raft.internal.chaos.external.places"
 local printable = require "raft.internal.support.printable"
@@ -25,14 +25,12 @@ local tables = require "raft.internal.support.tables"
 ---@field store table the class of the store's back end
 ---@field plan AppPlan
 ---@field names table<integer, string>
----@field apps ServiceParts has no parts for leaders, membership or clients
+---@field apps ExternalParts has no parts for leaders, membership or clients
 ---@field requests AppRequests
 ---@field kept_requests table[] for reports, in the format of chaos/calls.lua
 ---@field has_started_apps boolean?
 ---@field has_hit_app boolean? a fault has hit a process or its links
 local AppCluster = {}
-
-tables.update(AppCluster, faults)
 
 local app_cluster = {}
 
@@ -47,7 +45,8 @@ local KEPT_REQUESTS, KEPT_BODY_BYTES = 200000, 200 -- bound a report's memory
 -- Exit codes of a shell if a program does not exist or cannot be executed.
 local NO_PROGRAM = { [126] = true, [127] = true }
 
--- A service shares its links and its output with the application.
+-- Whether the store is luaraft. An external store already handles the links and
+-- the output of the application.
 local function is_luaraft(self)
   return self.kind == "processes"
 end
@@ -114,7 +113,7 @@ function AppCluster:start(id)
   end
   if id == self.member_count and not self.has_started_apps then
     self.has_started_apps = true
-    if is_luaraft(self) then -- a service has waited by itself
+    if is_luaraft(self) then -- an external system has waited by itself
       await(self, function() return self:leader() end)
     end
     if not self.violation then -- a failed set-up would hide the store's error
@@ -163,14 +162,14 @@ end
 local function on_exit(self, id, how, code)
   local parts, may_exit = self.apps, self.plan.apps[id].may_exit
   parts.processes:kill(id, "stopped")
-  parts.ledger:note("sim.stop", id, { code = how })
+  parts.fault_log:note("sim.stop", id, { code = how })
   if parts.processes.members[id].is_terminated then
     return
   elseif how == "exit" and NO_PROGRAM[code] then
     error(("%s cannot be started: %s"):format(self.names[id],
       parts.places:last_words(id)), 0)
   elseif may_exit or may_exit == nil and self.plan.restarts then
-    parts.ledger:count "exits"
+    parts.fault_log:count "exits"
     parts.processes:start(id, true)
   else
     violate(self, "member", id, ("has ended with %s %d, which only may_exit ="
@@ -248,6 +247,110 @@ function AppCluster:heal()
   self.store.heal(self)
 end
 
+function AppCluster:freeze(ids)
+  local own, members = {}, {}
+  for _, id in ipairs(ids) do
+    table.insert(self.names[id] and own or members, id)
+  end
+  self.store.freeze(self, members)
+  self.apps.processes:freeze(own)
+end
+
+local function bring_down(self, id, method, counter)
+  local parts = self.apps
+  if parts.processes:is_up(id) then
+    self.has_hit_app = true
+    parts.processes:suspend(id, method)
+    parts.processes:kill(id, "down")
+    parts.fault_log:count(counter)
+    parts.fault_log:note("sim." .. method, id)
+  end
+end
+
+function AppCluster:kill(id)
+  if self.names[id] then
+    bring_down(self, id, "kill", "kills")
+  else
+    self.store.kill(self, id)
+  end
+end
+
+function AppCluster:crash(id, keeps)
+  if not self.names[id] then
+    return self.store.crash(self, id, keeps)
+  end
+  self:freeze { id }
+  if self.apps.links.hosts then
+    self.apps.links.hosts:vanish(id)
+  end
+  bring_down(self, id, "crash", "crashes")
+  if self.plan.apps[id].disk then
+    self.apps.fault_log:lost_power(id, self.apps.devices:lose_power(id))
+  end
+end
+
+--- Sends SIGTERM to a process of the application. If it ends, it stays down.
+---@param id integer
+function AppCluster:terminate(id)
+  if self.apps.processes:is_up(id) then
+    self.has_hit_app = true
+    self.apps.processes:terminate(id)
+  end
+end
+
+-- ---- network ---------------------------------------------------------------
+
+-- Returns whether a link ends at the application. Ends the run as not
+-- applicable if such a link cannot have faults.
+local function owns_link(self, from, to)
+  local name = self.names[from] or self.names[to]
+  if name and not self.apps.links.hosts then
+    not_applicable(("a fault of a link of %s needs %s"):format(name,
+      self.plan.needs:network() or "--namespaces"))
+  end
+  return name ~= nil
+end
+
+for _, method in ipairs { "cut", "mend" } do
+  AppCluster[method] = function(self, from, to)
+    if owns_link(self, from, to) then
+      self.has_hit_app = self.has_hit_app or method == "cut"
+      self.apps.links[method](self.apps.links, from, to, self.iteration_time)
+    else
+      self.store[method](self, from, to)
+    end
+  end
+end
+
+function AppCluster:slow_link(from, to, us)
+  if owns_link(self, from, to) then
+    self.has_hit_app = self.has_hit_app or (us or 0) > 0
+    self.apps.links:slow_link(from, to, us or 0, self.iteration_time)
+  else
+    self.store.slow_link(self, from, to, us)
+  end
+end
+
+function AppCluster:reset(from, to)
+  if owns_link(self, from, to) then
+    self.has_hit_app = true
+    self.apps.links:reset(from, to)
+    self.apps.fault_log:count "resets"
+    self.apps.fault_log:note("sim.reset", 0, { from = from, to = to })
+  else
+    self.store.reset(self, from, to)
+  end
+end
+
+--- Members of luaraft disturb only their own messages, so the relay takes over.
+function AppCluster:set(name, value)
+  if self.apps.links.hosts and name ~= "forge_every" then
+    self.apps.links:set(name, value)
+  else
+    self.store.set(self, name, value)
+  end
+end
+
 -- ---- the end of a run ------------------------------------------------------
 
 -- The requests share one lane, after those of the store's clients.
@@ -286,13 +389,13 @@ end
 
 -- ---- creating the parts ----------------------------------------------------
 
-local function new_parts(store, plan, given)
+local function new_parts(store, plan, options)
   local shared = store.parts or {}
-  local parts = { needs = plan.needs, ledger = fault_log.of(store) }
-  parts.links = shared.links or links.new(given, parts, store.hosts)
-  parts.places = places.new(given, parts.links, shared.programs)
-  parts.devices = devices.new(given, parts)
-  parts.processes = processes.new(given, parts)
+  local parts = { needs = plan.needs, fault_log = fault_log.of(store) }
+  parts.links = shared.links or links.new(options, parts, store.hosts)
+  parts.places = places.new(options, parts.links, shared.programs)
+  parts.devices = devices.new(options, parts)
+  parts.processes = processes.new(options, parts)
   local logs = {}
   for id = plan.first_id, plan.last_id do
     if plan.apps[id].disk then
@@ -300,12 +403,12 @@ local function new_parts(store, plan, given)
     end
     table.insert(logs, { id = id, log = parts.places:log_of(id) })
   end
-  parts.output = shared.output or output.new(given.dir, logs, store.records)
+  parts.output = shared.output or output.new(options.dir, logs, store.records)
   return parts
 end
 
 --- Adds an application to a back end that has not started a member yet.
----@param store any a RealCluster or a ServiceCluster
+---@param store any a RealCluster or a ExternalCluster
 ---@param plan AppPlan
 ---@param at { dir: string, host: string, port: integer } as for the store
 function app_cluster.attach(store, plan, at)

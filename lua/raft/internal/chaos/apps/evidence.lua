@@ -28,9 +28,9 @@ end
 ---@return Doubt[]
 function evidence.examine(run)
   local cluster = run.handle --[[@as AppCluster]]
-  local result, found = run.result, {}
+  local result, findings = run.result, {}
   local function doubt(text)
-    table.insert(found, { name = "missed_fault", key = text, text = text })
+    table.insert(findings, { name = "missed_fault", key = text, text = text })
   end
   result.watched = result.watched or {} -- the workload may add a warning
   if not cluster.has_hit_app then
@@ -47,14 +47,14 @@ function evidence.examine(run)
   for id, app in pairs(cluster.plan.apps) do
     has_written[app] = has_written[app] or cluster.apps.devices:has_followed(id)
   end
-  for _, crash in ipairs(cluster.apps.ledger.crashes) do
+  for _, crash in ipairs(cluster.apps.fault_log.crashes) do
     local app = cluster.plan.apps[crash.member]
     if not has_written[app] then
       doubt(("the crashes of %s could lose no data: it wrote to no file in"
         .. " APP_DIR"):format(app.name))
     end
   end
-  return found
+  return findings
 end
 
 return evidence

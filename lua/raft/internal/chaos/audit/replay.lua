@@ -38,7 +38,7 @@ local function publish(self)
   if self.player then
     local notes = warnings.merge({}, self.earlier_notes)
     warnings.merge(notes, self.player.machine:notes())
-    report.notes = self.questions:corrected(notes)
+    report.notes = self.queries:corrected(notes)
     report.broken = self.player.machine:broken()
   end
   assert(output.swap(path, "own", version.encode(report)))
@@ -73,7 +73,7 @@ end
 local function maybe_restore(self)
   if self.restored < self.snapshot and self.snapshot <= self.player.index then
     self.restored = self.snapshot
-    local difference = states.restore(self.player, self.questions:sample())
+    local difference = states.restore(self.player, self.queries:sample())
     if difference and not self.report.difference then
       self.report.difference, difference.time = difference, self.report.time
     end
@@ -83,7 +83,7 @@ end
 local function apply(self, entry)
   local playing, report = self.player, self.report
   playing.machine:watch() -- the player may have opened another one
-  self.questions:ask(playing, entry.time)
+  self.queries:ask(playing, entry.time)
   local before = playing.proposed and log_replay.is_switch(entry)
     and playing.stored
     and state_diff.read(playing.machine, playing.stored.code,
@@ -125,21 +125,21 @@ end
 
 -- Falls back on the files that audit.lua has kept, if the next entry is gone.
 local function open_log(self, dir)
-  local ok, own = inspect.open(dir)
-  if not ok or own.problems[1] then
+  local ok, contents = inspect.open(dir)
+  if not ok or contents.problems[1] then
     return nil
   end
-  for _, snapshot in ipairs(own.snapshots) do
+  for _, snapshot in ipairs(contents.snapshots) do
     self.snapshot = math.max(self.snapshot, snapshot.index)
   end
-  if own.log.base > position(self) then
+  if contents.log.base > position(self) then
     local is_kept, whole = inspect.open(dir .. ".whole")
     if is_kept and not whole.problems[1] and whole.log.base <= position(self)
-       and whole.log.last >= own.log.last then
+       and whole.log.last >= contents.log.last then
       return whole
     end
   end
-  return own
+  return contents
 end
 
 -- Returns the logs with new entries, each with the 'last' that may be applied.
@@ -193,7 +193,7 @@ local function catch_up(self)
     end
   end
   if self.is_last and self.player then
-    self.questions:ask(self.player, math.huge)
+    self.queries:ask(self.player, math.huge)
     maybe_restore(self)
     self.report.difference = self.report.difference
       or states.compare_members(self.player, logs, self.machine)
@@ -213,7 +213,7 @@ function replay.run(base)
   local report = { notes = {}, entries = 0, missed = 0, commands = 0,
     commands_failed = 0 }
   self.base, self.report, self.published = base, report, 0
-  self.questions, self.earlier_notes = Queries.open(base .. ".questions"), {}
+  self.queries, self.earlier_notes = Queries.open(base .. ".questions"), {}
   self.snapshot, self.restored = 0, 0 -- indexes of the members' snapshots
   repeat
     self.is_last = core.poll({ 0 }, {}, self.pause_us or PAUSE_US) > 0

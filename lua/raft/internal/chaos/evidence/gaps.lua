@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- gaps.lua - decides whether the evidence for a run of another service supports
--- a pass.
+-- gaps.lua - decides whether the evidence for a run of an external system
+-- supports a pass.
 --
 -- A member that does not recover fails the run, unless a fault has destroyed
 -- its data. A member that was never heard, or faults that could not reach the
--- service, make the run inconclusive. Each gap is also a warning.
+-- system, make the run inconclusive. Each gap is also a warning.
 
 local core = require "raft.core"
 local doubts = require "raft.internal.checker.doubts"
@@ -28,14 +28,14 @@ local FAILED_WRITES_MIN = 20 -- in a row, for a warning
 
 ---@class GapSearch
 ---@field result SimResult
----@field read table the options of the scenario
----@field found StageFinding[]
+---@field options table the options of the scenario
+---@field findings StageFinding[]
 ---@field has_failed boolean?
 
 ---@param run EndedRun
 ---@return GapSearch
 local function new_search(run)
-  return { result = run.result, read = run.read, found = {},
+  return { result = run.result, options = run.read, findings = {},
     has_failed = (run.result.violation or run.result.not_applicable) ~= nil }
 end
 
@@ -46,16 +46,16 @@ end
 -- Only a run that would pass has such gaps: a failure may have ended it early.
 local function doubt(self, name, text)
   if not (self.has_failed or self.result.interrupted
-          or doubts.is_accepted(self.read, name)) then
+          or doubts.is_accepted(self.options, name)) then
     warn(self, text)
-    table.insert(self.found, { name = name, text = text, is_final = true })
+    table.insert(self.findings, { name = name, text = text, is_final = true })
   end
 end
 
 local function fail(self, text)
   warn(self, text)
   self.has_failed = true
-  table.insert(self.found, { name = "liveness", text = text })
+  table.insert(self.findings, { name = "liveness", text = text })
 end
 
 -- ---- members ---------------------------------------------------------------
@@ -152,9 +152,9 @@ local function unreached(evidence, parts)
   return ids, has_reached
 end
 
--- A crash that drops no bytes is normal for a service that syncs. But one that
--- has accepted data without a write to its files keeps it out of our reach.
--- Some of its members may have no files by design, such as routers.
+-- A crash that drops no bytes is normal for an external system that syncs. But
+-- one that has accepted data without a write to its files keeps it out of our
+-- reach. Some of its members may have no files by design, such as routers.
 local function check_disks(self, service)
   local ids, has_reached = unreached(self.result.evidence, service.parts)
   if not (ids[1] and has_acknowledged_write(service)) then
@@ -199,11 +199,11 @@ end
 ---@param run EndedRun
 ---@return Findings
 function gaps.examine(run)
-  local service = run.handle --[[@as ServiceCluster]]
+  local service = run.handle --[[@as ExternalCluster]]
   if not service.is_open then
     return nil
   end
-  local self, result, read = new_search(run), run.result, run.read
+  local self, result, options = new_search(run), run.result, run.read
   result.evidence = facts.collect(service.parts, result.history)
   local rows, servers = result.evidence.members, service:servers()
   for _, row in ipairs(rows) do
@@ -212,7 +212,7 @@ function gaps.examine(run)
   if service.parts.membership.failure then
     doubt(self, "missed_fault", service.parts.membership.failure)
   end
-  if read.workload and #servers > 1 and service:operations()[1] then
+  if options.workload and #servers > 1 and service:operations()[1] then
     for _, id in ipairs(servers) do
       if not service.parts.devices:is_lost(id) then
         check_heard(self, rows[id])
@@ -228,11 +228,11 @@ function gaps.examine(run)
   check_refusals(self, rows)
   check_disks(self, service)
   check_cuts(self, service)
-  if read.nemesis and not (service.journal.faults[1] or result.tour)
-     and result.ok and not self.found[1] then
+  if options.nemesis and not (service.journal.faults[1] or result.tour)
+     and result.ok and not self.findings[1] then
     warn(self, "the nemesis has injected no fault")
   end
-  return self.found
+  return self.findings
 end
 
 -- ---- writes after the faults -----------------------------------------------
@@ -253,8 +253,8 @@ local function warn_of_failed_writes(self, service)
 end
 
 local function check_writes(self, service, cluster)
-  local read, workload = self.read, traits.of(self.read.workload)
-  local writer = workload.has_writer and read.workload:writer(cluster)
+  local options, workload = self.options, traits.of(self.options.workload)
+  local writer = workload.has_writer and options.workload:writer(cluster)
   if not writer then
     return warn_of_failed_writes(self, service)
   end
@@ -274,15 +274,15 @@ local function check_writes(self, service, cluster)
     local text = "the run was interrupted before its last checks"
     self.result.interrupted = true
     warn(self, text)
-    table.insert(self.found, { name = "interrupted", text = text })
+    table.insert(self.findings, { name = "interrupted", text = text })
   elseif failure then
     report(self, ("no write succeeds after the faults have ended (%s)")
       :format(printable.line(failure)))
   end
 end
 
---- Finds out whether the service still accepts writes. After a fault of its
---- disk, a service may rightly wait for an operator.
+--- Finds out whether the system still accepts writes. After a fault of its
+--- disk, an external system may rightly wait for an operator.
 ---@param run EndedRun after gaps.examine
 ---@return Findings
 function gaps.examine_writes(run)
@@ -291,7 +291,7 @@ function gaps.examine_writes(run)
      and not cluster.recovery.sender then -- else the workload has tested that
     check_writes(self, run.handle, cluster)
   end
-  return self.found
+  return self.findings
 end
 
 --- Finds a member that has printed a forbidden line, or has exited, during the
@@ -299,7 +299,7 @@ end
 ---@param run EndedRun
 ---@return Findings
 function gaps.examine_output(run)
-  local service = run.handle --[[@as ServiceCluster]]
+  local service = run.handle --[[@as ExternalCluster]]
   return service.violation or service.find_forbidden(true)
 end
 

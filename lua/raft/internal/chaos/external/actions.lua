@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- actions.lua - runs the functions in a driver's table 'actions': what an
--- operator does to a live service, such as a compaction or a move of a shard.
+-- operator does to a live system, such as a compaction or a move of a shard.
 --
 -- An action runs once, in the background, so that faults can interrupt it. It
 -- is no call of a client, and is in neither the history nor the statistics.
@@ -22,20 +22,20 @@ local printable = require "raft.internal.support.printable"
 ---@field succeeded integer
 ---@field error string? of the latest attempt that has failed
 
----@class ServiceActions
----@field parts ServiceParts
+---@class ExternalActions
+---@field parts ExternalParts
 ---@field running table<string, ActionAttempt> by member and name
 ---@field rows table<string, ActionEvidence> by name
 local Actions = {}
 Actions.__index = Actions
 
-local service_actions = {}
+local external_actions = {}
 
 local LIMIT_US = 30 * 1000 * 1000 -- then an action is abandoned
 
----@param parts ServiceParts
----@return ServiceActions
-function service_actions.new(parts)
+---@param parts ExternalParts
+---@return ExternalActions
+function external_actions.new(parts)
   return setmetatable({ parts = parts, running = {}, rows = {} }, Actions)
 end
 
@@ -52,7 +52,7 @@ function Actions:begin(id, name)
   self.rows[name], row.begun = row, row.begun + 1
   self.running[key] = { name = name,
                         conn = self.parts.places:connection_to(id) }
-  self.parts.ledger:note("sim.action", id, { name = name })
+  self.parts.fault_log:note("sim.action", id, { name = name })
   return self.running[key]
 end
 
@@ -70,7 +70,7 @@ function Actions:run_once()
       row.error = attempt.error
     end
     if outcome then
-      self.parts.ledger:note("sim.action_end", attempt.conn.place.id,
+      self.parts.fault_log:note("sim.action_end", attempt.conn.place.id,
         { name = attempt.name, outcome = attempt.error or "ok" })
       connection.close(attempt.conn)
       self.running[key], attempt.is_over = nil, true
@@ -94,4 +94,4 @@ function Actions:close()
   end
 end
 
-return service_actions
+return external_actions

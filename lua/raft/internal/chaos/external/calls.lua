@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua - the clients of an external service such as Redis, with the
+-- calls.lua - the clients of an external system such as Redis, with the
 -- methods of chaos/calls.lua.
 --
 -- Each client has one connection and one request at a time. The driver's
@@ -14,7 +14,7 @@
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 
----@class ServiceCallsOptions
+---@class ExternalCallsOptions
 ---@field driver table
 ---@field member_count integer
 ---@field now fun(): integer
@@ -24,7 +24,7 @@ local core = require "raft.core"
 ---@field is_cut fun(id: integer): boolean whether clients cannot reach the
 --- member
 
----@class ServiceCalls: ServiceCallsOptions
+---@class ExternalCalls: ExternalCallsOptions
 ---@field clients table[]
 ---@field kept table[] all client operations so far, for reports
 ---@field counts table<string, integer>
@@ -32,7 +32,7 @@ local core = require "raft.core"
 local Calls = {}
 Calls.__index = Calls
 
-local service_calls = {}
+local external_calls = {}
 
 local DEADLINE_US = 3 * 1000 * 1000
 local RETRY_US = 20 * 1000
@@ -41,12 +41,12 @@ local RETRY_US = 20 * 1000
 local AWAY_US = 500 * 1000
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
----@param given ServiceCallsOptions
----@return ServiceCalls
-function service_calls.new(given)
+---@param options ExternalCallsOptions
+---@return ExternalCalls
+function external_calls.new(options)
   local self = setmetatable({ clients = {}, kept = {}, last = 0,
     outstanding = 0, counts = {}, heard = {} }, Calls)
-  for name, value in pairs(given) do
+  for name, value in pairs(options) do
     self[name] = value
   end
   for id = 1, self.member_count do
@@ -194,7 +194,7 @@ local function step(self, client)
   if not call then
     return
   elseif task and task.is_starting and not self.is_cut(client.member) then
-    call.deadline = self.now() + call.time_us -- that is not the service's time
+    call.deadline = self.now() + call.time_us -- that is not the system's time
     proceed(self, client)
   elseif self.now() >= call.deadline then
     local was_sent = client.conn and connection.has_sent(client.conn)
@@ -304,4 +304,4 @@ function Calls:close()
   end
 end
 
-return service_calls
+return external_calls

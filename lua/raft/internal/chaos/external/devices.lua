@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- devices.lua - faults of the disks and clocks of an external service.
+-- devices.lua - faults of the disks and clocks of an external system.
 --
--- The methods mirror those of chaos/faults.lua. Members run under a supervisor
--- (chaos/supervisor/) only if the driver opts in or the scenario is known to
--- break a disk.
+-- The methods mirror those of chaos/cluster/faults.lua. Members run under a
+-- supervisor (chaos/supervisor/) only if the driver opts in or the scenario is
+-- known to break a disk.
 
 local damage = require "raft.internal.chaos.supervisor.damage"
 local file_tree = require "raft.internal.support.file_tree"
@@ -13,7 +13,7 @@ local not_applicable = require("raft.internal.chaos.process").not_applicable
 local printable = require "raft.internal.support.printable"
 local random = require "raft.internal.support.random"
 
----@class ServiceDisk
+---@class ExternalDisk
 ---@field dir string the directory of the member
 ---@field handle SupervisorHandle? nil: the member has no supervisor
 ---@field has_setuid boolean? its command line cannot run under one
@@ -22,11 +22,11 @@ local random = require "raft.internal.support.random"
 ---@field is_faulted boolean? its disk is full or has failed
 ---@field is_lost boolean? it has lost data
 
----@class ServiceDevices
+---@class ExternalDevices
 ---@field driver table
----@field needs ServiceNeeds
----@field ledger ServiceFaultLog
----@field members ServiceDisk[]
+---@field needs ExternalNeeds
+---@field fault_log ExternalFaultLog
+---@field members ExternalDisk[]
 ---@field founders integer how many of them are not spares
 ---@field generator raft.support.Random chooses what rots, and how a strict
 --- disk fails
@@ -34,20 +34,20 @@ local random = require "raft.internal.support.random"
 local Devices = {}
 Devices.__index = Devices
 
-local service_devices = {}
+local external_devices = {}
 
----@param given ServiceOptions
----@param parts ServiceParts
----@return ServiceDevices
-function service_devices.new(given, parts)
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalDevices
+function external_devices.new(options, parts)
   local members = {}
-  for id = 1, given.member_count do
+  for id = 1, options.member_count do
     members[id] = { dir = parts.places:dir_of(id), broken = {} }
   end
-  return setmetatable({ driver = given.driver, needs = parts.needs,
-    ledger = parts.ledger, members = members,
-    founders = given.member_count - (given.spares or 0),
-    generator = random.new(given.seed) }, Devices)
+  return setmetatable({ driver = options.driver, needs = parts.needs,
+    fault_log = parts.fault_log, members = members,
+    founders = options.member_count - (options.spares or 0),
+    generator = random.new(options.seed) }, Devices)
 end
 
 -- ---- supervisors -----------------------------------------------------------
@@ -83,7 +83,7 @@ end
 
 --- Returns the command line with which a member starts.
 ---@param id integer
----@param words table the command line of the service
+---@param words table the command line of the system
 ---@return table
 function Devices:command(id, words)
   local member = self.members[id]
@@ -111,8 +111,8 @@ end
 ---@param id integer
 ---@return number? pid nil: it has no supervisor, or that has not reported yet
 function Devices:supervised_pid(id)
-  local own = self.members[id].handle
-  return own and tonumber(own:report "pid" or "")
+  local supervisor = self.members[id].handle
+  return supervisor and tonumber(supervisor:report "pid" or "")
 end
 
 --- Makes what a supervised member has written durable. Works once.
@@ -179,11 +179,13 @@ end
 ---@param id integer
 ---@param last_words string
 function Devices:check_exit(id, last_words)
-  local own = self.members[id].handle
-  if own and own:report "denied" and not own:report "flush" then
+  local supervisor = self.members[id].handle
+  if supervisor and supervisor:report "denied"
+    and not supervisor:report "flush" then
     error({ not_applicable = ("member %d has ended after it was denied %s,"
       .. " whose writes cannot be followed for faults of disks and clocks; its"
-      .. " log ends with: %s"):format(id, own:report "denied", last_words) }, 0)
+      .. " log ends with: %s"):format(id, supervisor:report "denied",
+      last_words) }, 0)
   end
 end
 
@@ -200,12 +202,13 @@ end
 ---@param id integer
 ---@return boolean?
 function Devices:excuses_exit(id)
-  local own = self.members[id].handle
-  return self:is_lost(id) or own and own:report "error" == "injected"
+  local supervisor = self.members[id].handle
+  return self:is_lost(id)
+    or supervisor and supervisor:report "error" == "injected"
 end
 
 -- Sets a fault of a device, and returns whether anything has changed. 'off' is
--- the value that ends the fault, which is allowed for every service.
+-- the value that ends the fault, which is allowed for every system.
 local function order(self, id, name, value, off)
   local member, device = self.members[id], name == "wall" and "clock" or "disk"
   if value ~= off then
@@ -245,13 +248,13 @@ end
 function Devices:lose_power(id)
   local loss = handle_of(self, id, "disk", "crash"):lose_power(draw_of(self))
   for _, change in ipairs(loss.undone) do
-    self.ledger:count "undone_names"
-    self.ledger:note("sim.undone", id, { change = change.verb,
+    self.fault_log:count "undone_names"
+    self.fault_log:note("sim.undone", id, { change = change.verb,
       file = shown(self, id, change.path), to = shown(self, id, change.to) })
   end
   for _, cut in ipairs(loss.cuts) do
-    self.ledger:count "cut_writes"
-    self.ledger:note("sim.cut_write", id, { file = shown(self, id, cut.path),
+    self.fault_log:count "cut_writes"
+    self.fault_log:note("sim.cut_write", id, { file = shown(self, id, cut.path),
       byte = cut.at })
   end
   return loss.bytes
@@ -265,9 +268,9 @@ function Devices:has_followed(id)
 end
 
 local function note_disk(self, kind, counter, id, on)
-  self.ledger:note(kind, id, { on = on })
+  self.fault_log:note(kind, id, { on = on })
   if on then
-    self.ledger:count(counter)
+    self.fault_log:count(counter)
   end
 end
 
@@ -299,8 +302,8 @@ function Devices:fail(id, part, nth)
       .. " %s"):format(part, self.driver.name))
   elseif order(self, id, "fail", nth, 0) then
     self.members[id].is_faulted = true
-    self.ledger:count "disk_failures"
-    self.ledger:note("sim.disk_failed", id)
+    self.fault_log:count "disk_failures"
+    self.fault_log:note("sim.disk_failed", id)
   end
 end
 
@@ -309,7 +312,7 @@ end
 function Devices:lie(id, word)
   if order(self, id, "lie", word == "on" and 1 or 0, 0) then
     self.members[id].is_lost = true
-    self.ledger:note("sim.lie", id, { on = word == "on" })
+    self.fault_log:note("sim.lie", id, { on = word == "on" })
   end
 end
 
@@ -342,21 +345,22 @@ end
 ---@param id integer a member that is down
 function Devices:wipe(id)
   damage.wipe(self.members[id].dir)
-  self.ledger:count "wipes"
-  self.ledger:note("sim.wipe", id)
+  self.fault_log:count "wipes"
+  self.fault_log:note("sim.wipe", id)
 end
 
 --- Damages a file of a member that is down.
 ---@param id integer
----@param given RotOptions?
+---@param options RotOptions?
 ---@return boolean is_done false: no such file has data
-function Devices:rot(id, given)
-  given = given or {}
-  local path, at = damage.rot(self.members[id].handle.dir, draw_of(self), given)
+function Devices:rot(id, options)
+  options = options or {}
+  local path, at = damage.rot(self.members[id].handle.dir, draw_of(self),
+    options)
   if path then
-    self.ledger:count "rots"
-    self.ledger:note("sim.rot", id, { file = shown(self, id, path), byte = at,
-      truncated = given.truncate == true })
+    self.fault_log:count "rots"
+    self.fault_log:note("sim.rot", id, { file = shown(self, id, path),
+      byte = at, truncated = options.truncate == true })
   end
   return path ~= nil
 end
@@ -370,9 +374,9 @@ function Devices:jump(id, us)
   local devices = us ~= 0 and handle_of(self, id, "clock", "clock")
   if devices then
     order(self, id, "wall", (devices.faults.wall or 0) + us, 0)
-    self.ledger:count "jumps"
-    self.ledger:note("sim.clock", id, { back = us < 0, by = math.abs(us) })
+    self.fault_log:count "jumps"
+    self.fault_log:note("sim.clock", id, { back = us < 0, by = math.abs(us) })
   end
 end
 
-return service_devices
+return external_devices

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- places.lua - the members of an external service as its driver sees them:
+-- places.lua - the members of an external system as its driver sees them:
 -- their directories, files, ports, user and appointed leader.
 
 local connection = require "raft.chaos.driver.connection"
@@ -15,10 +15,10 @@ local shell = require "raft.internal.support.shell"
 local shorten = require "raft.internal.support.shorten"
 local tables = require "raft.internal.support.tables"
 
----@class ServicePlaces
----@field given ServiceOptions
+---@class ExternalPlaces
+---@field options ExternalOptions
 ---@field driver table
----@field links ServiceLinks
+---@field links ExternalLinks
 ---@field programs ClientPrograms
 ---@field primary integer the leader that the test has appointed
 ---@field term integer counts the appointments
@@ -29,21 +29,21 @@ local tables = require "raft.internal.support.tables"
 local Places = {}
 Places.__index = Places
 
-local service_places = {}
+local external_places = {}
 
 local PORT_STEP = 20 -- between named ports; more than there can be members
 
----@param given ServiceOptions
----@param links ServiceLinks
+---@param options ExternalOptions
+---@param links ExternalLinks
 ---@param programs ClientPrograms
----@return ServicePlaces
-function service_places.new(given, links, programs)
+---@return ExternalPlaces
+function external_places.new(options, links, programs)
   local is_in = {}
-  for id = 1, given.member_count - (given.spares or 0) do
+  for id = 1, options.member_count - (options.spares or 0) do
     is_in[id] = true
   end
-  return setmetatable({ given = given, driver = given.driver, links = links,
-    programs = programs, primary = 1, term = 1, starts = {},
+  return setmetatable({ options = options, driver = options.driver,
+    links = links, programs = programs, primary = 1, term = 1, starts = {},
     is_in = is_in, was_added = {} }, Places)
 end
 
@@ -57,7 +57,7 @@ end
 -- Root really becomes the user if that user can reach the run's directory.
 -- Otherwise it takes the user's number in a user namespace.
 local function find_account(self)
-  local user, dir = self.driver.user, self.given.dir
+  local user, dir = self.driver.user, self.options.dir
   if not user or select(2, shell.finish "id -u") ~= "0" then
     return { words = {} }
   end
@@ -143,16 +143,16 @@ end
 ---@return DriverPlace
 function Places:of(id)
   local driver, links = self.driver, self.links
-  local spares = self.given.spares or 0
+  local spares = self.options.spares or 0
   local place = { service = driver.name, id = id, spares = spares,
-    nodes = self.given.member_count - spares,
+    nodes = self.options.member_count - spares,
     members = ordered.keys(self.is_in),
     was_added = self.was_added[id] == true,
     dir = self:dir_of(id), host = links:host_of(id),
-    port = self.given.port + id, ports = {}, leader = self.primary,
+    port = self.options.port + id, ports = {}, leader = self.primary,
     term = self.term, start = self.starts[id] or "first",
     settings = driver.settings, options = driver.options,
-    workload = self.given.workload, programs = self.programs }
+    workload = self.options.workload, programs = self.programs }
   for at, name in ipairs(driver.ports or {}) do
     place.ports[name] = place.port + at * PORT_STEP
   end
@@ -194,7 +194,7 @@ function Places:expect_start(id, kind)
   self.starts[id] = kind
 end
 
---- Notes that the service has got a member, which starts with an empty disk.
+--- Notes that the system has got a member, which starts with an empty disk.
 ---@param id integer
 function Places:add(id)
   self.is_in[id], self.was_added[id], self.starts[id] = true, true, "first"
@@ -211,7 +211,7 @@ end
 ---@param id integer
 ---@return string
 function Places:dir_of(id)
-  return ("%s/%d"):format(self.given.dir, id)
+  return ("%s/%d"):format(self.options.dir, id)
 end
 
 --- Returns the file with what a member prints.
@@ -229,13 +229,13 @@ function Places:last_words(id)
   return printable.text((text:gsub("%s+", " "):gsub(" $", "")))
 end
 
-local function write_file(self, place, name, given)
+local function write_file(self, place, name, content)
   if type(name) ~= "string" or ("/" .. name .. "/"):find "/%.?%.?/" then
     refuse(self, "files", "a path below the member's directory", name)
   end
-  local text = type(given) == "table" and table.concat(given, "\n") .. "\n"
-    or fields.text(given)
-    or refuse(self, "files: " .. name, "a string or a list of lines", given)
+  local text = type(content) == "table" and table.concat(content, "\n") .. "\n"
+    or fields.text(content)
+    or refuse(self, "files: " .. name, "a string or a list of lines", content)
   local path = place.dir .. "/" .. name
   local old = input.read(path)
   if old ~= text and not (old and self.driver.keeps_files) then
@@ -251,8 +251,8 @@ end
 ---@param place DriverPlace
 function Places:prepare(place)
   local files, owner = self.driver.files, account_of(self).owner
-  for name, given in pairs(files and files(place) or {}) do
-    write_file(self, place, name, given)
+  for name, content in pairs(files and files(place) or {}) do
+    write_file(self, place, name, content)
   end
   if owner then
     shell.run("find %s ! -user %s -exec chown -h %s {} +", place.dir,
@@ -260,4 +260,4 @@ function Places:prepare(place)
   end
 end
 
-return service_places
+return external_places

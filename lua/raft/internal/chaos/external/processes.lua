@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- processes.lua - starts, suspends and kills the processes of an external
--- service. They start as its driver says, after a one-time set-up.
+-- system. They start as its driver says, after a one-time set-up.
 
 local core = require "raft.core"
 local process_tree = require "raft.internal.chaos.external.process_tree"
@@ -10,46 +10,46 @@ local log_pipe = require "raft.internal.chaos.external.log_pipe"
 local not_applicable = require("raft.internal.chaos.process").not_applicable
 local ordered = require "raft.ordered"
 
----@class ServiceProcess
+---@class ExternalProcess
 ---@field state "up"|"down"|"stopped" stopped: it has exited by itself
 ---@field paused boolean?
 ---@field is_terminated boolean? it has got SIGTERM since its start
 ---@field process any as from core.process_start; nil: it is not up
----@field mark string? see family.new_mark
+---@field mark string? see process_tree.new_mark
 ---@field suspended Suspended?
 ---@field pipe LogPipe?
 
----@class ServiceProcesses
+---@class ExternalProcesses
 ---@field driver table
----@field ledger ServiceFaultLog
----@field links ServiceLinks
----@field places ServicePlaces
----@field devices ServiceDevices
----@field members ServiceProcess[]
+---@field fault_log ExternalFaultLog
+---@field links ExternalLinks
+---@field places ExternalPlaces
+---@field devices ExternalDevices
+---@field members ExternalProcess[]
 ---@field names table<integer, string> of the processes of an application
 ---@field sweeper Sweeper?
 ---@field is_set_up boolean?
 local Processes = {}
 Processes.__index = Processes
 
-local service_processes = {}
+local external_processes = {}
 
 local SETUP_US = 120 * 1000 * 1000 -- longest time for one member's set-up
 local POLL_US = 20 * 1000
 
 --- Creates the directories of all members. No process is started.
----@param given ServiceOptions
----@param parts ServiceParts
----@return ServiceProcesses
-function service_processes.new(given, parts)
+---@param options ExternalOptions
+---@param parts ExternalParts
+---@return ExternalProcesses
+function external_processes.new(options, parts)
   local members = {}
-  for id = given.first_id or 1, given.member_count do
+  for id = options.first_id or 1, options.member_count do
     file_tree.make(parts.places:dir_of(id))
     members[id] = { state = "down" }
   end
-  return setmetatable({ driver = given.driver, ledger = parts.ledger,
+  return setmetatable({ driver = options.driver, fault_log = parts.fault_log,
     links = parts.links, places = parts.places, devices = parts.devices,
-    members = members, names = given.names or {} }, Processes)
+    members = members, names = options.names or {} }, Processes)
 end
 
 -- ---- state -----------------------------------------------------------------
@@ -101,10 +101,10 @@ end
 
 -- ---- starting --------------------------------------------------------------
 
--- A service may start child processes. A watchdog shell in the service's
--- process group kills that group, and all processes with the member's mark,
--- when the test runner exits. The shell is detached, so that the service does
--- not see a child process that it did not start.
+-- An external system may start child processes. A watchdog shell in the
+-- system's process group kills that group, and all processes with the member's
+-- mark, when the test runner exits. The shell is detached, so that the system
+-- does not see a child process that it did not start.
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
   .. 'grep -qs "^NSpid:.[0-9]*$" /proc/self/status &&'
   .. ' grep -lszxF "$0" /proc/[0-9]*/environ | cut -d/ -f3) 0) &);'
@@ -113,14 +113,14 @@ local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
 -- Like a service manager, waits before it restarts a member that has exited.
 local DELAY = "; sleep 1"
 
-local function start_process(self, id, given, is_delayed)
+local function start_process(self, id, command, is_delayed)
   local member = self.members[id]
   member.mark = process_tree.new_mark()
   self.sweeper = self.sweeper or process_tree.new_sweeper()
   local first = self.sweeper.tag .. (is_delayed and DELAY or "")
   local words = { "/bin/sh", "-c", WATCHED:format(first), member.mark,
     log = member.pipe and member.pipe.path or self.places:log_of(id) }
-  for _, word in ipairs(given) do
+  for _, word in ipairs(command) do
     words[#words + 1] = word
   end
   local process, message = self.links:within(id, function()
@@ -177,7 +177,7 @@ function Processes:start(id, is_delayed)
   member.process = start_process(self, id, words, is_delayed)
   self.places:expect_start(id, "again")
   member.state, member.paused, member.is_terminated = "up", false, false
-  self.ledger:note("sim.start", id, { life = 1 })
+  self.fault_log:note("sim.start", id, { life = 1 })
 end
 
 --- Makes what the supervised members have written durable. Works once.
@@ -232,8 +232,8 @@ function Processes:pause(id)
     self:suspend(id, "pause")
     self.devices:pause(id, member.process)
     member.paused = true
-    self.ledger:count "pauses"
-    self.ledger:note("sim.pause", id)
+    self.fault_log:count "pauses"
+    self.fault_log:note("sim.pause", id)
   end
 end
 
@@ -244,7 +244,7 @@ function Processes:resume(id)
     member.suspended:resume()
     member.process:signal "CONT"
     member.paused, member.suspended = false, nil
-    self.ledger:note("sim.resume", id)
+    self.fault_log:note("sim.resume", id)
   end
 end
 
@@ -282,4 +282,4 @@ function Processes:close()
   end
 end
 
-return service_processes
+return external_processes

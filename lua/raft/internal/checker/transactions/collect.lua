@@ -5,8 +5,6 @@
 
 local NIL = require("raft.core").null
 local json = require "raft.internal.support.json"
-local messages = require "raft.internal.support.messages"
-local shorten = require "raft.internal.support.shorten"
 
 ---@class Transaction
 ---@field id integer the number of its operation, and its node in the graph
@@ -77,13 +75,7 @@ local function is_step(step, verb)
 end
 
 local function shown(value)
-  local ok, text = pcall(json.encode, value)
-  if not ok then
-    return messages.describe(value)
-  elseif #text > SHOWN then
-    return shorten.keep_first(text, SHOWN) .. "…"
-  end
-  return text
+  return json.abbreviate(value, SHOWN)
 end
 
 local function place_of(operation)
@@ -204,10 +196,10 @@ local function guess_verb(history)
   return "append"
 end
 
----@param given any a model, whose name may have underscores
+---@param model any a model, whose name may have underscores
 ---@return string? name nil: it is no model of transactions
-function collect.model_of(given)
-  local name = tostring(given):gsub("_", "-")
+function collect.model_of(model)
+  local name = tostring(model):gsub("_", "-")
   return VERBS[name] and name
 end
 

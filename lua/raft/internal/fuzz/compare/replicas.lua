@@ -1,8 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- replicas.lua - applies a runner's log to other instances of the machine, and
--- compares their results and states. The first difference is raised as a
--- raft.fuzz.Failure, which Runner:finish catches.
+-- compares their results and states.
+--
+-- Members must agree, although only some of them answer queries and each may
+-- batch the entries differently. So two new instances apply the log entry by
+-- entry, and a third applies it in batches. All must end in the state of the
+-- runner's instance, which has also answered the queries.
+--
+-- The texts of errors are not compared. The first difference is raised as a
+-- raft.fuzz.Failure, which compare.all catches.
 
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
@@ -126,14 +133,14 @@ end
 
 --- Compares two more members after each entry, and then a replay in batches.
 function Replicas:test()
-  local one, other = self:open(0, true), self:open(0)
+  local first, second = self:open(0, true), self:open(0)
   for index = 1, #self.log do
-    self:apply(one, index, index, "another member")
-    self:apply(other, index, index, "another member")
-    self.states[index] = state_of(self, one, index)
-    if state_of(self, other, index) ~= self.states[index] then
+    self:apply(first, index, index, "another member")
+    self:apply(second, index, index, "another member")
+    self.states[index] = state_of(self, first, index)
+    if state_of(self, second, index) ~= self.states[index] then
       self.fail("diverges", "members answer alike, but their states differ"
-        .. explain.states(other, one, "apply"), index)
+        .. explain.states(second, first, "apply"), index)
     end
   end
   self:check_state(self.runner.handle, #self.log, "a queried member", "apply")

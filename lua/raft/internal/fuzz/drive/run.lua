@@ -2,8 +2,14 @@
 --
 -- run.lua - performs the steps of one driven run.
 --
+-- A driven run tests a machine for which nobody has written a scenario:
+-- raft.drive sends generated calls to a cluster, and injects faults between
+-- them. The run is a list of steps (steps.lua), so that a failure can be shrunk
+-- and saved.
+--
 -- Random calls and faults run in the background, so they overlap. A call waits
--- only for a free client, and a sleep for the end of all calls and faults.
+-- only for a free client, whereas a sleep waits for the end of all calls and
+-- faults.
 
 local Script = require "raft.internal.fuzz.save.script"
 local Subject = require "raft.internal.fuzz.drive.subject"
@@ -32,7 +38,7 @@ local warnings = require "raft.internal.member.watcher.warnings"
 ---@class DriveRun
 ---@field cluster Cluster
 ---@field subject DriveSubject
----@field read DriveOptions
+---@field options DriveOptions
 ---@field free Client[] clients without a call
 ---@field named table<string, Client> the client of each caller. Its calls
 --- occupy a client of 'free' too, which limits how many calls overlap
@@ -56,14 +62,15 @@ local WAITS = { "100ms", "1s", "3s" }
 local READS = { "linear", "follower" }
 
 ---@param cluster Cluster
----@param read DriveOptions
+---@param options DriveOptions
 ---@return DriveRun
-function Run.new(cluster, read)
-  local subject = Subject.new(cluster, read)
-  local self = setmetatable({ cluster = cluster, subject = subject, read = read,
+function Run.new(cluster, options)
+  local subject = Subject.new(cluster, options)
+  local self = setmetatable({ cluster = cluster, subject = subject,
+    options = options,
     free = {}, named = {}, busy = 0, notes_read = 0, report = subject.report,
     script = Script.new(), played = {}, pending = {}, needs_state = {} }, Run)
-  for _, step in ipairs(read.steps or {}) do
+  for _, step in ipairs(options.steps or {}) do
     self.is_saved = self.is_saved or drive_steps.is_call(step)
     for _, reference in ipairs(drive_steps.references(step)) do
       if reference.of == "state" then
@@ -71,7 +78,7 @@ function Run.new(cluster, read)
       end
     end
   end
-  for i = 1, read.clients do
+  for i = 1, options.clients do
     self.free[i] = cluster:client { timeout = TIMEOUT }
   end
   return self
@@ -127,13 +134,14 @@ local function add(counts, name)
 end
 
 local function send(self, call)
-  local report, given = self.report, { read = call.read, wait = call.wait }
+  local report, call_options =
+    self.report, { read = call.read, wait = call.wait }
   local number, client = #report.steps, table.remove(self.free, 1)
   local verb, value = call.verb, call.value
   self.pending[call.name or ""] = true
   add(report.counts, verb == "query" and "questions" or "commands")
   local text = ("%s %s%s"):format(verb, show(value),
-    given.wait and ", wait " .. given.wait or "")
+    call_options.wait and ", wait " .. call_options.wait or "")
   local caller, sender = call.caller, client
   if caller then
     sender = self.named[caller]
@@ -142,9 +150,9 @@ local function send(self, call)
   end
   report.texts[number] = text
   self:in_background(function()
-    local function try(sent) return sender:try(verb, sent, given) end
+    local function try(sent) return sender:try(verb, sent, call_options) end
     local ok, result, code
-    if drive_steps.is_call(call.given) then
+    if drive_steps.is_call(call.drive_step) then
       value, ok, result, code = durations.send(call, value, try)
       call.value = value
     else
@@ -152,7 +160,7 @@ local function send(self, call)
     end
     call.is_ok, call.answer = ok == true and result ~= false, result
     self.pending[call.name or ""] = nil
-    if drive_steps.is_call(call.given) then
+    if drive_steps.is_call(call.drive_step) then
       self.script:note(self.subject.commands.handlers, call, value, ok, result)
     end
     if not ok then
@@ -206,10 +214,10 @@ local STEPS = {}
 function STEPS.propose(self, generator)
   local call = self.current
   await_client(self, generator)
-  for _, reference in ipairs(drive_steps.references(call.given)) do
+  for _, reference in ipairs(drive_steps.references(call.drive_step)) do
     await(self, function() return not self.pending[reference.step] end)
   end
-  call.state = read_state(self, call.given)
+  call.state = read_state(self, call.drive_step)
   local value, is_skipped = self.script:resolve(call, call.state)
   if is_skipped then
     table.remove(self.played)
@@ -249,7 +257,7 @@ local AMID_UPGRADE = { "crash", "crash_all", "partition", "pause", "restore" }
 
 -- Calls wait meanwhile, since one version need not accept those of the other.
 function STEPS.upgrade(self, generator)
-  await(self, function() return #self.free == self.read.clients end)
+  await(self, function() return #self.free == self.options.clients end)
   self:in_background(function()
     self.cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
     local fault, texts = pick(generator, AMID_UPGRADE), self.report.texts
@@ -288,9 +296,9 @@ end
 local function perform(self, step)
   local is_numbered = drive_steps.is_numbered(step)
   local current = is_numbered and {} or tables.copy(step)
-  current.verb, current.given, self.current = step[1], step, current
+  current.verb, current.drive_step, self.current = step[1], step, current
   current.is_generated = self.subject.commands.source ~= nil
-    or self.read.upgrade_from ~= nil
+    or self.options.upgrade_from ~= nil
   table.insert(self.report.steps, step)
   table.insert(self.played, current)
   if step[1] == "sleep" then
@@ -332,7 +340,7 @@ end
 function Run:conclude(result)
   local last = self.current
   if last and (last.verb == "call" or last.verb == "ask"
-     or drive_steps.is_call(last.given) and not last.state) then
+     or drive_steps.is_call(last.drive_step) and not last.state) then
     table.remove(self.played) -- the run has ended before it was sent
   end
   if last and last.verb == "advance" and not last.timers then
@@ -375,7 +383,7 @@ end
 ---@param us integer for how long, not counting an upgrade
 function Run:play_for(us)
   self.cluster:await_leader()
-  if self.read.upgrade_from then
+  if self.options.upgrade_from then
     perform_for(self, us / 3)
     perform(self, drive_steps.upgrade(self.cluster))
     perform_for(self, us * 2 / 3)

@@ -1,6 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- steps.lua - the steps of a driven run, and how often each is chosen.
+-- steps.lua - the steps of a driven run (run.lua), and how often each is
+-- chosen.
+--
+-- All steps are drawn before the run, each call and fault with a seed of its
+-- own, so that dropping one step leaves the random numbers of the others as
+-- they were. They come in rounds of mostly calls, and each round ends with a
+-- long sleep in which timers fire. A saved failure lists real calls in place of
+-- seeds, and this file checks such lists too.
 
 local Script = require "raft.internal.fuzz.save.script"
 local messages = require "raft.internal.support.messages"
@@ -108,19 +115,20 @@ end
 
 local function of_one(step, is_numbered)
   if step.verb == "advance" then
-    local way = step.given == nil and "leap" or step.given[3]
+    local way = step.drive_step == nil and "leap" or step.drive_step[3]
     return { "sleep", quantity.duration_text(step.value), way,
       name = step.name, prolong = step.prolong, fired = step.fired }
   elseif step.verb == "upgrade"
-     or is_numbered and steps.is_numbered(step.given) then
-    return { step.given[1], step.given[2], background = step.background }
+     or is_numbered and steps.is_numbered(step.drive_step) then
+    return { step.drive_step[1], step.drive_step[2],
+      background = step.background }
   end
-  local made = { step.verb, step.value }
+  local saved = { step.verb, step.value }
   for name in pairs(FIELDS) do
-    made[name] = step[name] or nil
+    saved[name] = step[name] or nil
   end
-  made.delay = made.background and made.delay
-  return made
+  saved.delay = saved.background and saved.delay
+  return saved
 end
 
 --- Converts the steps of the shrinker.

@@ -37,7 +37,7 @@ local SLACKS_US = { 100000, 0, -100000, 10000 }
 ---@field handlers raft.fuzz.Handlers
 ---@field wording string? of the failure
 ---@field runs integer
----@field made Scenario? the latest that has failed
+---@field scenario Scenario? the latest that has failed
 ---@field result SimResult? its result
 ---@field played table[]? its steps
 
@@ -57,13 +57,14 @@ local function play(case, steps, is_numbered)
   processes.check_interrupt()
   local options = tables.copy(case.options)
   options.steps = drive_steps.of_played(steps, is_numbered)
-  local made = case.subject.scenario.remake(options)
-  local result = made:run { lines = case.counts_lines }
+  local scenario = case.subject.scenario.remake(options)
+  local result = scenario:run { lines = case.counts_lines }
   local outcome = { work = RUN_CALLS + result.events / EVENTS_PER_CALL,
-    has_moved = made.latest and made.latest.has_moved }
+    has_moved = scenario.latest and scenario.latest.has_moved }
   case.runs = case.runs + 1
   if wording_of(result) == case.wording and result.driven then
-    case.made, case.result, case.played = made, result, made.latest.played
+    case.scenario, case.result, case.played =
+      scenario, result, scenario.latest.played
     outcome.played = case.played
   end
   return outcome
@@ -94,7 +95,7 @@ local function confirm_bare(case, played)
 end
 
 local function text_of(case)
-  local options, texts = case.made.driven, case.result.driven.texts
+  local options, texts = case.scenario.driven, case.result.driven.texts
   local lines = { "-- It fails until this is fixed:",
     "-- " .. printable.line(case.result.violation.text),
     'local raft = require "raft"', 'local saved = require "raft.saved"', "",
@@ -106,7 +107,7 @@ local function text_of(case)
   end
   local fired = {}
   for _, step in ipairs(case.played) do
-    fired[step.given] = step.timers
+    fired[step.drive_step] = step.timers
   end
   table.insert(lines, "  steps = {")
   for at, step in ipairs(options.steps) do
@@ -197,9 +198,9 @@ function failure.of_seed(subject, first, watch)
       return nil
     end
   end
-  local told = story.of_shrunk(case.made, first, subject)
+  local told = story.of_shrunk(case.scenario, first, subject)
   return text_of(case), ("%d of %d steps in %d runs"):format(
-      #case.made.driven.steps, #first.driven.steps, case.runs),
+      #case.scenario.driven.steps, #first.driven.steps, case.runs),
     told, told and "" or steps_text(case.result.driven)
 end
 
@@ -216,35 +217,37 @@ end
 --- Shrinks a failure of the search, repeats it on a cluster, and saves it.
 ---@param subject table see cli/test/sim/subjects.lua
 ---@param runner raft.fuzz.Runner it has failed
----@param given { members: integer?, no_shrink: boolean? }
+---@param options { members: integer?, no_shrink: boolean? }
 ---@param progress fun(text: string)?
 ---@return DriveSaved
-function failure.of_search(subject, runner, given, progress)
+function failure.of_search(subject, runner, options, progress)
   local kind, seed = runner.failure.kind, assert(runner.options.seed)
   local name = kind == "invariant" and kind or "warning"
   local case = new_case(subject, seed, name)
-  case.options.members = given.members or case.options.members
+  case.options.members = options.members or case.options.members
   case.handlers, case.counts_lines = finding.describe(runner), true
   case.wording = shrink_command.wording_of_key(name,
     printable.line(runner.failure.key))
-  local found, played, runs = finding.shrunk(runner, case.handlers,
-    { progress = progress, is_whole = given.no_shrink, is_searched = true })
-  ---@cast found table
-  if found.story then
-    found.story.blames_service = true
+  local report, played, runs = finding.shrunk(runner, case.handlers,
+    { progress = progress, is_whole = options.no_shrink, is_searched = true })
+  ---@cast report table
+  if report.story then
+    report.story.blames_service = true
   end
-  local saved = { finding = found, story = found.story, kind = "spec" }
-  local base, text = scenario_subject.base_name(subject.label, seed), found.spec
+  local saved = { finding = report, story = report.story, kind = "spec" }
+  local base, text = scenario_subject.base_name(subject.label, seed),
+    report.spec
   local path, listed = base:gsub("%-%d+$", "") .. "_found_spec.lua", ""
-  if found.is_confirmed and runner.failure.key ~= kind
+  if report.is_confirmed and runner.failure.key ~= kind
      and confirm_bare(case, played) then
-    saved.scenario, saved.result, saved.kind = case.made, case.result, "small"
+    saved.scenario, saved.result, saved.kind = case.scenario, case.result,
+      "small"
     path, text = base .. "-small.lua", text_of(case)
-    listed = found.story and "" or steps_text(case.result.driven)
+    listed = report.story and "" or steps_text(case.result.driven)
     saved.steps = listed
   end
   processes.check_interrupt()
-  if found.is_confirmed and not given.no_shrink then
+  if report.is_confirmed and not options.no_shrink then
     local written, message = output.create(path, text)
     saved.path, saved.message = written, "cannot write " .. tostring(message)
     if written then

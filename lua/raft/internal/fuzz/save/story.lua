@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- story.lua - the stories (state/story.lua) of lint's findings.
+-- story.lua - adds a story to a finding or a warning of lint.
+--
+-- A story shows the user, entry by entry, what has led to a failure.
+-- member/state/story.lua tells it by replaying a log, so this file converts a
+-- runner's log to that form, and inserts the queries, which no log holds.
 
 local bare = require "raft.machine.bare"
 local migration = require "raft.internal.fuzz.compare.migration"
@@ -35,10 +39,10 @@ local function entries_of(log, last, steps)
 end
 
 local function machine_of(runner)
-  local given = runner.options
-  return { machine = runner.path, sandbox = given.sandbox,
-    options = given.machine_options, instructions = INSTRUCTIONS_MAX,
-    memory = 256 * 1024 * 1024, unsteady = given.seed * 1000 + 1 }
+  local options = runner.options
+  return { machine = runner.path, sandbox = options.sandbox,
+    options = options.machine_options, instructions = INSTRUCTIONS_MAX,
+    memory = 256 * 1024 * 1024, unsteady = options.seed * 1000 + 1 }
 end
 
 local function tell(runner, run)

@@ -2,8 +2,10 @@
 --
 -- timers.lua - keeps a saved pause long enough for its timers.
 --
--- The pause has the counts of the timers that had fired by its end. If an edit
--- makes one of them longer, the pause lasts until that timer has fired too.
+-- A failure may need a timer to fire during a pause. If an edit makes that
+-- timer longer, a pause of fixed length would miss it, and the test would pass.
+-- So a saved pause records how often each timer had fired by its end, and lasts
+-- until those counts are reached again.
 
 local core = require "raft.core"
 local ordered = require "raft.ordered"
@@ -32,11 +34,11 @@ function timers.fired(notes, has_drained)
 end
 
 -- Returns a timer that is set and has not fired often enough, and its time.
-local function awaited(fired, notes, bytes, wanted)
+local function awaited(fired, notes, bytes, tick_us)
   local counts = timers.fired(notes) or {}
   for kind, count in ordered.pairs(fired) do
-    local left = wanted and (counts[kind] or 0) < count
-      and (kind == PLAIN and wanted
+    local left = tick_us and (counts[kind] or 0) < count
+      and (kind == PLAIN and tick_us
         or bytes and private.time_left(select(2, core.decode(bytes)), kind))
     if left then
       return kind, math.max(left, 0)

@@ -1,7 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- corpus.lua - the states from which the guided search continues. It has one
--- entry for each feature (features.lua), and prefers rare and shallow entries.
+-- corpus.lua - the states from which the guided search continues.
+--
+-- Random calls seldom reach a deep state twice, so the search keeps such
+-- states. The corpus has one entry for each feature (features.lua), with a
+-- state that a short sequence with that feature has reached. A round compares a
+-- few random entries, and starts at the one that is rarest, least used and
+-- closest to the initial state. The number of entries is limited, since each
+-- may hold a snapshot.
 
 local Player = require "raft.internal.fuzz.search.player"
 local features = require "raft.internal.fuzz.search.features"
@@ -90,15 +96,15 @@ local function add_entries(self, family, list, depth)
 end
 
 --- Counts the features of a step, and keeps a short path to each.
----@param found table<string, integer[]> from features.of
+---@param by_family table<string, integer[]> from features.of
 ---@param depth integer of the state after that step
 ---@param take_start fun(): raft.fuzz.Start saves that state, if it is needed
 ---@return number fewest how often the step's rarest effect or pair was seen
-function Corpus:add(found, depth, take_start)
+function Corpus:add(by_family, depth, take_start)
   local by_feature, fewest, start = self.by_feature, math.huge, nil
   for _, family in ipairs(features.FAMILIES) do
-    add_entries(self, family, found[family], depth)
-    for _, feature in ipairs(found[family]) do
+    add_entries(self, family, by_family[family], depth)
+    for _, feature in ipairs(by_family[family]) do
       local entry = by_feature[feature]
       if entry then
         entry.seen = entry.seen + 1

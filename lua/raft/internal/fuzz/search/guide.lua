@@ -1,8 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- guide.lua - steers the short rounds of a search by the machine's state. It
--- reads that state after each step, gives the step's features to the corpus,
--- and prefers the commands and the timers that have had rare effects.
+-- guide.lua - steers the short rounds of a search by the machine's state.
+--
+-- Most random calls are refused, or repeat what has been seen. So the guide
+-- reads the state after each successful step, and gives the step's features to
+-- the corpus, which tells how rare they are. For the next step it draws a few
+-- candidates, and prefers one whose case is new or has had rare effects. A case
+-- is a command or a timer, together with the shapes (rows.lua) of the rows that
+-- it names, such as "pay for a seat that is held".
+--
+-- A state that is too large to read quickly gives no guidance.
 
 local Corpus = require "raft.internal.fuzz.search.corpus"
 local Rows = require "raft.internal.fuzz.search.rows"
@@ -132,7 +139,7 @@ function Guide:draw()
   local tries, gains, most = self.tries, self.gains, -1
   work.charge(self.runner, DRAW_WORK)
   work.charge_size(self.runner, "scan", self.rows.view.size)
-  local has_timer = self.runner.wanted
+  local has_timer = self.runner.tick_at
     and self.commands.generator:number(TIMER_ODDS) == 1
   for i = 1, CANDIDATES + (has_timer and 1 or 0) do
     local drawn = i > CANDIDATES and timer_candidate(self)
@@ -155,7 +162,9 @@ function Guide:draw()
   return self.drawn
 end
 
--- What a client has chosen is a name, although it may look like a field.
+-- Tells 'rows' which strings a client has chosen, such as its own name or a new
+-- key. Spelled like "alice", they would otherwise pass for a field or a status
+-- (rows.lua), and each new one would count as a new feature.
 local function note_names(rows, step, drawn)
   local names = { step.caller }
   for _, arg in ipairs(drawn.arguments or {}) do
@@ -188,13 +197,13 @@ function Guide:observe(step, ok, is_kept)
   elseif ok then
     note_names(self.rows, step, drawn)
     read(self)
-    local found = features.of(before, self.rows.view, drawn.name)
-    work.charge(self.runner, #found.pairs / PAIRS_PER_WORK)
-    has_worked = found.effects[1] ~= nil
-    self.has_climbed = found.peaks[1] ~= nil
+    local by_family = features.of(before, self.rows.view, drawn.name)
+    work.charge(self.runner, #by_family.pairs / PAIRS_PER_WORK)
+    has_worked = by_family.effects[1] ~= nil
+    self.has_climbed = by_family.peaks[1] ~= nil
     self.depth = self.depth + (has_worked and 1 or 0)
     if is_kept and not self.is_unread and #self.runner.steps <= STEPS_MAX then
-      gain = 1 / self.corpus:add(found, self.depth, function()
+      gain = 1 / self.corpus:add(by_family, self.depth, function()
         return { checkpoint = checkpoints.take(self.runner), depth = self.depth,
           bounds = self.parameters.bounds, chosen = 0 }
       end)

@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- player.lua - makes the steps of the search, plays them on a runner, counts
--- them, and acts for the clients that wait.
+-- player.lua - makes the steps of the search, and plays them on a runner.
+--
+-- Guided and random rounds choose their calls differently, but both need a
+-- client that behaves like a real one. So the player remembers which commands
+-- wait in a queue, retries or abandons them, and sends the queries with which a
+-- client waits. It also counts each step against the budget, and each success
+-- for the summary.
 
 local refusal = require "raft.internal.support.refusal"
 local work = require "raft.internal.fuzz.run.work"
@@ -104,7 +109,7 @@ end
 function Player:pause_step(mix)
   local runner, generator = self.runner, self.commands.generator
   local us = self.commands:pick(PAUSES) * generator:number(5)
-  local kind = runner.wanted and self.commands:pick(mix)
+  local kind = runner.tick_at and self.commands:pick(mix)
   if kind == "before_timer" then
     us = math.ceil(runner:until_tick() / 1e5 * generator:number(99)) * 1000
   elseif kind == "past_timer" then

@@ -1,6 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- replay.lua - plays steps that may have references on a runner.
+-- replay.lua - plays shrunk or saved steps on a runner.
+--
+-- An argument of such a step may refer to an earlier answer or to the state, so
+-- it is looked up just before the step (save/script.lua). The played steps come
+-- back with their values, answers and states, from which the shrinker finds the
+-- references for its next attempt.
 
 local Script = require "raft.internal.fuzz.save.script"
 local backend_state = require "raft.internal.harness.backend.state"
@@ -18,7 +23,7 @@ local function await_timers(runner, step, script)
   local handle = runner.handle
   timers.await(script, step.fired, function()
     return handle:notes(), handle:view "state",
-      not runner.failure and runner.wanted and runner:until_tick() or nil
+      not runner.failure and runner.tick_at and runner:until_tick() or nil
   end, function(us) runner:play(tables.copy(step, { value = us })) end)
 end
 
@@ -31,7 +36,7 @@ local function play_saved(runner, step)
 end
 
 local function play(runner, step, script, handlers, is_saved)
-  local had_timer = runner.wanted
+  local had_timer = runner.tick_at
   local ok, answer
   if is_saved and (step.verb == "propose" or step.verb == "query") then
     ok, answer = play_saved(runner, step)
@@ -44,7 +49,7 @@ local function play(runner, step, script, handlers, is_saved)
     end
     step.value = answer
     step.timers = runner.is_thorough and timers.fired(runner.handle:notes(),
-      had_timer and not runner.wanted) or nil
+      had_timer and not runner.tick_at) or nil
   elseif step.verb ~= "probe" then
     step.is_ok, step.answer = ok and answer ~= false, answer
     script:note(handlers, step, step.value, ok, answer)

@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- values.lua - how the shrinker changes arguments. Only declared ones change,
--- within their ranges, and never a generator's: a machine may rely on both.
+-- values.lua - how the shrinker changes arguments.
+--
+-- Small and equal values are easier to read, and another value may make a step
+-- unnecessary, as one large deposit replaces several. But a machine may rely on
+-- what its callers send, and a failure with an impossible argument proves no
+-- bug. So only declared arguments change, within their ranges, and those of a
+-- generator never do.
 
 local Samples = require "raft.internal.fuzz.generate.samples"
 local call_arguments = require "raft.internal.fuzz.generate.arguments"
@@ -22,15 +27,15 @@ local function open(job, at)
 end
 
 -- If a declaration has examples, the machine may understand nothing else.
-local function fits(wanted, value)
-  local listed = wanted.choices or wanted.examples
+local function fits(schema, value)
+  local listed = schema.choices or schema.examples
   for _, choice in ipairs(listed or {}) do
     if choice == value then
       return true
     end
   end
-  return not listed and (wanted.kind == "text" or wanted.kind == "whole"
-    or wanted.kind == "number") and Samples.fits(wanted, value)
+  return not listed and (schema.kind == "text" or schema.kind == "whole"
+    or schema.kind == "number") and Samples.fits(schema, value)
 end
 
 -- Calls visit(value, argument, try, at) for each argument, the last one first.
@@ -58,7 +63,7 @@ local function changed(job, first, change)
     local step, arguments = open(job, at)
     for _, argument in ipairs(arguments) do
       local new = change(argument.holder[argument.key], argument.name)
-      if new and fits(argument.wanted, new) then
+      if new and fits(argument.schema, new) then
         argument.holder[argument.key], changes[at] = new, step
       end
     end
@@ -77,8 +82,8 @@ end
 ---@param job raft.fuzz.Job
 function values.raise(job)
   each(job, function(old, argument, try)
-    local most = math.min(argument.wanted.max or 0, PLENTY)
-    if type(old) == "number" and old < most and fits(argument.wanted, most) then
+    local most = math.min(argument.schema.max or 0, PLENTY)
+    if type(old) == "number" and old < most and fits(argument.schema, most) then
       try(most)
     end
   end)
@@ -90,7 +95,7 @@ function values.unify(job)
   local seen = {}
   each(job, function(old, argument)
     local name = argument.name
-    if fits(argument.wanted, old) and not argument.wanted.choices then
+    if fits(argument.schema, old) and not argument.schema.choices then
       seen[name] = seen[name] or old
       if seen[name] ~= old then
         replace(job, old, seen[name], type(old) == "number" and name)
@@ -127,11 +132,12 @@ end
 function values.add(job, first, second)
   for number, other in ipairs((select(2, open(job, second)))) do
     local step, arguments = open(job, first)
-    local own, more = arguments[number], other.holder[other.key]
-    local old = own and own.wanted == other.wanted and own.holder[own.key]
+    local argument, more = arguments[number], other.holder[other.key]
+    local old = argument and argument.schema == other.schema
+      and argument.holder[argument.key]
     if type(old) == "number" and type(more) == "number"
-       and fits(own.wanted, old + more) then
-      own.holder[own.key] = old + more
+       and fits(argument.schema, old + more) then
+      argument.holder[argument.key] = old + more
       if job:try { [first] = step, [second] = false } then
         return true
       end
@@ -148,12 +154,12 @@ function values.vary(job)
     for dropped = at + 1, #job.steps do
       for _, other in ipairs((select(2, open(job, dropped)))) do
         local value = other.holder[other.key]
-        local news = argument.wanted.choices or { value }
+        local news = argument.schema.choices or { value }
         if type(old) == "number" and type(value) == "number" then
           news = { value, old - value }
         end
         for _, new in ipairs(other.name == argument.name and news or {}) do
-          if new ~= old and fits(argument.wanted, new) and try(new, dropped)
+          if new ~= old and fits(argument.schema, new) and try(new, dropped)
           then
             return
           end
@@ -171,7 +177,7 @@ local function lower_scalar(job, old, argument, try)
     elseif type(old) == "number" and old < 0 then
       new = -new
     end
-    if fits(argument.wanted, new) and (replace(job, old, new)
+    if fits(argument.schema, new) and (replace(job, old, new)
        or type(old) == "number" and (try(new)
          or replace(job, old, new, argument.name))) then
       return
@@ -180,22 +186,22 @@ local function lower_scalar(job, old, argument, try)
 end
 
 local function lower_one(job, old, argument, try)
-  local wanted, absent = argument.wanted, nil
+  local schema, absent = argument.schema, nil
   if type(argument.key) == "number" and argument.key < #argument.holder then
     absent = core.null
   end
-  if old == absent or wanted.is_optional and try(absent) then
+  if old == absent or schema.is_optional and try(absent) then
     return
-  elseif wanted.kind == "boolean" and old == true then
+  elseif schema.kind == "boolean" and old == true then
     try(false)
-  elseif wanted.kind == "list" and type(old) == "table" then
+  elseif schema.kind == "list" and type(old) == "table" then
     for at = #old, 1, -1 do
       local item = table.remove(old, at)
-      if #old < wanted.min or not try(old) then
+      if #old < schema.min or not try(old) then
         table.insert(old, at, item)
       end
     end
-  elseif fits(wanted, old) and not wanted.choices then
+  elseif fits(schema, old) and not schema.choices then
     lower_scalar(job, old, argument, try)
   end
 end
