@@ -3,12 +3,27 @@
 -- outcome.lua - adds what a ProgramHost knows to the simulator's result.
 
 local ordered = require "raft.ordered"
-local recorded = require "raft.internal.harness.sim.recorded"
 
 local outcome = {}
 
 -- Starting a child process takes about as long as this many events.
 local START_EVENTS = 500
+
+--- Returns whether a client began a command before its previous one had ended.
+---@param handle raft.core.Sim
+---@return boolean
+local function has_overlap(handle)
+  local ends = {}
+  for _, call in ipairs(handle:operations()) do
+    if call.kind == "write" then
+      if call.from < (ends[call.client] or 0) then
+        return true
+      end
+      ends[call.client] = call.to or math.huge
+    end
+  end
+  return false
+end
 
 ---@param host ProgramHost
 ---@return SimResult
@@ -32,7 +47,7 @@ function outcome.of(host)
   result.has_run_on = host.settled_at and result.now > host.settled_at or nil
   result.nodes = #host.turns.last_states
   result.has_overlap = host.read.exactly_once and host.flat.record == 1
-    and recorded.has_overlap(host.handle) or nil
+    and has_overlap(host.handle) or nil
   if result.violation then
     result.violation.is_endless = host.is_endless
       or result.violation.name == "storm" or nil

@@ -5,7 +5,6 @@
 
 local backend_state = require "raft.internal.harness.backend.state"
 local interface = require "raft.internal.harness.backend.interface"
-local recorded = require "raft.internal.harness.sim.recorded"
 
 local Sim = {}
 
@@ -47,7 +46,7 @@ function Sim:count_steps()
 end
 
 function Sim:fault_records()
-  return self:trace_span() <= 1 and recorded.records(self) or nil
+  return self:trace_span() <= 1 and self:records(1, 2 ^ 32 - 1) or nil
 end
 
 local sim_backend = {}

@@ -12,8 +12,7 @@
 -- which advances only in the methods that run the simulation, such as run_for.
 
 local Client = require "raft.internal.harness.sim.client"
-local devices = require "raft.internal.harness.sim.devices"
-local recorded = require "raft.internal.harness.sim.recorded"
+local core = require "raft.core"
 local schedule = require "raft.schedule"
 local sim_options = require "raft.internal.harness.sim.options"
 
@@ -24,10 +23,6 @@ local sim_options = require "raft.internal.harness.sim.options"
 ---@field read table? the options that the simulation was created with
 local Simulation = {}
 Simulation.__index = Simulation
-
-for name, method in pairs(devices) do
-  Simulation[name] = method
-end
 
 --- Wraps a raft.core simulation in a Simulation object.
 ---@param read table? options as sim_options.read returns them
@@ -192,6 +187,102 @@ function Simulation:slow_link(from, to, us)
   return self.handle:slow_link(from, to, us)
 end
 
+-- ---- disks, clocks and memory -----------------------------------------------
+
+--- Makes the 'nth' operation from now fail. 0 cancels the failure.
+---@param id integer
+---@param part string "disk" (writes and syncs) or "machine"
+---@param nth integer? default: 1
+function Simulation:fail(id, part, nth)
+  return self.handle:fail(id, part, nth)
+end
+
+--- Makes 'count' allocations in a row fail, from the 'nth' on. An 'nth' of 0
+--- cancels the failure.
+---@param id integer
+---@param nth integer
+---@param count integer? default: 1
+function Simulation:fail_memory(id, nth, count)
+  return self.handle:fail_memory(id, nth, count)
+end
+
+--- Makes a member run out of memory when it converts its state in an upgrade.
+---@param id integer
+---@param which string "copy" fails only conversions that keep the old state in
+--- memory, "any" fails all, and "off" fails none
+function Simulation:short_memory(id, which)
+  return self.handle:short_memory(id, which)
+end
+
+--- As the option 'full' of cluster:machine, while 'state' is "on".
+---@param id integer
+---@param state "on"|"off"|nil default: "off"
+function Simulation:fill_memory(id, state)
+  return self.handle:fill_memory(id, state)
+end
+
+--- As the option 'stalls' of cluster:machine, while 'state' is "on".
+---@param id integer
+---@param state "on"|"off"|nil default: "off"
+function Simulation:stall(id, state)
+  return self.handle:stall(id, state)
+end
+
+--- Makes each sync take 'us' microseconds longer.
+---@param id integer
+---@param us integer? default: 0
+function Simulation:slow(id, us)
+  return self.handle:slow(id, us)
+end
+
+--- Leaves only that many 'bytes' free on the disk. Without 'bytes', it removes
+--- the limit.
+---@param id integer
+---@param bytes integer?
+function Simulation:fill(id, bytes)
+  return self.handle:fill(id, bytes)
+end
+
+--- Replaces the disk of a stopped member by an empty one.
+---@param id integer
+function Simulation:wipe(id)
+  return self.handle:wipe(id)
+end
+
+--- Damages one file of a stopped member, such as a log segment or a snapshot.
+---@param id integer
+---@param how string? "flip" flips a bit, "short" truncates the file, "gone"
+--- deletes it; default: decided by the seed
+---@param where { file: integer, place: integer }? selects the file and the
+--- position of the damage in it
+---@return boolean is_damaged whether a file that matters is now damaged.
+--- Nothing is damaged while the disk has unsynced changes.
+function Simulation:rot(id, how, where)
+  return self.handle:rot(id, how, where)
+end
+
+--- As the option 'lies' of cluster:disk, while 'state' is "on".
+---@param id integer
+---@param state string? default: "off"
+function Simulation:lie(id, state)
+  return self.handle:lie(id, state)
+end
+
+--- Moves the wall clock by 'us' microseconds, which may be negative.
+---@param id integer
+---@param us integer
+function Simulation:jump(id, us)
+  return self.handle:jump(id, us)
+end
+
+--- Makes the monotonic clock too fast by 'ppm' parts per million. A negative
+--- number makes it slow, and 0 ends the drift.
+---@param id integer
+---@param ppm integer
+function Simulation:drift(id, ppm)
+  return self.handle:drift(id, ppm)
+end
+
 -- ---- admin requests --------------------------------------------------------
 
 --- Asks a member to make these members the 'voters' and the 'learners'. Each is
@@ -305,7 +396,17 @@ end
 ---@param last integer?
 ---@return table[]
 function Simulation:records(pattern, first, last)
-  return recorded.records(self.handle, pattern, first, last)
+  local records = self.handle:records(first or 1, last or 2 ^ 32 - 1)
+  if not pattern then
+    return records
+  end
+  local matches = {}
+  for _, record in ipairs(records) do
+    if record.kind:find(pattern) then
+      matches[#matches + 1] = record
+    end
+  end
+  return matches
 end
 
 --- Lists the operations of all clients, oldest first. Each has a 'number', a
@@ -314,7 +415,15 @@ end
 --- answer ('to'), a 'code' such as "ok", and the 'result'.
 ---@return table[]
 function Simulation:operations()
-  return recorded.operations(self.handle)
+  local list = self.handle:operations()
+  for _, operation in ipairs(list) do
+    operation.value = select(2, core.decode(operation.bytes))
+    if operation.result_bytes and #operation.result_bytes > 0 then
+      operation.result = select(2, core.decode(operation.result_bytes))
+    end
+    operation.bytes, operation.result_bytes = nil, nil
+  end
+  return list
 end
 
 --- Returns the trace as text: "     1.250 ms  2 t3  raft.role from=…" is an
@@ -322,7 +431,17 @@ end
 ---@param pattern string? a Lua pattern for the text, such as "^raft%."
 ---@return string[] lines
 function Simulation:conversation(pattern)
-  return recorded.lines(self.handle, pattern)
+  local lines, at = {}, (self.handle:trace_span())
+  while true do
+    local text, time, member, term = self.handle:trace(at)
+    if not text then
+      return lines
+    elseif not pattern or text:find(pattern) then
+      lines[#lines + 1] = ("%12.3f ms  %d t%d  %s"):format(time / 1000,
+        member, term, text)
+    end
+    at = at + 1
+  end
 end
 
 return Simulation
