@@ -170,9 +170,8 @@ function parts.heals(read)
 end
 
 function parts.profiles(read)
-  local comments = comments_of(read "lua/raft/internal/harness/sim/profiles.lua"
-    .. read "lua/raft/internal/harness/sim/drawn_profiles.lua"
-    .. read "lua/raft/internal/harness/sim/lasting.lua")
+  local comments = comments_of(
+    read "lua/raft/internal/harness/sim/profiles.lua")
   local rows = {}
   for i, name in ipairs(profile_names) do
     local text = meaning(name, comments[name]):gsub('"([%l_]+)"', code)

@@ -7,8 +7,6 @@
 -- how often a fault is chosen compared with the others; loss, duplicate and
 -- similar rates are permille of all messages.
 
-local drawn_profiles = require "raft.internal.harness.sim.drawn_profiles"
-local lasting = require "raft.internal.harness.sim.lasting"
 local tables = require "raft.internal.support.tables"
 
 local MS = 1000
@@ -347,8 +345,54 @@ profiles.balancer = changing {
   client_cut = 1, heal = "some",
 }
 
-tables.update(profiles, drawn_profiles)
-tables.update(profiles, lasting)
+-- ---- profiles whose options each seed chooses -------------------------------
+
+--- Each seed selects about half of the faults, and its own limits and timings
+--- (sim/swarm.lua).
+profiles.swarm = { swarm = 1 }
+
+--- The first 0.4 to 2 s of a cluster, with dense faults, few commands and
+--- early snapshots. Each seed selects its own options (sim/drawn.lua).
+profiles.birth = { swarm = "birth" }
+
+--- Like the profile "birth", with limits so low that requests are refused and
+--- sessions expire.
+profiles.tiny = { swarm = "tiny" }
+
+--- Like the profile "swarm", with older copies of disks, slow networks,
+--- forwarded upgrades, and limits down to 16 bytes.
+profiles.wide = { swarm = "wide" }
+
+--- Sessions and idempotency keys reach their limits, which each member draws
+--- anew when it starts. Most seeds have a machine that keeps its state through
+--- a crash, as a database does.
+profiles.sessions = { swarm = "sessions" }
+
+--- Clients repeat commands with idempotency keys, while outages, cut
+--- connections and jumps of the clocks last longer than `key_expire`.
+profiles.outages = { swarm = "outages" }
+
+-- ---- profiles whose last faults never end -----------------------------------
+
+--- A minority keeps cut links, full disks, hung machines and unfinished
+--- restores for ever. The majority must serve. Member 3 is a witness.
+profiles.unfit = {
+  members = 5, witnesses = 8, heal = "unfit",
+  clients = 2, duration_us = 2000 * MS, settle_us = 120000 * MS,
+  fault_us = 400 * MS, fault_length_us = 3000 * MS, crash = 1, isolate = 4,
+  limits = { segment_bytes = 8192, batch_bytes = 1024, snapshot_bytes = 2048,
+    retained_entries = 1 },
+}
+
+--- After crashes and partitions, the leader's disk, machine, process or links
+--- stay slow. After 6 s and one transfer, no call may take over 50 ms.
+profiles.slow_leader = {
+  slow_leader_us = 30000 * MS, clients = 1,
+  duration_us = 2000 * MS, fault_us = 400 * MS, crash = 1, isolate = 1,
+  delay_max_us = 1000,
+}
+
+-- ---- names ------------------------------------------------------------------
 
 local UNMIXED = { balancer = true, outages = true, sessions = true,
   slow_leader = true }
