@@ -12,15 +12,14 @@
 -- A recorded random decision refers to the Nth message of some kind, so
 -- removing one decision changes which messages the later decisions hit. If a
 -- run has many decisions, the shrinker therefore first reduces the actions and
--- the duration, with fresh random decisions (shrink/sample.lua,
--- shrink/chance.lua).
+-- the duration, with fresh random decisions.
 
-local chance = require "raft.internal.harness.shrink.chance"
+local chances = require "raft.internal.harness.schedule.chances"
 local chunks = require "raft.internal.support.chunks"
 local cut = require "raft.internal.harness.shrink.cut"
 local members = require "raft.internal.harness.shrink.members"
+local random = require "raft.internal.support.random"
 local rows = require "raft.internal.harness.shrink.rows"
-local sample = require "raft.internal.harness.shrink.sample"
 local saved = require "raft.internal.harness.schedule.saved"
 local tables = require "raft.internal.support.tables"
 
@@ -41,10 +40,6 @@ local shrink = {}
 ---@field events_budget integer maximum number of events in all runs together
 local Shrinker = {}
 Shrinker.__index = Shrinker
-
-for _, methods in ipairs { chance, sample } do
-  tables.update(Shrinker, methods)
-end
 
 -- Extends the duration of a candidate schedule, because the failure may come
 -- later once actions have been removed. A schedule that ends with a fault-free
@@ -138,7 +133,7 @@ end
 function Shrinker:try_without(is_dropped)
   local candidate = cut.without(self.best, is_dropped)
   if self.is_drawing then
-    return self:try_seeds(chance.drawn(candidate), self:seeds(),
+    return self:try_seeds(cut.redrawn(candidate), self:seeds(),
       has_fewer_actions)
   end
   return self:try(candidate, has_fewer_rows)
@@ -192,6 +187,320 @@ function Shrinker:try_each(candidates)
   end
 end
 
+-- ---- without random decisions -----------------------------------------------
+
+-- In a run with thousands of random decisions (lost messages, delays), removing
+-- one of them changes everything that follows. So the next steps discard the
+-- recorded decisions and replay only the actions, either without random faults
+-- and delays or with newly generated ones. To keep such runs similar to each
+-- other, the steps set the simulator option bits_by_time. It derives the
+-- members' random numbers from the simulated time, so that they do not depend
+-- on how many numbers were generated before.
+
+-- Fixed message and sync latencies to try in runs that have no random delays:
+-- the defaults, slow messages, slow disks, or both slow.
+local CALM = {
+  {}, { delay_min_us = 1600 }, { sync_min_us = 1500 },
+  { delay_min_us = 1600, sync_min_us = 1500 },
+  { delay_min_us = 5000 }, { sync_min_us = 10000 },
+}
+
+local MANY = 60 -- the most random decisions worth removing one at a time
+
+--- Returns whether the smallest failing schedule has too many random decisions
+--- to shrink it by removing them one at a time.
+---@return boolean
+function Shrinker:has_many_decisions()
+  return count_of(self.best, is_decision) > MANY
+end
+
+--- Tries to reproduce the failure with all random decisions (lost messages,
+--- delays, …) removed from the schedule. If that does not work, removes only
+--- the decisions that are delays.
+---@param seeds integer how many other seeds to try for each smaller schedule
+function Shrinker:calm_down(seeds)
+  for _, is_dropped in ipairs { is_decision, function (row)
+    return row[1] == "delay"
+  end } do
+    for _, calm in ipairs(CALM) do
+      local candidate = cut.without(self.best, is_dropped)
+      tables.update(candidate.sim_options, calm)
+      candidate.sim_options.bits_by_time = 1
+      if #candidate.schedule < #self.best.schedule
+         and self:try_seeds(candidate, seeds) then
+        return
+      end
+    end
+  end
+end
+
+-- ---- restricting faults to time windows -----------------------------------
+
+local WINDOW_MIN_US = 100000
+local PARTS = { 16, 8, 4, 2 }
+local PLACES = 8
+local MOST_SEEDS = 2000
+-- How many simulator events Shrinker:try_windows may spend on one window
+-- length.
+local WINDOW_EVENTS = 1000000
+
+local function is_shorter(made, best)
+  return made.sim_options.duration_us * 4 < best.sim_options.duration_us * 3
+    and #made.schedule <= #best.schedule
+end
+
+-- Chooses the losses and delays for attempt 'number' of Shrinker:try_windows.
+-- Even-numbered attempts get new random ones, if the schedule has fault rates.
+-- All other attempts get fixed latencies, because many failures are just as
+-- likely when all messages take the same time.
+local function set_chance(candidate, number)
+  candidate.sim_options.bits_by_time = 1
+  candidate.redraw = candidate.fault_rates and number % 2 == 0 or nil
+  if not candidate.redraw then
+    tables.update(candidate.sim_options,
+      CALM[math.floor(number / 2) % #CALM + 1])
+  end
+end
+
+--- Tries to reproduce the failure with only the actions of one time window.
+--- About half of the attempts use the window at the end of the run, which
+--- usually contains the cause. Some attempts lower the snapshot threshold, so
+--- that the shorter run still writes enough data to trigger a snapshot.
+---@param part integer each window covers 1/part of the run's duration
+---@param events integer how many simulator events all attempts together may use
+---@return boolean has_found
+function Shrinker:try_windows(part, events)
+  local whole = self.best.sim_options.duration_us
+  local length = math.floor(whole / part)
+  local ends = self.events + events
+  local windows = {}
+  for place = 0, PLACES - 1 do
+    windows[place] = cut.without(cut.window(self.best,
+      math.floor((whole - length) * (PLACES - 1 - place) / (PLACES - 1)),
+      length), is_decision)
+  end
+  for number = 1, MOST_SEEDS do
+    local pair = math.floor(number / 2)
+    local place = pair % 2 == 0 and 0 or math.floor(pair / 2) % PLACES
+    local candidate = cut.copy(windows[place])
+    local limits = candidate.sim_options.limits
+    if limits and limits.snapshot_bytes and number % 3 == 0 then
+      limits.snapshot_bytes = math.ceil(limits.snapshot_bytes / 8)
+    end
+    set_chance(candidate, number)
+    candidate.seed = number
+    if self:try(candidate, is_shorter) then
+      return true
+    elseif self.events >= ends or self:is_spent() then
+      return false
+    end
+  end
+  return false
+end
+
+--- Narrows the run to a shorter time window that still fails. Repeats the
+--- narrowing until no such window is found, or the schedule has at most MANY
+--- random decisions.
+---@param events integer the budget of simulator events for each window length
+function Shrinker:narrow(events)
+  local is_narrower
+  repeat
+    is_narrower = false
+    for _, part in ipairs(PARTS) do
+      if not is_narrower and not self:is_spent()
+         and (self.best.sim_options.duration_us or 0) / part
+           >= WINDOW_MIN_US then
+        is_narrower = self:try_windows(part, events)
+      end
+    end
+  until not is_narrower or not self:has_many_decisions()
+end
+
+-- ---- fault rates ----------------------------------------------------------
+
+-- Tries to switch off each kind of random fault or delay in turn.
+function Shrinker:lower_rates()
+  for _, name in ipairs(chances.names) do
+    local best = self.best
+    local calm = chances.calmest(name, best.sim_options)
+    local rates = tables.copy(best.fault_rates)
+    if calm and (rates[name] or 0) > calm then
+      rates[name] = calm
+      local candidate = cut.redrawn(best)
+      candidate.fault_rates = rates
+      self:try_seeds(candidate, self:seeds())
+    end
+  end
+end
+
+-- Tries to remove actions, such as crashes and requests, from the schedule.
+-- Each attempt chooses message losses and delays anew.
+function Shrinker:thin_out()
+  self.is_drawing = true
+  self:drop_classes(rows.client_of)
+  self:drop_classes(rows.action_of)
+  self:lower_rates()
+  self:drop_chunks(is_action)
+  self:lower_rates()
+  self.is_drawing = false
+end
+
+-- ---- random subsets of the actions ------------------------------------------
+
+-- Most failures need only a few actions, but these must be timed right, for
+-- example a membership change just before a leader's first commit. Removing a
+-- row from a long run changes the timing of everything after it, so hardly any
+-- row can be removed alone. Instead, each attempt here keeps a random subset of
+-- the actions, gives them new times, and uses a new seed. Most attempts do not
+-- reproduce the failure, but a short attempt takes less than a millisecond. An
+-- attempt that does reproduce it is much smaller than the original run.
+
+-- Groups the indexes of schedule rows by their action, such as "crash".
+local function by_kind(list)
+  local kinds, order = {}, {}
+  for at, row in ipairs(list) do
+    local name = row[1] == "invoke" and "invoke " .. row[3] or row[1]
+    if not kinds[name] then
+      kinds[name] = {}
+      order[#order + 1] = kinds[name]
+    end
+    table.insert(kinds[name], at)
+  end
+  return order
+end
+
+local FEW = 6
+-- Some functions below keep a random fraction of the schedule's rows (1/2, 1/4,
+-- …). That fraction is at least 1 / 2^DEPTH.
+local DEPTH = 5
+
+-- Ways to choose the schedule rows to keep. Each takes the rows and a random
+-- number generator, and returns a set of row numbers.
+local KEEP = {
+  -- Keeps a few rows. Each kind of action is equally likely, because otherwise
+  -- client requests would dominate, and most failures do not need them.
+  function (list, drawn)
+    local kinds, kept = by_kind(list), {}
+    for _ = 1, drawn:number(FEW) do
+      local kind = kinds[drawn:number(#kinds)]
+      kept[kind[drawn:number(#kind)]] = true
+    end
+    return kept
+  end,
+  -- Keeps some rows of each kind of action, but drops up to about half of the
+  -- kinds entirely.
+  function (list, drawn)
+    local kept, lost = {}, drawn:number(50)
+    for _, kind in ipairs(by_kind(list)) do
+      if drawn:number(100) > lost then
+        local one_in = 2 ^ drawn:number(DEPTH) / 2
+        for _, at in ipairs(kind) do
+          kept[at] = drawn:number(one_in) == 1 or nil
+        end
+      end
+    end
+    return kept
+  end,
+  -- Keeps a contiguous range of rows. Half of the time this is the end of the
+  -- run, which usually contains the cause.
+  function (list, drawn)
+    local kept, length = {}, math.ceil(#list / 2 ^ drawn:number(DEPTH))
+    local last = drawn:number(2) == 1 and #list
+      or length + drawn:number(#list - length + 1) - 1
+    for at = last - length + 1, last do
+      kept[at] = true
+    end
+    return kept
+  end,
+}
+
+-- Redirects an admin request to whichever member leads in the new run, since
+-- that may not be the leader of the recorded run.
+local function to_leader(row)
+  if row[1] == "set_members" or row[1] == "transfer"
+     or row[1] == "set_self" then
+    row[2] = 0
+  end
+  return row
+end
+
+local FIRST_US = 1000000 -- latest time of the first action
+local HALVINGS = 8
+
+-- Copies the rows whose numbers are in the set 'kept', and shortens each pause
+-- between them by halving it a random number of times, possibly zero. Returns
+-- the copies and the time of the last one.
+local function hurry(list, kept, drawn)
+  local made, time, before = {}, 0, nil
+  local halvings = drawn:number(HALVINGS)
+  for at, row in ipairs(list) do
+    if kept[at] then
+      local pause = before and row.at - before or math.min(row.at, FIRST_US)
+      time = math.floor(time + pause / 2 ^ (drawn:number(halvings) - 1))
+      before = row.at
+      local copy = to_leader(tables.copy(row))
+      copy.at, copy.after = time, nil
+      made[#made + 1] = copy
+    end
+  end
+  return made, time
+end
+
+-- Values to try for the minimum latency of a message or a disk sync.
+local SLOWEST_US = { 0, 2000, 10000 }
+
+local function draw(actions, number, is_calm)
+  local drawn, candidate = random.new(number), cut.copy(actions)
+  local options = candidate.sim_options
+  local keep = KEEP[drawn:number(#KEEP)]
+  local last
+  candidate.schedule, last = hurry(actions.schedule,
+    keep(actions.schedule, drawn), drawn)
+  candidate.seed, options.duration_us, options.clients = number, last + 1000, 0
+  options.bits_by_time = 1
+  candidate.redraw = not is_calm and drawn:number(2) == 1 or nil
+  if not candidate.redraw then
+    options.delay_min_us = SLOWEST_US[drawn:number(#SLOWEST_US)]
+    options.sync_min_us = SLOWEST_US[drawn:number(#SLOWEST_US)]
+  end
+  return candidate
+end
+
+local function has_fewer_of_both(made, best)
+  return #made.schedule < #best.schedule
+    and count_of(made, is_action) < count_of(best, is_action)
+end
+
+-- The search gives up when it has spent a budget of simulator events without
+-- finding a smaller failing schedule. The budget is RUNS times the events of
+-- the smallest failing schedule so far, but at most EVENTS.
+local EVENTS, RUNS = 2000000, 400
+
+--- Tries random subsets of the schedule's actions until at most FEW actions are
+--- left, or the budget is spent without finding a smaller failing schedule.
+---@return boolean has_found
+function Shrinker:pick_some()
+  local number, ends = 0, 0
+  local first, best, actions, is_calm = self.best, nil, nil, nil
+  repeat
+    if best ~= self.best then
+      best = self.best
+      ends = self.events + math.min(EVENTS, RUNS * (self.cost + 1))
+      actions = cut.without(best, is_decision)
+      is_calm = not best.fault_rates or #actions.schedule == #best.schedule
+    end
+    ---@cast actions Schedule
+    if #actions.schedule <= FEW then
+      break
+    end
+    number = number + 1
+    self:try(draw(actions, number, is_calm), has_fewer_of_both)
+  until self.events >= ends or self:is_spent()
+  return self.best ~= first
+end
+
+-- ---- the order of the steps -------------------------------------------------
+
 local function size_of(schedule)
   return #schedule.schedule * 1000 + schedule.members * 10
     + members.clients(schedule)
@@ -235,7 +544,7 @@ function Shrinker:all()
   self:calm_down(math.min(3, math.floor(CALM_EVENTS / (self.cost + 1))))
   if self:has_many_decisions() then
     if not self:pick_some() then
-      self:narrow(chance.WINDOW_EVENTS)
+      self:narrow(WINDOW_EVENTS)
       self:pick_some()
     end
     self:calm_down(3)
@@ -248,7 +557,7 @@ function Shrinker:all()
   self:drop_classes(rows.kind_and_subject)
   self:rounds()
   if #self.best.schedule > LONG then
-    self:narrow(chance.WINDOW_EVENTS / 4)
+    self:narrow(WINDOW_EVENTS / 4)
     self:rounds()
   end
   self:polish()

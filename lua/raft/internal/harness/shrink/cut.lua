@@ -54,6 +54,16 @@ function shrink_cut.without(schedule, is_dropped)
   end)
 end
 
+--- Returns a copy of a schedule that keeps its actions (crashes, requests), but
+--- chooses message losses and delays anew when it runs.
+---@param candidate Schedule
+---@return Schedule
+function shrink_cut.redrawn(candidate)
+  local other = shrink_cut.without(candidate, rows.is_decision)
+  other.redraw = true
+  return other
+end
+
 --- Copies a schedule with only the actions of a time window, and shifts their
 --- times so that the window begins at time 0. Random decisions, such as lost
 --- messages, have no time and are all kept.

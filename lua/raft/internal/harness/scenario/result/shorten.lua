@@ -6,7 +6,6 @@
 -- Each such change alters all that the clients do afterwards. So a candidate
 -- that passes is tried again with other seeds.
 
-local chance = require "raft.internal.harness.shrink.chance"
 local cut = require "raft.internal.harness.shrink.cut"
 local rows = require "raft.internal.harness.shrink.rows"
 local tables = require "raft.internal.support.tables"
@@ -31,7 +30,7 @@ local function try(search, changes)
     if seed > 0 then
       attempt = cut.without(candidate, rows.is_decision)
       if seed % 2 == 0 then
-        attempt = chance.drawn(attempt)
+        attempt = cut.redrawn(attempt)
       end
       attempt.seed = seed
     end
