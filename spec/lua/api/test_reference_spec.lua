@@ -4,7 +4,7 @@
 -- public function and option of the running product, and no others.
 
 local cluster = require "raft.internal.harness.scenario.cluster"
-local faults = require "raft.internal.harness.scenario.faults"
+local faults = require "raft.internal.harness.scenario.cluster.faults"
 local kinds = require "raft.internal.harness.nemesis.kinds"
 local ordered = require "raft.ordered"
 local raft = require "raft"
@@ -54,9 +54,9 @@ local OPTIONS = {
   Expectations = { require("raft.internal.harness.scenario.result.expect").read,
     "SCHEMA" },
   ["cluster:upgrade"] =
-    { require("raft.internal.harness.scenario.upgrade").run, "SCHEMA" },
+    { require("raft.internal.harness.scenario.cluster.upgrade").run, "SCHEMA" },
   ["cluster:rot"] =
-    { require("raft.internal.harness.scenario.devices").rot, "ROT" },
+    { require("raft.internal.harness.scenario.cluster.devices").rot, "ROT" },
   ["Options of built-in workloads"] = { raft.workload.register, "SCHEMA" },
   ["Options of workloads for services"] = {
     require("raft.internal.harness.workload.services").new, "SCHEMA" },

@@ -29,8 +29,11 @@ local function methods(class, heading, text, implied)
 end
 
 local function of_cluster(file, only, without)
-  return { "internal/harness/scenario/" .. file, "Cluster:", as = "cluster:",
-    only = only, without = without }
+  local path = "internal/harness/scenario/cluster"
+  if file ~= "cluster" then
+    path = path .. "/" .. file
+  end
+  return { path, "Cluster:", as = "cluster:", only = only, without = without }
 end
 
 local unit = {

@@ -4,7 +4,7 @@
 
 local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
-local moments = require "raft.internal.harness.scenario.moments"
+local moments = require "raft.internal.harness.scenario.cluster.moments"
 
 local page = {}
 

@@ -2,7 +2,7 @@
 --
 -- cluster.lua - the cluster that a scenario's functions receive.
 --
--- Its methods start and stop members, cause faults (verbs.lua),
+-- Its methods start and stop members, cause faults (cluster/verbs.lua),
 -- create clients and coroutines, and wait. A scenario sees only what clients,
 -- status and logs show, never the internal state of a member. The members are
 -- simulated, or real processes (chaos/cluster.lua); in both cases the
@@ -10,22 +10,22 @@
 --
 -- An invalid argument raises a one-line error that points to the user's code.
 
-local actions = require "raft.internal.harness.scenario.actions"
-local apps = require "raft.internal.harness.scenario.apps"
+local actions = require "raft.internal.harness.scenario.cluster.actions"
+local apps = require "raft.internal.harness.scenario.cluster.apps"
 local arguments = require "raft.internal.harness.scenario.arguments"
 local cycle = require "raft.internal.harness.nemesis.cycle"
-local events = require "raft.internal.harness.scenario.events"
+local events = require "raft.internal.harness.scenario.cluster.events"
 local evidence = require "raft.internal.harness.scenario.evidence"
-local healing = require "raft.internal.harness.scenario.healing"
+local healing = require "raft.internal.harness.scenario.cluster.healing"
 local messages = require "raft.internal.support.messages"
-local moments = require "raft.internal.harness.scenario.moments"
+local moments = require "raft.internal.harness.scenario.cluster.moments"
 local processes = require "raft.internal.harness.scenario.processes"
 local quantity = require "raft.internal.support.quantity"
 local random_numbers = require "raft.internal.support.random"
 local scenario_client = require "raft.internal.harness.scenario.client"
 local steps = require "raft.internal.harness.scenario.steps"
 local user_line = require "raft.internal.support.user_code.user_line"
-local verbs = require "raft.internal.harness.scenario.verbs"
+local verbs = require "raft.internal.harness.scenario.cluster.verbs"
 
 ---@class Cluster
 ---@field handle Backend
@@ -309,8 +309,8 @@ function Cluster:upgrade(machine, given)
   if type(machine) ~= "string" then
     self:not_applicable("the simulator has no upgrade")
   end
-  return require("raft.internal.harness.scenario.upgrade").run(self, machine,
-    given)
+  return require("raft.internal.harness.scenario.cluster.upgrade").run(self,
+    machine, given)
 end
 
 -- ---- the class ------------------------------------------------------------

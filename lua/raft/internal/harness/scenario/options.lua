@@ -6,7 +6,7 @@
 -- file and line of the user's scenario.
 
 local address = require "raft.internal.support.address"
-local apps = require "raft.internal.harness.scenario.apps"
+local apps = require "raft.internal.harness.scenario.cluster.apps"
 local check = require "raft.check"
 local core = require "raft.core"
 local expect = require "raft.internal.harness.scenario.result.expect"

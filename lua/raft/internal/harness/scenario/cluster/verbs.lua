@@ -4,14 +4,14 @@
 -- backend/faults.lua. Each call of one is counted, recorded for a replay, and
 -- checked for its effect.
 
-local admin = require "raft.internal.harness.scenario.admin"
+local admin = require "raft.internal.harness.scenario.cluster.admin"
 local arguments = require "raft.internal.harness.scenario.arguments"
-local devices = require "raft.internal.harness.scenario.devices"
+local devices = require "raft.internal.harness.scenario.cluster.devices"
 local evidence = require "raft.internal.harness.scenario.evidence"
 local fault_rows = require "raft.internal.harness.backend.faults"
-local faults = require "raft.internal.harness.scenario.faults"
+local faults = require "raft.internal.harness.scenario.cluster.faults"
 local recorded = require("raft.internal.harness.nemesis.journal").recorded
-local snapshot = require "raft.internal.harness.scenario.snapshot"
+local snapshot = require "raft.internal.harness.scenario.cluster.snapshot"
 local steps = require "raft.internal.harness.scenario.steps"
 local user_line = require "raft.internal.support.user_code.user_line"
 

@@ -13,7 +13,7 @@ local faults = require "raft.internal.harness.backend.faults"
 local messages = require "raft.internal.support.messages"
 local options = require "raft.internal.support.options"
 local quantity = require "raft.internal.support.quantity"
-local switches = require "raft.internal.harness.scenario.switches"
+local switches = require "raft.internal.harness.scenario.cluster.switches"
 local user_line = require "raft.internal.support.user_code.user_line"
 
 ---@class Cluster

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- actions.lua - the method of a scenario's cluster that runs an action of the
--- driver. Unlike those of scenario/faults.lua, it takes time, and so it is
--- recorded for a replay when it begins.
+-- driver. Unlike those of faults.lua, it takes time, and so it is recorded for
+-- a replay when it begins.
 
 local action = require "raft.internal.harness.nemesis.action"
 local arguments = require "raft.internal.harness.scenario.arguments"

@@ -3,8 +3,8 @@
 -- faults.lua - the methods of a scenario's cluster that break the network and
 -- processes, such as cluster:crash(1).
 --
--- Faults of disks, clocks and machines are in harness/scenario/devices.lua;
--- lua/raft/internal/harness/scenario/verbs.lua puts all methods together.
+-- Faults of disks, clocks and machines are in devices.lua; verbs.lua puts all
+-- methods together.
 
 local arguments = require "raft.internal.harness.scenario.arguments"
 local messages = require "raft.internal.support.messages"

@@ -2,12 +2,12 @@
 --
 -- healing.lua - the methods of a scenario's cluster that end faults.
 
-local faults = require "raft.internal.harness.scenario.faults"
-local moments = require "raft.internal.harness.scenario.moments"
+local faults = require "raft.internal.harness.scenario.cluster.faults"
+local moments = require "raft.internal.harness.scenario.cluster.moments"
 local ordered = require "raft.ordered"
 local scenario_client = require "raft.internal.harness.scenario.client"
 local steps = require "raft.internal.harness.scenario.steps"
-local switches = require "raft.internal.harness.scenario.switches"
+local switches = require "raft.internal.harness.scenario.cluster.switches"
 
 ---@class Cluster
 local Cluster = {}
