@@ -7,6 +7,7 @@
 
 local faults = require "raft.internal.harness.backend.faults"
 local messages = require "raft.internal.support.messages"
+local options = require "raft.internal.support.options"
 local ordered = require "raft.ordered"
 local quantity = require "raft.internal.support.quantity"
 local tables = require "raft.internal.support.tables"
@@ -126,27 +127,17 @@ function arguments.check_side(cluster, where, side)
   return ids
 end
 
---- Checks that a table of options has no unknown names.
+--- Checks a table of options against a schema, as options.check does.
 ---@param where string
 ---@param given any nil: no options
----@param names string[] the known options
----@return table given
-function arguments.check_keys(where, given, names)
-  if given == nil then
-    return {}
-  elseif type(given) ~= "table" then
-    user_line.raise(where .. ": "
-      .. select(2, messages.expected("a table of options", given)))
+---@param schema table<string, table>
+---@return table options
+function arguments.options(where, given, schema)
+  local result, message = options.read(given, schema)
+  if not result then
+    user_line.raise(where .. ": " .. message)
   end
-  for key in pairs(given) do
-    if not tables.contains(names, key) then
-      local near = type(key) == "string" and messages.nearest(key, names)
-      user_line.raise(('%s: unknown option "%s", %s'):format(where,
-        tostring(key), near and ('did you mean "%s"?'):format(near)
-          or "expected one of " .. table.concat(names, ", ")))
-    end
-  end
-  return given
+  return result --[[@as table]]
 end
 
 --- Converts a duration such as "150ms" to microseconds.

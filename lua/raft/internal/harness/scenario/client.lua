@@ -28,7 +28,6 @@ local lock = require "raft.internal.client.common.lock"
 local messages = require "raft.internal.support.messages"
 local methods = require "raft.internal.client.common.methods"
 local mirror = require "raft.internal.client.common.mirror"
-local options = require "raft.internal.support.options"
 local script_steps = require "raft.internal.harness.scenario.steps"
 local steps = require "raft.internal.client.common.steps"
 local tables = require "raft.internal.support.tables"
@@ -85,7 +84,8 @@ local NO_PLACE = 1000000 -- an error level at which Lua adds no file and line
 local SCHEMAS = { propose = tables.copy(methods.by_name.propose.schema),
   query = methods.by_name.query.schema }
 SCHEMAS.propose.index = nil
-local TIMEOUT = { timeout = SCHEMAS.query.timeout }
+local CLIENT = { caller = { "any" }, only = { "boolean" },
+  session = { "boolean" }, timeout = SCHEMAS.query.timeout }
 
 local function checked(ok, result)
   return ok and result or user_line.raise(result)
@@ -357,17 +357,8 @@ end
 ---@return Client
 function scenario_client.new(cluster, home, given)
   local where = "cluster:client"
-  given = arguments.check_keys(where, given,
-    { "caller", "only", "session", "timeout" })
-  local timeout_us = checked(pcall(options.check, where,
-    { timeout = given.timeout }, TIMEOUT, NO_PLACE)).timeout
-    or cluster.client_timeout_us or nil
-  for _, name in ipairs { "only", "session" } do
-    if given[name] ~= nil and type(given[name]) ~= "boolean" then
-      user_line.raise(("%s: option %s: %s"):format(where, name,
-        select(2, messages.expected("true or false", given[name]))))
-    end
-  end
+  given = arguments.options(where, given, CLIENT)
+  local timeout_us = given.timeout or cluster.client_timeout_us or nil
   if given.only and not home then
     user_line.raise(where
       .. ": option only: expected a member before it, got none")

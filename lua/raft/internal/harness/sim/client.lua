@@ -10,7 +10,9 @@
 -- (lua/raft/internal/harness/scenario/client.lua).
 
 local core = require "raft.core"
+local methods = require "raft.internal.client.common.methods"
 local options = require "raft.internal.support.options"
+local tables = require "raft.internal.support.tables"
 
 ---@class SimClient
 ---@field simulation Simulation
@@ -29,14 +31,10 @@ function Client.new(simulation, has_session)
     number = simulation.handle:client(has_session) }, Client)
 end
 
-local QUERY = {
-  max_age = { "duration", min = 1 },
-  read = { "one_of", words = { "linear", "lease", "follower", "stale" },
-           default = "linear" },
-  timeout = { "duration", min = 1 },
-  wait = { "duration" },
-}
-local PROPOSE = { deadline = QUERY.deadline, timeout = QUERY.timeout }
+-- The options are those of raft.client that the simulator's client has.
+local QUERY = tables.copy(methods.by_name.query.schema)
+QUERY.index = nil
+local PROPOSE = { timeout = QUERY.timeout }
 
 -- Maps a value of the option 'read' to raft.core's name, where the two differ.
 local KINDS = { linear = "read" }

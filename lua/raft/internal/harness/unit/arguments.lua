@@ -7,7 +7,7 @@
 local core = require "raft.core"
 local date = require "raft.internal.harness.unit.date"
 local messages = require "raft.internal.support.messages"
-local options = require "raft.internal.support.options"
+local scenario_arguments = require "raft.internal.harness.scenario.arguments"
 local subject = require "raft.machine.subject"
 local user_line = require "raft.internal.support.user_code.user_line"
 
@@ -20,17 +20,7 @@ local function refuse(where, expected, value)
     .. select(2, messages.expected(expected, value)))
 end
 
----@param where string
----@param given any
----@param schema table as for options.check
----@return table
-function arguments.options(where, given, schema)
-  local o, message = options.read(given, schema)
-  if not o then
-    user_line.raise(where .. ": " .. message)
-  end
-  return o --[[@as table]]
-end
+arguments.options = scenario_arguments.options
 
 ---@param where string
 ---@param name string

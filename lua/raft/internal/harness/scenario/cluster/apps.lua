@@ -174,8 +174,11 @@ local function read_headers(given, is_json)
   return headers
 end
 
+local REQUEST = { headers = { "any" },
+  timeout = { "duration", default = "3s" } }
+
 local function read_request(method, path, body, given)
-  local o = arguments.check_keys(HTTP, given, { "timeout", "headers" })
+  local o = arguments.options(HTTP, given, REQUEST)
   local headers = read_headers(o.headers or {}, type(body) == "table")
   if type(method) ~= "string" or not method:find "^%u+$" then
     user_line.raise(expected(HTTP, 'a method, such as "GET"', method))
@@ -187,7 +190,7 @@ local function read_request(method, path, body, given)
     user_line.raise(expected(HTTP, "a body, a string or a table", body))
   end
   return { method = method, path = path, body = body, headers = headers,
-    timeout_us = arguments.read_duration(HTTP, "timeout", o.timeout or "3s") }
+    timeout_us = o.timeout }
 end
 
 -- Of the statuses 4xx, these say nothing about the request itself: the client

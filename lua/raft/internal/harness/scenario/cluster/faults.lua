@@ -174,14 +174,20 @@ end
 --- direction, such as "64KiB". It works only [in
 --- namespaces](docs/reference/injection.md#networks).
 
+-- Every option may be false, so Cluster:network checks the values.
+local NETWORK_SCHEMA = {}
+for _, name in ipairs(NETWORK) do
+  NETWORK_SCHEMA[name] = { "any" }
+end
+
 --- Changes the fault rates of all links. An option that is not given keeps its
 --- value.
 ---@param given NetworkFaults
 function Cluster:network(given)
   local where = "cluster:network"
-  arguments.check_keys(where, given, NETWORK)
+  local o = arguments.options(where, given, NETWORK_SCHEMA)
   for _, name in ipairs(NETWORK) do
-    local value = given and given[name]
+    local value = o[name]
     if name == "bandwidth" and value ~= nil then
       set_bandwidth(self, value)
     elseif value == false then

@@ -35,18 +35,21 @@ end
 ---@param method string such as "disk"
 ---@param id integer
 ---@param given table? the options
----@param names string[] those that the method handles itself; gets the others
+---@param names string[] those that the method handles itself
 ---@return table given
 function switches.apply(cluster, method, id, given, names)
-  local where, own = "cluster:" .. method, {}
+  local where, own, schema = "cluster:" .. method, {}, {}
+  for _, name in ipairs(names) do
+    schema[name] = { "any" }
+  end
   for _, fault in ipairs(SWITCHES) do
     if fault.switch[1] == method then
       table.insert(own, fault)
-      table.insert(names, fault.switch[2])
+      schema[fault.switch[2]] = { "any" }
     end
   end
   arguments.check_id(cluster, where, id)
-  given = arguments.check_keys(where, given, names)
+  given = arguments.options(where, given, schema)
   for _, fault in ipairs(own) do
     if given[fault.switch[2]] ~= nil then
       set(cluster, id, fault, given[fault.switch[2]])
