@@ -90,8 +90,8 @@ end
 
 local function is_users(file)
   local _, id = core.file_look(file.path)
-  for _, folder in ipairs { "", "machines/", "services/" } do
-    if id and select(2, core.file_look(HERE .. folder .. file.name)) == id then
+  for _, dir in ipairs { "", "machines/", "services/" } do
+    if id and select(2, core.file_look(HERE .. dir .. file.name)) == id then
       return false
     end
   end

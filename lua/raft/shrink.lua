@@ -118,12 +118,12 @@ end
 
 -- ---- removing rows from the schedule --------------------------------------
 
-local function has_fewer_rows(made, best)
-  return #made.schedule < #best.schedule
+local function has_fewer_rows(candidate, best)
+  return #candidate.schedule < #best.schedule
 end
 
-local function has_fewer_actions(made, best)
-  return count_of(made, is_action) < count_of(best, is_action)
+local function has_fewer_actions(candidate, best)
+  return count_of(candidate, is_action) < count_of(best, is_action)
 end
 
 --- Removes the rows selected by 'is_dropped' from the smallest failing schedule
@@ -244,9 +244,10 @@ local MOST_SEEDS = 2000
 -- length.
 local WINDOW_EVENTS = 1000000
 
-local function is_shorter(made, best)
-  return made.sim_options.duration_us * 4 < best.sim_options.duration_us * 3
-    and #made.schedule <= #best.schedule
+local function is_shorter(candidate, best)
+  return candidate.sim_options.duration_us * 4
+      < best.sim_options.duration_us * 3
+    and #candidate.schedule <= #best.schedule
 end
 
 -- Chooses the losses and delays for attempt 'number' of Shrinker:try_windows.
@@ -431,7 +432,7 @@ local HALVINGS = 8
 -- between them by halving it a random number of times, possibly zero. Returns
 -- the copies and the time of the last one.
 local function hurry(list, kept, drawn)
-  local made, time, before = {}, 0, nil
+  local copies, time, before = {}, 0, nil
   local halvings = drawn:number(HALVINGS)
   for at, row in ipairs(list) do
     if kept[at] then
@@ -440,10 +441,10 @@ local function hurry(list, kept, drawn)
       before = row.at
       local copy = to_leader(tables.copy(row))
       copy.at, copy.after = time, nil
-      made[#made + 1] = copy
+      copies[#copies + 1] = copy
     end
   end
-  return made, time
+  return copies, time
 end
 
 -- Values to try for the minimum latency of a message or a disk sync.
@@ -466,9 +467,9 @@ local function draw(actions, number, is_calm)
   return candidate
 end
 
-local function has_fewer_of_both(made, best)
-  return #made.schedule < #best.schedule
-    and count_of(made, is_action) < count_of(best, is_action)
+local function has_fewer_of_both(candidate, best)
+  return #candidate.schedule < #best.schedule
+    and count_of(candidate, is_action) < count_of(best, is_action)
 end
 
 -- The search gives up when it has spent a budget of simulator events without
@@ -594,16 +595,16 @@ end
 ---@param run fun(schedule: Schedule): string?, Schedule?, integer? runs a
 --- schedule, and returns the name of the failure, or nil. If possible, it also
 --- returns the schedule as recorded in that run, and its number of events.
----@param given ShrinkOptions?
+---@param options ShrinkOptions?
 ---@return Schedule? smallest nil: the schedule does not fail
 ---@return table|string info the 'name' of the failure, the number of 'runs'
 --- tried, and the schedule's length at the start ('before') and at the end
 --- ('rows'). After nil, it is a message.
-function shrink.run(schedule, run, given)
+function shrink.run(schedule, run, options)
   schedule = saved.guard(saved.convert(schedule))
   local self = setmetatable({ run = run, runs = 1, best = schedule,
-                              budget = given and given.runs or 20000,
-                              events_budget = given and given.events
+                              budget = options and options.runs or 20000,
+                              events_budget = options and options.events
                                 or 8000000 },
     Shrinker)
   local before = #schedule.schedule

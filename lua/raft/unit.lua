@@ -77,9 +77,9 @@ end
 
 -- Runs job(member) in the member's coroutine, and returns its results.
 local function run(self, where, job)
-  local own = member_of(self, where)
-  return conclude(self, where, own:run(function()
-    return job(own)
+  local unit_member = member_of(self, where)
+  return conclude(self, where, unit_member:run(function()
+    return job(unit_member)
   end))
 end
 
@@ -101,8 +101,8 @@ local function as_client(...)
 end
 
 -- Checks the arguments of a call, and returns the job that starts it.
-local function sender(self, where, verb, value, given)
-  local o = arguments.options(where, given, SCHEMAS[verb])
+local function sender(self, where, verb, value, options)
+  local o = arguments.options(where, options, SCHEMAS[verb])
   local name = arguments.caller(where, o.caller or self.caller)
   local problem = o.key and keys.problem(o.key, o.wait)
   if problem then
@@ -113,60 +113,60 @@ local function sender(self, where, verb, value, given)
   if not number then
     user_line.raise(where .. ": expected at most 64 callers with open calls")
   end
-  return function(own)
-    return own:send(number, name, verb, value,
-      { key = o.key, wait = given and given.wait })
+  return function(unit_member)
+    return unit_member:send(number, name, verb, value,
+      { key = o.key, wait = options and options.wait })
   end
 end
 
-local function request(self, where, verb, value, given)
-  local send = sender(self, where, verb, value, given)
-  return as_client(run(self, where, function(own)
-    return send(own):try()
+local function request(self, where, verb, value, options)
+  local send = sender(self, where, verb, value, options)
+  return as_client(run(self, where, function(unit_member)
+    return send(unit_member):try()
   end))
 end
 
-local function new_call(self, where, verb, value, given)
-  local call = run(self, where, sender(self, where, verb, value, given))
+local function new_call(self, where, verb, value, options)
+  local call = run(self, where, sender(self, where, verb, value, options))
   return setmetatable({ unit = self, call = call }, Call)
 end
 
 --- Sends a command, and returns what client:propose would.
 ---@param command any
----@param given raft.unit.CallOptions?
+---@param options raft.unit.CallOptions?
 ---@return true? ok
 ---@return any result the machine's answer; on failure: the error message
 ---@return any code
 ---@return table? detail
-function Unit:propose(command, given)
-  return request(self, "unit:propose", "propose", command, given)
+function Unit:propose(command, options)
+  return request(self, "unit:propose", "propose", command, options)
 end
 
 --- Sends a query, and returns what client:query would.
 ---@param query any
----@param given raft.unit.CallOptions?
+---@param options raft.unit.CallOptions?
 ---@return true? ok
 ---@return any result the machine's answer; on failure: the error message
 ---@return string? code
 ---@return table? detail
-function Unit:query(query, given)
-  return request(self, "unit:query", "query", query, given)
+function Unit:query(query, options)
+  return request(self, "unit:query", "query", query, options)
 end
 
 --- Like unit:propose, but returns a call at once, while the command waits.
 ---@param command any
----@param given raft.unit.CallOptions?
+---@param options raft.unit.CallOptions?
 ---@return raft.unit.Call call
-function Unit:send_propose(command, given)
-  return new_call(self, "unit:send_propose", "propose", command, given)
+function Unit:send_propose(command, options)
+  return new_call(self, "unit:send_propose", "propose", command, options)
 end
 
 --- Like unit:query, but returns a call at once, while the query waits.
 ---@param query any
----@param given raft.unit.CallOptions?
+---@param options raft.unit.CallOptions?
 ---@return raft.unit.Call call
-function Unit:send_query(query, given)
-  return new_call(self, "unit:send_query", "query", query, given)
+function Unit:send_query(query, options)
+  return new_call(self, "unit:send_query", "query", query, options)
 end
 
 --- Returns whether the call has ended.
@@ -199,11 +199,11 @@ local EVENTS = { after = { "string", default = "0-0" }, prefix = { "string" },
 
 --- Returns the events of a service's topic, as client:watch delivers them.
 ---@param topic string a topic of the service
----@param given raft.unit.EventOptions?
+---@param options raft.unit.EventOptions?
 ---@return raft.client.Event[] events
-function Unit:events(topic, given)
+function Unit:events(topic, options)
   local where, list = "unit:events", {}
-  local o = arguments.options(where, given, EVENTS)
+  local o = arguments.options(where, options, EVENTS)
   repeat
     local ok, answer, code = request(self, where, "query",
       { "events", topic, o.after, o.prefix }, { caller = o.caller })
@@ -228,9 +228,9 @@ function Unit:advance(duration)
   if not us then
     user_line.raise("unit:advance: " .. message)
   end
-  run(self, "unit:advance", function(own)
-    own:pass(us + select(2, own:clock()))
-    own:tick()
+  run(self, "unit:advance", function(unit_member)
+    unit_member:pass(us + select(2, unit_member:clock()))
+    unit_member:tick()
   end)
 end
 
@@ -274,11 +274,11 @@ function Unit:restart()
   -- The second way loads the machine once more, which takes milliseconds.
   local has_snapshots = member_of(self, "unit:restart"):state()
     or scenario_machine.snapshots_of(self.machine)()
-  local problem = run(self, "unit:restart", function(own)
-    own:tick()
-    local why = has_snapshots and own:snapshot()
+  local problem = run(self, "unit:restart", function(unit_member)
+    unit_member:tick()
+    local why = has_snapshots and unit_member:snapshot()
     if not why then
-      own:restart()
+      unit_member:restart()
     end
     return why
   end)
@@ -294,16 +294,16 @@ local UPGRADE = { machine_options = { "any" }, renames = { "renames" },
 --- an error, and the old code goes on. It prints the warnings of a real upgrade
 --- as remarks. `allow = { "migrate" }` hides them.
 ---@param machine string a Lua file or a module
----@param given raft.unit.UpgradeOptions?
-function Unit:upgrade(machine, given)
+---@param options raft.unit.UpgradeOptions?
+function Unit:upgrade(machine, options)
   local where = "unit:upgrade"
   local path = arguments.machine(where, machine, self.folder)
-  local o = arguments.options(where, given, UPGRADE)
+  local o = arguments.options(where, options, UPGRADE)
   arguments.value(where .. ": option machine_options", o.machine_options)
   local versions = member_of(self, where).cluster.versions
   versions.records[path] = nil -- only a first upgrade would keep the old state
-  local ok, message = run(self, where, function(own)
-    local is_done, why = own.cluster:upgrade(path, o)
+  local ok, message = run(self, where, function(unit_member)
+    local is_done, why = unit_member.cluster:upgrade(path, o)
     if is_done then
       self.machine = { machine = path, sandbox = self.machine.sandbox,
         options = o.machine_options or self.machine.options }
@@ -351,22 +351,22 @@ local unit = {}
 --- raft.unit: starts a machine for a test, on one simulated member.
 ---@param machine string a module, or a Lua file beside the calling file or in
 --- the current directory
----@param given raft.unit.Options?
+---@param options raft.unit.Options?
 ---@return raft.Unit unit
-function unit.open(machine, given)
+function unit.open(machine, options)
   local where = "raft.unit"
-  local folder = (user_line.file() or ""):match "^.*/"
-  local path = arguments.machine(where, machine, folder)
-  local o = arguments.options(where, given, OPEN)
+  local dir = (user_line.file() or ""):match "^.*/"
+  local path = arguments.machine(where, machine, dir)
+  local o = arguments.options(where, options, OPEN)
   local time = arguments.time(where, o.time)
   arguments.value(where .. ": option machine_options", o.machine_options)
-  local self = setmetatable({ folder = folder, is_quiet = o.quiet,
+  local self = setmetatable({ folder = dir, is_quiet = o.quiet,
     caller = arguments.caller(where, o.caller) }, Unit)
   self.machine = { machine = path, options = o.machine_options,
     sandbox = o.sandbox, memory = o.memory, instructions = o.instructions }
   self.member = member.new(self.machine, o.seed, time)
   self.findings = findings.new(self.member.handle, o.allow or {}, o.strict)
-  run(self, where, function(own) own:start() end)
+  run(self, where, function(unit_member) unit_member:start() end)
   return self
 end
 

@@ -17,7 +17,7 @@
 -- functions or fields. Any other class gets a section after its first use.
 -- 'level' is that of the heading. With 'is_index', the fields are modules and
 -- functions, and link to their pages. 'params' says how many of a function's
--- parameters are public. 'given' renames that parameter; default: "options".
+-- parameters are public. 'renames' maps their names to those on the page.
 --
 -- With 'is_table', the functions up to the next heading are rows of one table.
 -- Its 'text' explains the classes in 'implied', and the 'prefix' that the names
@@ -180,6 +180,9 @@ function add_classes(plan, page, rows, is_input, owner)
   end
 end
 
+-- Parameters that hold options, where the name "options" is taken.
+local RENAMES = { given = "options", opts = "options" }
+
 local function add_function(plan, page, fn, item, group)
   local name = (item.as or item[2]) .. fn.name:sub(#item[2] + 1)
   local params, object = {}, name:match "^(.*):"
@@ -188,7 +191,7 @@ local function add_function(plan, page, fn, item, group)
       and (param.name == "self" or param.name == "_" or param.name == object)
     if is_public(param.text) and not is_receiver and i <= (item.params or i)
     then
-      local shown = param.name:gsub("^given$", item.given or "options")
+      local shown = (item.renames or RENAMES)[param.name] or param.name
       if shown == "id" and param.types[1] == "Targets" then
         shown = "who"
       end

@@ -186,7 +186,8 @@ These test a built-in service, or your own with
     class = "CustomWorkloadOptions", is_options = true },
   object("CombinedWorkload", "Combined workloads",
     "A combined workload finds what each of its parts finds."),
-  { "workload", "workload.all", as = "raft.workload.all", given = "parts" },
+  { "workload", "workload.all", as = "raft.workload.all",
+    renames = { workloads = "parts" } },
   { heading = "Methods of a workload", class = "Workload" },
   { heading = "Machines for tests", text = [[
 The following names are for the option 'machine', not for 'require'.]] },
@@ -245,7 +246,8 @@ local sim = {
   text = "For an introduction, see docs/reference/simulation.md.",
   rows "Functions of raft.sim",
   { "sim", "sim.", as = "raft.sim.", only = "run new mix options" },
-  { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
+  { "sim", "sim.replay", as = "raft.sim.replay",
+    renames = { recording = "schedule" } },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
 'names' lists all but 'slow_leader', 'balancer', 'sessions' and
@@ -280,7 +282,7 @@ local schedule = {
   { heading = "Fields of a schedule", class = "Schedule",
     only = "members seed sim_options starts schedule redraw fault_rates" },
   { "schedule", "schedule.", as = "raft.schedule.", only = "text table_text",
-    given = "schedule" },
+    renames = { recording = "schedule" } },
   { "shrink", "shrink.", as = "raft.shrink." },
 }
 

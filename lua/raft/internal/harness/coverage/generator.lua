@@ -95,11 +95,11 @@ local function add_mentions(all, tokens, prefix, returned)
 end
 
 ---@param definition raft.coverage.Definition
-local function is_only_used_by(definition, found)
+local function is_only_used_by(definition, test_tokens)
   local is_used = false
   for token, is_sure in pairs(definition.mentions) do
     if not definition.tokens[token] then
-      if not found[token] then
+      if not test_tokens[token] then
         return false
       end
       is_used = is_used or is_sure
@@ -108,14 +108,14 @@ local function is_only_used_by(definition, found)
   return is_used
 end
 
-local function add_unless_run(definition, found, has_run)
+local function add_unless_run(definition, test_tokens, has_run)
   for token in pairs(definition.tokens) do
     if has_run[token] then
       return
     end
   end
   for token in pairs(definition.tokens) do
-    found[token] = true
+    test_tokens[token] = true
   end
 end
 
@@ -123,7 +123,7 @@ end
 ---@param files { name: string, syntax: raft.syntax.Syntax }[]
 ---@return table<raft.machine.Token, true>
 function generator.tokens(files)
-  local all, found, has_run = {}, {}, {}
+  local all, test_tokens, has_run = {}, {}, {}
   for i, file in ipairs(files) do
     local tokens = file.syntax.tokens
     local returned = tokens[math.max(#tokens - 1, 1)].text or ""
@@ -138,13 +138,13 @@ function generator.tokens(files)
   repeat
     local has_grown = false
     for key, definition in pairs(all) do
-      if key == ".commands" or is_only_used_by(definition, found) then
-        add_unless_run(definition, found, has_run)
+      if key == ".commands" or is_only_used_by(definition, test_tokens) then
+        add_unless_run(definition, test_tokens, has_run)
         all[key], has_grown = nil, true
       end
     end
   until not has_grown
-  return found
+  return test_tokens
 end
 
 return generator

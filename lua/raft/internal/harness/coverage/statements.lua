@@ -108,16 +108,16 @@ end
 
 -- Returns the statements that define invariants.
 local function invariants_of(syntax)
-  local tokens, found, named = syntax.tokens, {}, {}
+  local tokens, invariants, named = syntax.tokens, {}, {}
   for _, span in ipairs(syntax.spans) do
     local third = tokens[math.min(span.first + 2, span.last)]
     if third.text == "invariant" or tokens[span.first].text == "invariant" then
-      found[named[tokens[span.last - 1].text] or span] = true
+      invariants[named[tokens[span.last - 1].text] or span] = true
     elseif tokens[span.first + 1].kind == "function" then
       named[third.text or ""] = span
     end
   end
-  return found
+  return invariants
 end
 
 -- Returns the blocks in which an invariant fails. No passing test runs them.

@@ -43,12 +43,12 @@ end
 
 --- Lets schedules find the custom faults of a scenario and of its originals.
 ---@param cluster Cluster
----@param read table the options of the scenario
-function custom.register(cluster, read)
-  if read.inherited then
-    custom.register(cluster, read.inherited)
+---@param settings table the options of the scenario
+function custom.register(cluster, settings)
+  if settings.inherited then
+    custom.register(cluster, settings.inherited)
   end
-  collect(active_faults.of(cluster).customs, read.nemesis)
+  collect(active_faults.of(cluster).customs, settings.nemesis)
 end
 
 local function perform(cluster, run, o, id, length_us)
@@ -119,12 +119,12 @@ local RECORDED = { nth = { "whole", min = 1, default = 1 },
 ---@param cluster Cluster
 ---@param id integer
 ---@param name string
----@param given table?
+---@param opts table?
 ---@return Process
-function custom.replay(cluster, id, name, given)
+function custom.replay(cluster, id, name, opts)
   local active, where = active_faults.of(cluster), "nemesis.schedule: custom"
   active.is_misused = true -- remains if an error is raised
-  local recorded = options.check(where, given, RECORDED)
+  local recorded = options.check(where, opts, RECORDED)
   local o = (active.customs[name] or {})[recorded.nth]
   if not o then
     user_line.raise(('%s: the scenario has no nemesis.custom named "%s"')
@@ -154,19 +154,19 @@ end
 ---@param cluster Cluster
 ---@return Doubt[]
 function custom.examine(cluster)
-  local found, has_worked = {}, {}
+  local findings, has_worked = {}, {}
   for _, run in ipairs(cluster.custom_runs) do
     has_worked[run.name] = has_worked[run.name] or run.failure == false
   end
   for _, run in ipairs(cluster.custom_runs) do
     if run.failure then
-      table.insert(found, { name = "failed_act", key = run.name,
+      table.insert(findings, { name = "failed_act", key = run.name,
         is_certain = true, is_remark = has_worked[run.name],
         text = ('the act of the fault "%s" returned an error: %s'):format(
           run.name, run.failure) })
     end
   end
-  return found
+  return findings
 end
 
 return custom

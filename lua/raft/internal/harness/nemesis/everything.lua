@@ -40,11 +40,11 @@ local NOT_IN_MAELSTROM = { kill = true, crash = true, crash_all = true,
                            lose_names = true, duplicate = true, full = true,
                            fail_sync = true }
 
-local function unless_maelstrom(one)
-  return cycle.new { pause = one.pause, lack = one.lack, fault = one.fault,
+local function unless_maelstrom(part)
+  return cycle.new { pause = part.pause, lack = part.lack, fault = part.fault,
                      act = function (cluster)
     if not cluster.handle:expects_maelstrom() then
-      one:once(cluster)
+      part:once(cluster)
     end
   end }
 end
@@ -59,9 +59,9 @@ function everything.mix_options(o)
   end
   for _, row in ipairs(EVERYTHING) do
     if not without[row[1]] then
-      local one = tables.update({ lasts = o.lasts }, row[3])
-      local made = nemesis[row[1]](one)
-      mixed[#mixed + 1] = NOT_IN_MAELSTROM[one.kind or row[1]]
+      local fault_options = tables.update({ lasts = o.lasts }, row[3])
+      local made = nemesis[row[1]](fault_options)
+      mixed[#mixed + 1] = NOT_IN_MAELSTROM[fault_options.kind or row[1]]
         and unless_maelstrom(made) or made
       mixed.weights[#mixed] = row[2]
     end

@@ -50,10 +50,10 @@ end
 
 --- Cuts links, in [one of several
 --- shapes](docs/reference/nemeses.md#partitions).
----@param given PartitionOptions?
+---@param options PartitionOptions?
 ---@return Nemesis
-function nemesis.partition(given)
-  return (single(kinds.partition, given, 1))
+function nemesis.partition(options)
+  return (single(kinds.partition, options, 1))
 end
 
 ---@class ResetOptions: FaultOptions
@@ -63,10 +63,10 @@ end
 ---@field to Targets? resets the connections to all these processes
 
 --- Closes a connection. It is opened again at once.
----@param given ResetOptions?
+---@param options ResetOptions?
 ---@return Nemesis
-function nemesis.reset(given)
-  return (single(kinds.reset, given, 1))
+function nemesis.reset(options)
+  return (single(kinds.reset, options, 1))
 end
 
 ---@alias NetworkKind "loss"|"duplicate"|"reorder"|"corrupt"|"delay"|"latency"
@@ -89,10 +89,10 @@ end
 --- - "latency" delays each message by "200ms".
 --- - "tail" delays "2%" much longer, but keeps their order.
 --- - "bandwidth" allows "64KiB" per second. It needs namespaces.
----@param given NetworkOptions?
+---@param options NetworkOptions?
 ---@return Nemesis
-function nemesis.network(given)
-  return (single(kinds.network, given, 1))
+function nemesis.network(options)
+  return (single(kinds.network, options, 1))
 end
 
 ---@class SlowLinkOptions: FaultOptions
@@ -100,46 +100,46 @@ end
 ---@field to Targets? delays the messages to all these processes
 
 --- Delays all messages from the target to one other member.
----@param given SlowLinkOptions?
+---@param options SlowLinkOptions?
 ---@return Nemesis
-function nemesis.slow_link(given)
-  return (single(kinds.slow_link, given, 1))
+function nemesis.slow_link(options)
+  return (single(kinds.slow_link, options, 1))
 end
 
 --- Calls cluster:kill, and later restarts the member.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.kill(given)
-  return (single(kinds.kill, given, 1))
+function nemesis.kill(options)
+  return (single(kinds.kill, options, 1))
 end
 
 --- Calls cluster:crash, and later restarts the member.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.crash(given)
-  return (single(kinds.crash, given, 1))
+function nemesis.crash(options)
+  return (single(kinds.crash, options, 1))
 end
 
 --- Calls cluster:lose_names, and later restarts the member.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.lose_names(given)
-  return (single(kinds.lose_names, given, 1))
+function nemesis.lose_names(options)
+  return (single(kinds.lose_names, options, 1))
 end
 
 --- Calls cluster:crash for all running members at once, and later restarts
 --- them.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.crash_all(given)
-  return (single(kinds.crash_all, given, 1))
+function nemesis.crash_all(options)
+  return (single(kinds.crash_all, options, 1))
 end
 
 --- Calls cluster:pause, and later resumes the member.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.pause(given)
-  return (single(kinds.pause, given, 1))
+function nemesis.pause(options)
+  return (single(kinds.pause, options, 1))
 end
 
 ---@class ClockOptions: FaultOptions
@@ -150,10 +150,10 @@ end
 ---@field by string? how far the clock is moved at most; default: "2s"
 
 --- Injects a clock fault into a member.
----@param given ClockOptions?
+---@param options ClockOptions?
 ---@return Nemesis
-function nemesis.clock(given)
-  return (single(kinds.clock, given, 1))
+function nemesis.clock(options)
+  return (single(kinds.clock, options, 1))
 end
 
 ---@class DiskOptions: FaultOptions
@@ -170,26 +170,26 @@ end
 --- instead of changing a byte; default: false
 
 --- Makes the disk of a member slow, full or faulty.
----@param given DiskOptions?
+---@param options DiskOptions?
 ---@return Nemesis
-function nemesis.disk(given)
-  return (single(kinds.disk, given, 1))
+function nemesis.disk(options)
+  return (single(kinds.disk, options, 1))
 end
 
 --- Calls cluster:wipe, once in a run, and later restarts the member.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.wipe(given)
-  return (single(kinds.wipe, given, 1))
+function nemesis.wipe(options)
+  return (single(kinds.wipe, options, 1))
 end
 
 --- Calls cluster:set_back, and restarts the member. The member must then stop
 --- with rolled_back, so it needs working links. The scenario needs `sim_options
 --- = { set_back = 1 }`.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.set_back(given)
-  return (single(kinds.set_back, given, 1))
+function nemesis.set_back(options)
+  return (single(kinds.set_back, options, 1))
 end
 
 ---@class MembershipOptions: FaultOptions
@@ -198,10 +198,10 @@ end
 --- provides two spares; default: "vote"
 
 --- Changes the members of the cluster.
----@param given MembershipOptions?
+---@param options MembershipOptions?
 ---@return Nemesis
-function nemesis.membership(given)
-  return (single(kinds.membership, given, 1))
+function nemesis.membership(options)
+  return (single(kinds.membership, options, 1))
 end
 
 ---@class TransferFaultOptions: FaultOptions
@@ -209,19 +209,19 @@ end
 --- default: "follower"
 
 --- Asks the leader to transfer its leadership to the target.
----@param given TransferFaultOptions?
+---@param options TransferFaultOptions?
 ---@return Nemesis
-function nemesis.transfer(given)
-  return (single(kinds.transfer, given, 1))
+function nemesis.transfer(options)
+  return (single(kinds.transfer, options, 1))
 end
 
 --- Makes the target take a snapshot. That shortens its log, so that it sends
 --- the snapshot to followers that lag. If the machine has no snapshots, leave
 --- this fault out of raft.nemesis.everything.
----@param given FaultOptions?
+---@param options FaultOptions?
 ---@return Nemesis
-function nemesis.snapshot(given)
-  return (single(kinds.snapshot, given, 1))
+function nemesis.snapshot(options)
+  return (single(kinds.snapshot, options, 1))
 end
 
 ---@class ActionOptions: FaultOptions
@@ -229,10 +229,10 @@ end
 
 --- Runs [an action of the driver](docs/reference/drivers.md#actions) on the
 --- target. The fault lasts until the action ends, whatever 'lasts' says.
----@param given ActionOptions
+---@param options ActionOptions
 ---@return Nemesis
-function nemesis.action(given)
-  return (single(kinds.action, given, 1))
+function nemesis.action(options)
+  return (single(kinds.action, options, 1))
 end
 
 ---@class CustomFaultOptions: FaultOptions
@@ -243,11 +243,11 @@ end
 --- 'lasts', or when the workload ends. Without it, 'act' must end the fault.
 
 --- Makes a nemesis from [your own functions](docs/scenarios.md#your-own-fault).
----@param given CustomFaultOptions
+---@param options CustomFaultOptions
 ---@return Nemesis
-function nemesis.custom(given)
-  local made = single(kinds.custom, given, 1)
-  if given.lasts and not given.heal then
+function nemesis.custom(options)
+  local made = single(kinds.custom, options, 1)
+  if options.lasts and not options.heal then
     error("nemesis.custom: option lasts: expected the option heal too, which"
       .. " ends the fault after that time", 2)
   end

@@ -15,8 +15,8 @@ local user_line = require "raft.internal.support.user_code.user_line"
 local idle = {}
 
 local function has_struck(active, nemesis)
-  for _, one in ipairs(nemesis.inner or {}) do
-    if has_struck(active, one) then
+  for _, part in ipairs(nemesis.inner or {}) do
+    if has_struck(active, part) then
       return true
     end
   end
@@ -44,22 +44,22 @@ end
 -- Returns a process that ran the 'act' of a custom fault, unless one of them
 -- has returned or caused a fault.
 local function waiting_act(cluster, name)
-  local found
+  local process
   for _, run in ipairs(cluster.custom_runs) do
     if run.name == name and run.acting then
       if run.failure ~= nil or run.acting.has_faulted then
         return nil
       elseif has_only_waited(run.acting) then
-        found = run.acting
+        process = run.acting
       end
     end
   end
-  return found
+  return process
 end
 
 -- 'path' is the position among the combined nemeses, which is the same in each
 -- seed. 'excuse' says why a mix has left this nemesis out.
-local function visit(found, cluster, nemesis, path, excuse)
+local function visit(findings, cluster, nemesis, path, excuse)
   local active = active_faults.of(cluster)
   if nemesis.label and not has_struck(active, nemesis) then
     local why = "its turn never came"
@@ -68,52 +68,52 @@ local function visit(found, cluster, nemesis, path, excuse)
     elseif active.struck[nemesis.fault] == false then
       why = "it found no target, or another fault held the target"
     end
-    table.insert(found, { name = "idle_fault", key = path,
+    table.insert(findings, { name = "idle_fault", key = path,
       text = ("%s never struck: %s"):format(nemesis.label, excuse or why),
       is_remark = excuse ~= nil })
   end
   local act = nemesis.custom and waiting_act(cluster, nemesis.custom.name)
   if act then
-    table.insert(found, doubt_of_wait(cluster, act, nemesis.label, path))
+    table.insert(findings, doubt_of_wait(cluster, act, nemesis.label, path))
   end
   if nemesis.hides_parts then
     return
   end
-  for i, one in ipairs(nemesis.inner or {}) do
-    local own = excuse
+  for i, part in ipairs(nemesis.inner or {}) do
+    local part_excuse = excuse
     if nemesis.is_mix then
-      own = own or one.lack(cluster, true)
-      if not (own or active.drawn[one]) then
-        own = "nemesis.mix has not drawn it"
+      part_excuse = part_excuse or part.lack(cluster, true)
+      if not (part_excuse or active.drawn[part]) then
+        part_excuse = "nemesis.mix has not drawn it"
       end
     end
-    visit(found, cluster, one, path .. "." .. i, own)
+    visit(findings, cluster, part, path .. "." .. i, part_excuse)
   end
 end
 
 --- Returns the doubts about the nemesis of a run that has ended. Saved faults
 --- may miss their targets, but their acts must not fail.
 ---@param cluster Cluster
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@return Doubt[]
-function idle.examine(cluster, read)
-  local found = custom.examine(cluster)
-  if read.inherited then
-    return found
+function idle.examine(cluster, options)
+  local findings = custom.examine(cluster)
+  if options.inherited then
+    return findings
   end
-  local nemesis = read.nemesis or cluster.first_nemesis
+  local nemesis = options.nemesis or cluster.first_nemesis
   local process = cluster.nemesis_process
   if getmetatable(nemesis) == cycle.Nemesis then
-    visit(found, cluster, nemesis, "nemesis")
+    visit(findings, cluster, nemesis, "nemesis")
   elseif process and process.where and has_only_waited(process)
          and not next(active_faults.of(cluster).struck) then
     local doubt = doubt_of_wait(cluster, process, "the nemesis", "nemesis")
     if process.where == "cluster:sleep" and process.sleeps > 1 then
       doubt.is_remark = true -- a loop may act by means that luaraft cannot see
     end
-    table.insert(found, doubt)
+    table.insert(findings, doubt)
   end
-  return found
+  return findings
 end
 
 return idle

@@ -37,7 +37,7 @@ function parallel.begin_in_turn(cluster, kind, o)
   if o.on then
     return kind.begin(cluster, active, o)
   end
-  local own = active.claims[o] or { holders = {} }
+  local this_claim = active.claims[o] or { holders = {} }
   active.claims[o] = nil
   for _, claim in pairs(active.claims) do
     if claim.holders[o] and cluster:now() <= claim.ends then
@@ -48,10 +48,10 @@ function parallel.begin_in_turn(cluster, kind, o)
   local fault = kind.begin(cluster, active, o)
   if not fault and next(active.obstacles) then
     for holder in pairs(active.obstacles) do
-      own.holders[holder] = true
+      this_claim.holders[holder] = true
     end
-    own.ends = cluster:now() + 2 * o.every[2]
-    active.claims[o] = own
+    this_claim.ends = cluster:now() + 2 * o.every[2]
+    active.claims[o] = this_claim
   end
   return fault
 end

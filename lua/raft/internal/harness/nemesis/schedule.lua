@@ -197,10 +197,10 @@ local ROUNDING_US = 10 * 1000 -- recorded times may be off by this much
 -- Keeps the order of a step and the faults that had ended before it. 'closing'
 -- has their processes and recorded ends.
 local function await_overdue(cluster, closing, step)
-  for _, one in ipairs(closing) do
-    if not one.is_awaited and one.us <= step.us + ROUNDING_US then
-      one.is_awaited = true
-      cluster:wait_until(function() return one.process:is_done() end, "1s")
+  for _, entry in ipairs(closing) do
+    if not entry.is_awaited and entry.us <= step.us + ROUNDING_US then
+      entry.is_awaited = true
+      cluster:wait_until(function() return entry.process:is_done() end, "1s")
     end
   end
 end
@@ -269,14 +269,14 @@ end
 local function play_strike(cluster, steps)
   local about, verb, since = steps[1].about, steps[1].call[1], cluster:now()
   local active = active_faults.of(cluster)
-  local one = trigger.of(cluster, about.on, about.on)
+  local awaited = trigger.of(cluster, about.on, about.on)
   local what = (ENDS_PROCESS[verb] or verb == "pause") and "process" or verb
   if LASTING[verb] then
     what = ("%s %s"):format(verb, tostring(steps[1].call[3]))
   end
   local id
   repeat
-    id = trigger.await(cluster, one, about.target)
+    id = trigger.await(cluster, awaited, about.target)
   until not (id and active:is_held(what, id))
   if not id then
     return
@@ -292,7 +292,7 @@ local function play_strike(cluster, steps)
   record.printer = about.printer and id
   record.waited = ("%.0fms"):format((began - since) / 1000)
   cluster.handle.journal:enter(record)
-  trigger.begin(cluster, one)
+  trigger.begin(cluster, awaited)
   active:hold(what, id)
   for at, step in ipairs(steps) do
     if not runs_at(cluster, began + step.us - steps[1].us) then
@@ -304,7 +304,7 @@ local function play_strike(cluster, steps)
     finish(cluster, fault)
     active:release(what, id)
   end
-  one.ended = one.ended + 1
+  awaited.ended = awaited.ended + 1
 end
 
 -- Lines come at other times in each run. A strike that followed another in the
@@ -359,7 +359,7 @@ function schedule.new(faults, level)
   end
   local steps = schedule_steps.read(faults, level + 1)
   local timed, strikes = separate(steps)
-  local made = cycle.new { pause = { 0, 0 },
+  local scheduled = cycle.new { pause = { 0, 0 },
     inner = schedule_steps.parts(steps),
     act = function(cluster)
       if strikes[1] then
@@ -374,10 +374,10 @@ function schedule.new(faults, level)
       end
     end,
     lack = function(cluster) return lack(cluster, steps) end }
-  function made.rounds(self, cluster)
+  function scheduled.rounds(self, cluster)
     self:once(cluster)
   end
-  return made
+  return scheduled
 end
 
 return schedule

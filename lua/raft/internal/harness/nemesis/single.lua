@@ -108,37 +108,38 @@ end
 -- Waits for the line 'o.on', and injects the fault into the process that has
 -- printed it. If another fault holds that process, waits for the next line.
 local function strike(cluster, kind, o, ends)
-  local one = trigger.of(cluster, o, o.on)
-  if one.struck_at then
+  local awaited = trigger.of(cluster, o, o.on)
+  if awaited.struck_at then
     cycle.sleep(cluster,
-      one.struck_at + cycle.draw(cluster, o.every) - cluster:now())
+      awaited.struck_at + cycle.draw(cluster, o.every) - cluster:now())
   end
   repeat
     local since = cluster:now()
-    local id = trigger.await(cluster, one, o.target, ends)
+    local id = trigger.await(cluster, awaited, o.target, ends)
     if not id then
       return
     end
     local record = { on = o.on, target = o.target, printer = id,
       waited = ("%.0fms"):format((cluster:now() - since) / 1000) }
-    local aimed = setmetatable({ target = id, trigger = one }, { __index = o })
+    local aimed = setmetatable({ target = id, trigger = awaited },
+      { __index = o })
     if id > cluster.member_count and not takes_names(kind.name, o) then
       aimed.target, record.printer = nil, nil -- it hits the store instead
     end
     inflict_recorded(cluster, kind, aimed, record)
   until record.name
   active_faults.of(cluster).struck[o] = true
-  one.ended = one.ended + 1
+  awaited.ended = awaited.ended + 1
 end
 
 --- Checks the options of a fault, and makes its nemesis.
 ---@param kind table from nemesis/kinds.lua
----@param given table?
+---@param opts table?
 ---@param level integer stack level at which to report an error
 ---@return Nemesis
-function single.new(kind, given, level)
+function single.new(kind, opts, level)
   local where = "nemesis." .. kind.name
-  local o = options.check(where, given, kind.schema, level + 1)
+  local o = options.check(where, opts, kind.schema, level + 1)
   check_targets(where, kind.name, o, level + 1)
   -- Lua reports a malformed pattern only if a match gets as far as the mistake.
   local is_pattern, message = pcall(string.match, o.on or "", o.on or "")
@@ -153,7 +154,7 @@ function single.new(kind, given, level)
     pause = o.on and { 0, 0 } or o.every, -- the first line may come at once
     custom = kind == kinds.custom and o or nil,
     has_trigger = o.on ~= nil,
-    unused = unused.find(kind.name, o.kind, given or {}),
+    unused = unused.find(kind.name, o.kind, opts or {}),
     prepare = function (cluster)
       active_faults.of(cluster):check_names(cluster, o)
       if o.on and not needs.lack(kind.name, o, cluster, true) then

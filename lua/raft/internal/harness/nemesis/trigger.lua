@@ -34,9 +34,9 @@ function trigger.of(cluster, key, on)
       .. " with a machine or a driver")
   end
   local list = active_faults.of(cluster).triggers
-  for _, one in ipairs(list) do
-    if one.key == key then
-      return one
+  for _, awaited in ipairs(list) do
+    if awaited.key == key then
+      return awaited
     end
   end
   list[#list + 1] = { key = key, on = on, begun = 0, ended = 0 }
@@ -49,8 +49,8 @@ end
 ---@return integer ended
 function trigger.count(cluster)
   local begun, ended = 0, 0
-  for _, one in ipairs(active_faults.of(cluster).triggers) do
-    begun, ended = begun + one.begun, ended + one.ended
+  for _, awaited in ipairs(active_faults.of(cluster).triggers) do
+    begun, ended = begun + awaited.begun, ended + awaited.ended
   end
   return begun, ended
 end
@@ -73,29 +73,29 @@ end
 
 --- Waits until a process prints the line of a trigger.
 ---@param cluster Cluster
----@param one Trigger
+---@param awaited Trigger
 ---@param target any whose lines count
 ---@param ends integer? when to give up
 ---@return integer? id the process; nil: no further strike is due
-function trigger.await(cluster, one, target, ends)
+function trigger.await(cluster, awaited, target, ends)
   local active, handle = active_faults.of(cluster), cluster.handle
   local function accepts(line, id)
-    return line:find(one.on) and active:matches(cluster, target, id)
+    return line:find(awaited.on) and active:matches(cluster, target, id)
   end
-  one.has_waited = true
+  awaited.has_waited = true
   local printed = tail.follow(handle:process_logs(), accepts)
   local traced = follow_trace(handle, accepts)
   if not (ends or handle.journal:follows()) then
     ends = cluster:now() + WAIT_US
   end
   while cluster:is_running() and cluster:now() < (ends or math.huge) do
-    if one.begun > 0
+    if awaited.begun > 0
        and trigger.count(cluster) >= (active.strikes_wanted or math.huge) then
       return nil
     end
     local id = select(2, printed()) or select(2, traced())
     if id then
-      one.has_seen = true
+      awaited.has_seen = true
       return id
     end
     cycle.sleep(cluster, 0)
@@ -104,9 +104,9 @@ end
 
 --- Records that a strike has begun.
 ---@param cluster Cluster
----@param one Trigger
-function trigger.begin(cluster, one)
-  one.begun, one.struck_at = one.begun + 1, cluster:now()
+---@param awaited Trigger
+function trigger.begin(cluster, awaited)
+  awaited.begun, awaited.struck_at = awaited.begun + 1, cluster:now()
 end
 
 --- Waits until a number of strikes have ended and each trigger has struck. Then
@@ -132,20 +132,20 @@ end
 
 --- Says why the strikes of a run do not support a pass, if they do not.
 ---@param cluster Cluster
----@param wanted integer? the scenario's option 'strikes'
+---@param strikes integer? the scenario's option 'strikes'
 ---@return string?
-function trigger.problem(cluster, wanted)
+function trigger.problem(cluster, strikes)
   local unreached -- comes last, since another wait may be the cause
-  for _, one in ipairs(active_faults.of(cluster).triggers) do
-    if not one.has_waited then
-      unreached = unreached or one
-    elseif not one.has_seen then
+  for _, awaited in ipairs(active_faults.of(cluster).triggers) do
+    if not awaited.has_waited then
+      unreached = unreached or awaited
+    elseif not awaited.has_seen then
       return ('no target printed a line that matches the Lua pattern "%s"'
         .. " while the nemesis waited; if its output is buffered, flush it"
-        .. " after each line"):format(one.on)
-    elseif one.begun == 0 then
+        .. " after each line"):format(awaited.on)
+    elseif awaited.begun == 0 then
       return ('a line matched "%s", but the fault could never strike that'
-        .. " process"):format(one.on)
+        .. " process"):format(awaited.on)
     end
   end
   if unreached then
@@ -153,9 +153,9 @@ function trigger.problem(cluster, wanted)
       .. " the duration"):format(unreached.on)
   end
   local begun = trigger.count(cluster)
-  if begun < (wanted or 0) then
+  if begun < (strikes or 0) then
     return ("expected %d strikes of faults with the option 'on' within the"
-      .. " duration, got %d"):format(wanted, begun)
+      .. " duration, got %d"):format(strikes, begun)
   end
 end
 

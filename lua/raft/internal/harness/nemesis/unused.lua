@@ -24,15 +24,15 @@ local HITS_ALL = {
 --- Describes the first option of a fault that has no effect, if there is one.
 ---@param name string of the fault
 ---@param kind string? its option 'kind'
----@param given table the options as the user wrote them
+---@param options table the options as the user wrote them
 ---@return string? message
-function unused.find(name, kind, given)
+function unused.find(name, kind, options)
   local form = "%snemesis.%s: option %s has no effect: %s"
-  if HITS_ALL[name] and given.target and not given.on then
+  if HITS_ALL[name] and options.target and not options.on then
     return form:format(user_line.place() or "", name, "target", HITS_ALL[name])
   end
   for option, kinds in ordered.pairs(READERS[name] or {}) do
-    if given[option] and not kinds[kind] then
+    if options[option] and not kinds[kind] then
       return form:format(user_line.place() or "", name, option,
         ('the kind is "%s"'):format(kind))
     end

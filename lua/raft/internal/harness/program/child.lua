@@ -52,16 +52,16 @@ local function next_line(self, from, deadline)
 end
 
 -- Quotes two lines from shortly before their first difference.
-local function contrast(one, other)
+local function contrast(left, right)
   local at = 1
-  while one:byte(at) == other:byte(at) do
+  while left:byte(at) == right:byte(at) do
     at = at + 1
     if at % 65536 == 0 then
       core.sim_watch_step()
     end
   end
-  local same = shorten.keep_last(one:sub(1, at - 1), 80)
-  return pipe.quote(same .. one:sub(at)), pipe.quote(same .. other:sub(at))
+  local same = shorten.keep_last(left:sub(1, at - 1), 80)
+  return pipe.quote(same .. left:sub(at)), pipe.quote(same .. right:sub(at))
 end
 
 local function compare(self, line, deadline)

@@ -37,12 +37,12 @@ local function build(dir)
 end
 
 --- Builds a program. Raises an error with the compiler's lines if that fails.
----@param folder string the scenario's directory with a slash, or ""
+---@param directory string the scenario's directory with a slash, or ""
 ---@param file string the scenario's option 'program'
----@return string[] command to be started in 'folder'
-function go.command(folder, file)
+---@return string[] command to be started in 'directory'
+function go.command(directory, file)
   local dir = file:match "^.*/" or "./"
-  local ok, said = build(dir:find "^/" and dir or folder .. dir)
+  local ok, said = build(dir:find "^/" and dir or directory .. dir)
   if not ok then
     error(("cannot build %s:\n%s"):format(file:match "[^/]*$",
       (said:gsub("^# [^\n]*\n", ""))), 0)

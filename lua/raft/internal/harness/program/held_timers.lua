@@ -10,21 +10,21 @@ local HELD_MIN_US = 5000
 local HELD_US = 3600 * 1000000 -- longer than any run
 
 --- Notes when the timers that a turn has set are due, and how long they are.
----@param one ProgramProcess
-function held_timers.note(one)
-  for _, timer in next, one.timers do
+---@param process ProgramProcess
+function held_timers.note(process)
+  for _, timer in next, process.timers do
     if not timer.due then
       timer.due = timer.time
-      timer.can_wait = timer.time - one.now >= HELD_MIN_US
+      timer.can_wait = timer.time - process.now >= HELD_MIN_US
     end
   end
 end
 
 --- Puts the timers off, or gives them their own times again.
----@param one ProgramProcess
+---@param process ProgramProcess
 ---@param is_held boolean
-function held_timers.update(one, is_held)
-  for _, timer in next, one.timers do
+function held_timers.update(process, is_held)
+  for _, timer in next, process.timers do
     timer.time = timer.due
     if is_held and timer.can_wait then
       timer.time = timer.due + HELD_US

@@ -106,17 +106,17 @@ local LOOK_US = 10000 -- between two looks at whether the cluster has settled
 
 -- Returns why the cluster has not settled, or nil.
 local function unsettled(self)
-  local own = self.turns
-  for id = 1, #own.last_states do
-    if not own.states[id] then
+  local all_turns = self.turns
+  for id = 1, #all_turns.last_states do
+    if not all_turns.states[id] then
       return ("member %d waits for its disk"):format(id), true
     end
   end
   if self.read.settled then
-    own.blamed = "settled"
-    local is_settled, reason = self.read.settled(own.states, own.memory,
-      self.handle:now())
-    own.blamed = "program"
+    all_turns.blamed = "settled"
+    local is_settled, reason = self.read.settled(all_turns.states,
+      all_turns.memory, self.handle:now())
+    all_turns.blamed = "program"
     if not is_settled then
       return tostring(reason or "the function 'settled' returns false")
     end
@@ -328,9 +328,9 @@ local META = { __index = function(self, name)
   elseif type(self.handle[name]) ~= "function" then
     return self.handle[name]
   end
-  ---@param own ProgramHost
-  local function passed_on(own, ...)
-    return own.handle[name](own.handle, ...)
+  ---@param instance ProgramHost
+  local function passed_on(instance, ...)
+    return instance.handle[name](instance.handle, ...)
   end
   Host[name] = passed_on
   return passed_on
@@ -355,18 +355,18 @@ end
 --- Wraps a simulation that was created for a program.
 ---@param handle raft.core.Sim
 ---@param flat table options of the simulator
----@param read table options of the scenario
+---@param options table options of the scenario
 ---@param start ProgramStart from host.prepare
 ---@param real_time RealTimeOptions? as given to host.prepare
 ---@return ProgramHost
-function host.new(handle, flat, read, start, real_time)
+function host.new(handle, flat, options, start, real_time)
   local count = (flat.members or 3) + (flat.spares or 0)
-  local own = turns.new(handle, read, count, start)
-  return setmetatable({ handle = handle, flat = flat, read = read, turns = own,
-    has_failed = false, real_time = real_time
+  local all_turns = turns.new(handle, options, count, start)
+  return setmetatable({ handle = handle, flat = flat, read = options,
+    turns = all_turns, has_failed = false, real_time = real_time
       and require("raft.internal.harness.program.child.real_time")
-        .new(own, real_time,
-        type(read.program) == "table" and read.program.plain)
+        .new(all_turns, real_time,
+        type(options.program) == "table" and options.program.plain)
       or false }, META)
 end
 

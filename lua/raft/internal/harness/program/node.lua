@@ -37,8 +37,9 @@ end
 
 ---@return any own
 local function own_of(node, verb)
-  local own = type(node) == "table" and rawget(node, OWN)
-  return own or user_line.raise(("node.%s: expected a colon, node:%s(…), got a"
+  local context = type(node) == "table" and rawget(node, OWN)
+  return context
+    or user_line.raise(("node.%s: expected a colon, node:%s(…), got a"
     .. " dot"):format(verb, verb))
 end
 
@@ -53,9 +54,10 @@ local function encode(verb, value)
   return bytes
 end
 
-local function check_member(own, verb, id)
-  if type(id) ~= "number" or id % 1 ~= 0 or id < 1 or id > own.setup.count then
-    expected(verb, "a member, 1 to " .. own.setup.count, id)
+local function check_member(context, verb, id)
+  if type(id) ~= "number" or id % 1 ~= 0 or id < 1
+     or id > context.setup.count then
+    expected(verb, "a member, 1 to " .. context.setup.count, id)
   end
 end
 
@@ -65,17 +67,17 @@ local function check_name(verb, what, name)
   end
 end
 
-local function check_open(own, verb, request)
-  if not own.process:is_open(request) then
+local function check_open(context, verb, request)
+  if not context.process:is_open(request) then
     expected(verb, "a request that this process received and has not answered"
       .. " (the table itself, not a copy)", request)
   end
 end
 
-local function microseconds(own, time)
-  local us = own.times[time] or quantity.duration(time)
+local function microseconds(context, time)
+  local us = context.times[time] or quantity.duration(time)
     or expected("after", 'a time such as "50ms" or { "1s", "2s" }', time)
-  own.times[time] = us
+  context.times[time] = us
   return us
 end
 
@@ -86,29 +88,29 @@ end
 ---@param kind string
 ---@param fn fun(message: table, from: integer)|fun(request: ProgramRequest)
 function Node:on(kind, fn)
-  local own = own_of(self, "on")
+  local context = own_of(self, "on")
   if type(kind) ~= "string" then
     expected("on", "the type of a message", kind)
   elseif type(fn) ~= "function" then
     expected("on", "a function", fn)
   end
-  own.handlers[kind] = fn
+  context.handlers[kind] = fn
 end
 
 --- Sends a copy of a message. It may be lost, late or duplicated.
 ---@param to integer
 ---@param message { type: string }
 function Node:send(to, message)
-  local own = own_of(self, "send")
-  check_member(own, "send", to)
+  local context = own_of(self, "send")
+  check_member(context, "send", to)
   if type(message) ~= "table" then
     expected("send", "a table as the message", message)
   elseif type(message.type) ~= "string" or message.type == "request" then
     expected("send", 'a string other than "request" as message.type',
       message.type)
   end
-  own.process:send(to, encode("send", message),
-    own.setup.is_watched and label.of(message) or message.type)
+  context.process:send(to, encode("send", message),
+    context.setup.is_watched and label.of(message) or message.type)
 end
 
 --- Sends a request to one of Maelstrom's services. Only the end of this
@@ -117,7 +119,7 @@ end
 ---@param body { type: string }
 ---@param fn fun(answer: table)
 function Node:call(service, body, fn)
-  local own = own_of(self, "call")
+  local context = own_of(self, "call")
   if not services.NAMES[service] then
     expected("call", "lin-kv, seq-kv, lww-kv or lin-tso", service)
   elseif type(body) ~= "table" or type(body.type) ~= "string" then
@@ -125,7 +127,7 @@ function Node:call(service, body, fn)
   elseif type(fn) ~= "function" then
     expected("call", "a function", fn)
   end
-  services.call(own.process, service,
+  services.call(context.process, service,
     select(2, core.decode(encode("call", body))), fn)
 end
 
@@ -134,42 +136,43 @@ end
 ---@param time string|string[] "50ms"; or { "1s", "2s" }: a random time between
 ---@param fn function is called once
 function Node:after(name, time, fn)
-  local own = own_of(self, "after")
+  local context = own_of(self, "after")
   local us
   check_name("after", "the timer's name", name)
   if type(time) == "table" then
-    local least, most = microseconds(own, time[1]), microseconds(own, time[2])
+    local least, most = microseconds(context, time[1]),
+      microseconds(context, time[2])
     if least > most then
       user_line.raise(("node:after: expected the shorter time first, got %s"
         .. " before %s"):format(time[1], time[2]))
     end
-    us = least - 1 + own.process:random(most - least + 1)
+    us = least - 1 + context.process:random(most - least + 1)
   else
-    us = microseconds(own, time)
+    us = microseconds(context, time)
   end
   if type(fn) ~= "function" then
     expected("after", "a function", fn)
   end
-  own.timers[name] = fn
-  own.process:set_timer(name, us)
+  context.timers[name] = fn
+  context.process:set_timer(name, us)
 end
 
 --- Ends the timer of that name, if there is one.
 ---@param name string|number
 function Node:cancel(name)
-  local own = own_of(self, "cancel")
+  local context = own_of(self, "cancel")
   check_name("cancel", "the timer's name", name)
-  own.timers[name] = nil
-  own.process:set_timer(name, nil)
+  context.timers[name] = nil
+  context.process:set_timer(name, nil)
 end
 
 --- Writes a copy of a value to the disk. It is durable after node:sync.
 ---@param key string|number
 ---@param value any nil removes the key
 function Node:store(key, value)
-  local own = own_of(self, "store")
+  local context = own_of(self, "store")
   check_name("store", "the key", key)
-  own.process:store(key, encode("store", { key, value }))
+  context.process:store(key, encode("store", { key, value }))
 end
 
 --- Acts like a blocking fsync: later outputs, and all inputs, wait until the
@@ -182,21 +185,21 @@ end
 ---@param request ProgramRequest
 ---@param result any
 function Node:reply(request, result)
-  local own = own_of(self, "reply")
-  check_open(own, "reply", request)
-  own.process:reply(request, encode("reply", result))
+  local context = own_of(self, "reply")
+  check_open(context, "reply", request)
+  context.process:reply(request, encode("reply", result))
 end
 
 --- Promises a client that its request had no effect and never will.
 ---@param request ProgramRequest
 ---@param leader integer? the member to try next; default: any other
 function Node:refuse(request, leader)
-  local own = own_of(self, "refuse")
-  check_open(own, "refuse", request)
+  local context = own_of(self, "refuse")
+  check_open(context, "refuse", request)
   if leader then
-    check_member(own, "refuse", leader)
+    check_member(context, "refuse", leader)
   end
-  own.process:refuse(request, leader or nil)
+  context.process:refuse(request, leader or nil)
 end
 
 --- Answers a client with one of Maelstrom's errors. The code says whether the
@@ -205,14 +208,14 @@ end
 ---@param code integer
 ---@param text string?
 function Node:fail(request, code, text)
-  local own = own_of(self, "fail")
-  check_open(own, "fail", request)
+  local context = own_of(self, "fail")
+  check_open(context, "fail", request)
   if type(code) ~= "number" or code % 1 ~= 0 then
     expected("fail", "an integer as the code", code)
   elseif text ~= nil and type(text) ~= "string" then
     expected("fail", "a string as the text", text)
   end
-  own.process:fail(request, { type = "error", code = code, text = text })
+  context.process:fail(request, { type = "error", code = code, text = text })
 end
 
 --- Returns the member's monotonic clock, which may drift, in microseconds.
@@ -225,21 +228,21 @@ end
 ---@param n integer
 ---@return integer
 function Node:random(n)
-  local own = own_of(self, "random")
+  local context = own_of(self, "random")
   if type(n) ~= "number" or n % 1 ~= 0 or n < 1 or n > 2 ^ 52 then
     expected("random", "an integer from 1", n)
   end
-  return own.process:random(n)
+  return context.process:random(n)
 end
 
 --- Adds a record to the trace of the run.
 ---@param text string
 function Node:log(text)
-  local own = own_of(self, "log")
+  local context = own_of(self, "log")
   if type(text) ~= "string" then
     expected("log", "a string", text)
   end
-  own.process:log(text)
+  context.process:log(text)
 end
 
 -- ---- loading ----------------------------------------------------------------
@@ -273,22 +276,22 @@ local function compile(path, environment)
   end
 end
 
-local function handler_of(own, kind)
-  return own.handlers[kind] or error(('expected a handler node:on("%s", …),'
+local function handler_of(context, kind)
+  return context.handlers[kind] or error(('expected a handler node:on("%s", …),'
     .. " got none"):format(kind), 0)
 end
 
-local function code_of(own)
+local function code_of(context)
   return {
     message = function(from, message)
-      handler_of(own, message.type)(message, from)
+      handler_of(context, message.type)(message, from)
     end,
     request = function(request)
-      handler_of(own, "request")(request)
+      handler_of(context, "request")(request)
     end,
     timer = function(name)
-      local fn = own.timers[name]
-      own.timers[name] = nil
+      local fn = context.timers[name]
+      context.timers[name] = nil
       fn()
     end,
   }
@@ -310,9 +313,10 @@ function program_node.open(setup)
     (program:find "^/" and "" or setup.folder) .. program, setup.environment)
   local _, options = core.encode(setup.options or {})
   return function(process, stored)
-    local own = { process = process, setup = setup, handlers = {}, timers = {},
-      times = {} }
-    local node = { [OWN] = own, id = process.id, peers = {}, stored = stored,
+    local context = { process = process, setup = setup, handlers = {},
+      timers = {}, times = {} }
+    local node = { [OWN] = context, id = process.id, peers = {},
+      stored = stored,
       options = select(2, core.decode(options)), state = process.state }
     for id = 1, setup.count do
       node.peers[#node.peers + 1] = id ~= process.id and id or nil
@@ -323,7 +327,7 @@ function program_node.open(setup)
       error("expected the program to set fields of node.state, but it has"
         .. " replaced the table", 0)
     end
-    return code_of(own)
+    return code_of(context)
   end
 end
 

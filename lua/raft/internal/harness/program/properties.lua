@@ -18,21 +18,21 @@ local function fail(format, ...)
 end
 
 local function own_memory(memory, name)
-  local own = memory[name]
-  if not own then
-    own = { members = {}, entries = {}, terms = {} }
-    memory[name] = own
+  local record = memory[name]
+  if not record then
+    record = { members = {}, entries = {}, terms = {} }
+    memory[name] = record
   end
-  return own
+  return record
 end
 
 -- Returns what a property remembers of a member's current process. Each process
 -- has a state table of its own.
-local function seen_of(own, id, state)
-  local seen = own.members[id]
+local function seen_of(record, id, state)
+  local seen = record.members[id]
   if not seen or seen.state ~= state then
     seen = { state = state, commit = 0, log = {} }
-    own.members[id] = seen
+    record.members[id] = seen
   end
   return seen
 end
@@ -71,13 +71,14 @@ function properties.leader_append_only(state, id, memory)
   seen.last_term = term_at(state, seen.last)
 end
 
-local function match_entry(own, state, id, index)
+local function match_entry(record, state, id, index)
   local entry, before = entry_at(state, index), term_at(state, index - 1)
   local _, command = core.encode(entry.command)
-  own.entries[index] = own.entries[index] or {}
-  local first = own.entries[index][entry.term]
+  record.entries[index] = record.entries[index] or {}
+  local first = record.entries[index][entry.term]
     or { member = id, command = command }
-  own.entries[index][entry.term], first.before = first, first.before or before
+  record.entries[index][entry.term], first.before =
+    first, first.before or before
   if first.command ~= command then
     fail("entry %d of term %d has one command on member %d and another on"
       .. " member %d", index, entry.term, first.member, id)
@@ -93,8 +94,8 @@ end
 --- equal commands and follow entries of equal terms.
 ---@type Invariant
 function properties.log_matching(state, id, memory)
-  local own = own_memory(memory, "log_matching")
-  local seen, base, last = seen_of(own, id, state), base_of(state),
+  local record = own_memory(memory, "log_matching")
+  local seen, base, last = seen_of(record, id, state), base_of(state),
     last_of(state)
   local entries, known, has_changed = state.log, seen.log, false
   for index = math.max(base, seen.commit) + 1, last do
@@ -102,7 +103,7 @@ function properties.log_matching(state, id, memory)
     has_changed = has_changed or known[index] ~= entry
     if has_changed then
       known[index] = entry
-      match_entry(own, state, id, index)
+      match_entry(record, state, id, index)
     end
   end
   seen.commit = math.min(state.commit or 0, last)
@@ -111,12 +112,12 @@ end
 --- A committed entry is in the log of every leader of a later term (Paper 5.4).
 ---@type Invariant
 function properties.leader_completeness(state, id, memory)
-  local own = own_memory(memory, "leader_completeness")
-  local committed = own.entries
+  local record = own_memory(memory, "leader_completeness")
+  local committed = record.entries
   for index = #committed + 1, math.min(state.commit or 0, last_of(state)) do
     committed[index] = { term = term_at(state, index), by = state.term }
   end
-  local seen = seen_of(own, id, state)
+  local seen = seen_of(record, id, state)
   if state.role ~= "leader" or seen.term == state.term then
     return
   end
@@ -134,20 +135,20 @@ end
 --- No two members commit different entries at one index (Paper 5.4.3).
 ---@type Invariant
 function properties.state_machine_safety(state, id, memory)
-  local own = own_memory(memory, "state_machine_safety")
-  local seen, commit = seen_of(own, id, state), state.commit or 0
+  local record = own_memory(memory, "state_machine_safety")
+  local seen, commit = seen_of(record, id, state), state.commit or 0
   for index = math.max(base_of(state) + 1, seen.commit),
       math.max(commit, seen.commit) do
     local term = term_at(state, index)
     if not term then
       fail("member %d has committed entry %d, but its log ends at %d", id,
         index, last_of(state))
-    elseif not own.terms[index] then
-      own.terms[index], own.entries[index] = term, id
-    elseif own.terms[index] ~= term then
+    elseif not record.terms[index] then
+      record.terms[index], record.entries[index] = term, id
+    elseif record.terms[index] ~= term then
       fail("member %d has committed entry %d with term %d, but member %d did"
-        .. " so with term %d", id, index, term, own.entries[index],
-        own.terms[index])
+        .. " so with term %d", id, index, term, record.entries[index],
+        record.terms[index])
     end
   end
   seen.commit = math.max(commit, seen.commit)

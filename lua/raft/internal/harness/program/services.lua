@@ -43,43 +43,43 @@ local function apply(old, body)
   return { type = "cas_ok" }, json.encode(body.to)
 end
 
-SERVE["lin-tso"] = function(own, _, body)
-  own.count = own.count + 1
-  return body.type == "ts" and { type = "ts_ok", ts = own.count - 1 }
+SERVE["lin-tso"] = function(store, _, body)
+  store.count = store.count + 1
+  return body.type == "ts" and { type = "ts_ok", ts = store.count - 1 }
     or refusal(10, "expected ts")
 end
 
-SERVE["lin-kv"] = function(own, key, body)
+SERVE["lin-kv"] = function(store, key, body)
   local answer
-  answer, own.keys[key] = apply(own.keys[key], body)
+  answer, store.keys[key] = apply(store.keys[key], body)
   return answer
 end
 
 -- A request that changes nothing may be served at any moment since its caller's
 -- last one. own.undo has what the latest writes have replaced.
-SERVE["seq-kv"] = function(own, key, body, caller)
-  local least = math.max(own.seen[caller.id] or 0, own.count - STALE_MAX)
-  local at = least + caller:random(own.count - least + 1) - 1
-  local old = own.keys[key]
-  for i = own.count, at + 1, -1 do
-    if own.undo[i].key == key then
-      old = own.undo[i].value
+SERVE["seq-kv"] = function(store, key, body, caller)
+  local least = math.max(store.seen[caller.id] or 0, store.count - STALE_MAX)
+  local at = least + caller:random(store.count - least + 1) - 1
+  local old = store.keys[key]
+  for i = store.count, at + 1, -1 do
+    if store.undo[i].key == key then
+      old = store.undo[i].value
     end
   end
   local answer, new = apply(old, body)
   if new ~= old then
-    at = own.count + 1
-    own.count, own.undo[at - STALE_MAX] = at, nil
-    own.undo[at] = { key = key, value = own.keys[key] }
-    answer, own.keys[key] = apply(own.keys[key], body)
+    at = store.count + 1
+    store.count, store.undo[at - STALE_MAX] = at, nil
+    store.undo[at] = { key = key, value = store.keys[key] }
+    answer, store.keys[key] = apply(store.keys[key], body)
   end
-  own.seen[caller.id] = at
-  return answer, body.type == "read" and old ~= own.keys[key]
+  store.seen[caller.id] = at
+  return answer, body.type == "read" and old ~= store.keys[key]
 end
 
 -- Each key has two copies. Now and then, the one with more writes wins.
-SERVE["lww-kv"] = function(own, key, body, caller)
-  local copies = own.keys[key] or { { writes = 0 }, { writes = 0 } }
+SERVE["lww-kv"] = function(store, key, body, caller)
+  local copies = store.keys[key] or { { writes = 0 }, { writes = 0 } }
   local at = caller:random(2)
   if caller:random(4) == 1 and copies[3 - at].writes >= copies[at].writes then
     copies[at] = copies[3 - at]
@@ -88,7 +88,7 @@ SERVE["lww-kv"] = function(own, key, body, caller)
   if new ~= copies[at].value then
     copies[at] = { value = new, writes = copies[at].writes + 1 }
   end
-  own.keys[key] = copies
+  store.keys[key] = copies
   return answer
 end
 

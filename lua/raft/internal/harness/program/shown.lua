@@ -94,10 +94,10 @@ local function peers_of(state, own_id)
 end
 
 -- Returns when the election timer ends, or else the first timer.
-local function deadline_of(self, one)
+local function deadline_of(self, process)
   local first
-  for name, timer in ordered.pairs(one.timers) do
-    timer.shown = timer.shown or self.handle:now() + timer.time - one.now
+  for name, timer in ordered.pairs(process.timers) do
+    timer.shown = timer.shown or self.handle:now() + timer.time - process.now
     if tostring(name):lower():find "elect" then
       return timer.shown
     end
@@ -107,17 +107,17 @@ local function deadline_of(self, one)
 end
 
 --- Describes a process after a turn or a sync.
----@param one ProgramProcess
+---@param process ProgramProcess
 ---@param input ProgramEvent? nil: a sync has ended
-function Shown:add(one, input)
-  local state, voters = one.state, {}
+function Shown:add(process, input)
+  local state, voters = process.state, {}
   local entries, base = table_of(state.log), whole(state.base)
-  local is_clean = not (one.is_dirty or one.is_syncing)
+  local is_clean = not (process.is_dirty or process.is_syncing)
   self.stores = self.stores or not is_clean
   for i, id in ipairs(table_of(state.voters)) do
     voters[i] = whole(id)
   end
-  self.handle:add_to_step(json.encode { is = "program", id = one.id,
+  self.handle:add_to_step(json.encode { is = "program", id = process.id,
     input = input and input.input or "synced",
     name = input and input.name and text_of(input.name):gsub('"', ""),
     role = state.role and text_of(state.role):gsub('"', "") or "",
@@ -125,8 +125,8 @@ function Shown:add(one, input)
     leader = whole(state.leader), base = base, last = base + #entries,
     durable = self.stores and is_clean and base + #entries or nil,
     commit = whole(state.commit), applied = whole(state.applied),
-    runs = runs_of(self, entries, base), peers = peers_of(state, one.id),
-    deadline = state.role ~= "leader" and deadline_of(self, one) or nil,
+    runs = runs_of(self, entries, base), peers = peers_of(state, process.id),
+    deadline = state.role ~= "leader" and deadline_of(self, process) or nil,
     voters = voters, shown = others_of(state) })
 end
 

@@ -58,25 +58,26 @@ local STORM_TURNS, SECOND = 50000, 1000000
 local turns = {}
 
 ---@param handle raft.core.Sim
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param count integer how many members there are
 ---@param start ProgramStart
 ---@return ProgramTurns
-function turns.new(handle, read, count, start)
+function turns.new(handle, options, count, start)
   local self = setmetatable({ handle = handle, start = start, running = {},
     states = {}, last_states = {}, memory = {}, count = 0, blamed = "program",
-    invariants = read.invariants, names = ordered.keys(read.invariants or {}),
+    invariants = options.invariants,
+    names = ordered.keys(options.invariants or {}),
     services = { stale_reads = {}, calls = 0 },
-    topologies = (read.workload or {}).is_maelstrom and {} or nil,
-    network = { sent = 0, wrong_replies = {}, latency = read.latency or 0,
-      latency_dist = read.latency_dist or "constant" },
+    topologies = (options.workload or {}).is_maelstrom and {} or nil,
+    network = { sent = 0, wrong_replies = {}, latency = options.latency or 0,
+      latency_dist = options.latency_dist or "constant" },
     second = { ends = 0 } }, Turns)
   for id = 1, count do
     self.last_states[id] = {}
   end
-  self.observe = read.observer and function(event)
+  self.observe = options.observer and function(event)
     self.blamed, event.time = "observer", handle:now()
-    local name, text = read.observer(event, self.memory)
+    local name, text = options.observer(event, self.memory)
     self.blamed = "program"
     if name then
       handle:program_violate(tostring(name), tostring(text))
@@ -90,28 +91,28 @@ end
 local ROLES = { follower = 1, pre_candidate = 2, candidate = 3, leader = 4 }
 
 -- Adds the records from which reports draw roles, terms and commits.
-local function record(self, one)
-  local state = one.state
-  if state.term ~= one.shown_term or state.role ~= one.shown_role then
-    self.handle:program_role(one.id, whole(state.term),
-      ROLES[one.shown_role] or 1, ROLES[state.role] or 0)
-    one.shown_term, one.shown_role = state.term, state.role
+local function record(self, proc)
+  local state = proc.state
+  if state.term ~= proc.shown_term or state.role ~= proc.shown_role then
+    self.handle:program_role(proc.id, whole(state.term),
+      ROLES[proc.shown_role] or 1, ROLES[state.role] or 0)
+    proc.shown_term, proc.shown_role = state.term, state.role
   end
-  if state.commit ~= one.shown_commit then
-    one.shown_commit = state.commit
+  if state.commit ~= proc.shown_commit then
+    proc.shown_commit = state.commit
     if whole(state.commit) > 0 then
-      self.handle:program_commit(one.id, whole(state.commit))
+      self.handle:program_commit(proc.id, whole(state.commit))
     end
   end
 end
 
-local function flush_and_check(self, one, input)
-  one:flush()
+local function flush_and_check(self, proc, input)
+  proc:flush()
   if self.shown then
-    self.shown:add(one, input)
+    self.shown:add(proc, input)
   end
-  local id, state, states = one.id, one.state, self.states
-  states[id] = not one.is_syncing and state or nil
+  local id, state, states = proc.id, proc.state, self.states
+  states[id] = not proc.is_syncing and state or nil
   if states[id] then
     local names, invariants = self.names, self.invariants
     for i = 1, #names do
@@ -122,7 +123,7 @@ local function flush_and_check(self, one, input)
   end
 end
 
-local function check_storm(self, one, input)
+local function check_storm(self, proc, input)
   local second = self.second
   if self.count % 1000 ~= 0 then
     return
@@ -133,26 +134,26 @@ local function check_storm(self, one, input)
       .. " second, the last for the %s %s on member %d: do messages or timers"
       .. " multiply?"):format(STORM_TURNS, input.input,
       tostring(input.name or input.bytes and input.input == "message"
-        and select(2, decode(input.bytes)).type or "of a client"), one.id))
+        and select(2, decode(input.bytes)).type or "of a client"), proc.id))
   end
 end
 
 --- Ends a turn of a process, after its code has run.
----@param one ProgramProcess
+---@param proc ProgramProcess
 ---@param input ProgramEvent what the turn was for
-function Turns:finish(one, input)
+function Turns:finish(proc, input)
   self.count = self.count + 1
-  held_timers.note(one)
-  record(self, one)
+  held_timers.note(proc)
+  record(self, proc)
   if self.observe then
-    input.id, input.state = one.id, one.state
+    input.id, input.state = proc.id, proc.state
     if input.input == "message" then -- a copy that the program has not changed
       input.message = select(2, decode(input.bytes))
     end
     self.observe(input)
   end
-  flush_and_check(self, one, input)
-  check_storm(self, one, input)
+  flush_and_check(self, proc, input)
+  check_storm(self, proc, input)
 end
 
 -- ---- inputs -----------------------------------------------------------------
@@ -169,83 +170,83 @@ end
 -- was a turn.
 local RUN = {}
 
-function RUN.start(self, one, input)
+function RUN.start(self, proc, input)
   local stored = {}
   input.members = #self.last_states
   for _, pair in ipairs(decoded(input.bytes)) do
     stored[pair[1]] = pair[2]
   end
-  one.code = self.start(one, stored)
+  proc.code = self.start(proc, stored)
   return true
 end
 
-function RUN.message(_, one, input)
-  one.code.message(input.from, decoded(input.bytes))
+function RUN.message(_, proc, input)
+  proc.code.message(input.from, decoded(input.bytes))
   return true
 end
 
-function RUN.request(_, one, input)
-  one.code.request(input.request)
+function RUN.request(_, proc, input)
+  proc.code.request(input.request)
   return true
 end
 
-function RUN.timer(self, one, input)
-  held_timers.update(one, self.handle:are_timers_held(one.id))
-  input.name = one:take_timer()
-  local errand = one.errands[input.name]
+function RUN.timer(self, proc, input)
+  held_timers.update(proc, self.handle:are_timers_held(proc.id))
+  input.name = proc:take_timer()
+  local errand = proc.errands[input.name]
   if errand then
-    one.errands[input.name] = nil
+    proc.errands[input.name] = nil
     errand()
   elseif input.name then
-    one.code.timer(input.name)
+    proc.code.timer(input.name)
   end
   return input.name ~= nil
 end
 
-local function run(self, one, input)
-  if RUN[input.input](self, one, input) then
-    self:finish(one, input)
+local function run(self, proc, input)
+  if RUN[input.input](self, proc, input) then
+    self:finish(proc, input)
   end
 end
 
-local function on_synced(self, one)
-  one.is_syncing = false
-  flush_and_check(self, one)
-  local inputs = one.inputs
+local function on_synced(self, proc)
+  proc.is_syncing = false
+  flush_and_check(self, proc)
+  local inputs = proc.inputs
   local at = inputs.next or 1
-  while inputs[at] and not one.is_syncing do
+  while inputs[at] and not proc.is_syncing do
     local input = inputs[at]
     inputs[at], at = false, at + 1
-    run(self, one, input)
+    run(self, proc, input)
   end
   inputs.next = at
   if not inputs[at] and at > 1 then
-    one.inputs = {}
+    proc.inputs = {}
   end
 end
 
-local function close(one)
-  local code = one.code
-  one.code = nil
+local function close(proc)
+  local code = proc.code
+  proc.code = nil
   if code and code.close then
     code.close()
   end
 end
 
-local function on_end(self, one)
-  self.running[one.id], self.states[one.id] = nil, nil
-  close(one)
+local function on_end(self, proc)
+  self.running[proc.id], self.states[proc.id] = nil, nil
+  close(proc)
   if self.observe then
-    self.observe { kind = "end", id = one.id, is_syncing = one.is_syncing }
+    self.observe { kind = "end", id = proc.id, is_syncing = proc.is_syncing }
   end
 end
 
-local function request_of(one, connection, bytes, number, is_query, ...)
+local function request_of(proc, connection, bytes, number, is_query, ...)
   local request = { command = decoded(bytes), is_query = is_query }
   if ... ~= 0 then
     request.client, request.sequence = ...
   end
-  one.calls[request] = { connection, number }
+  proc.calls[request] = { connection, number }
   return request
 end
 
@@ -258,24 +259,24 @@ local function take(self, id, kind, now, tag, ...)
     self.running[id].services = self.services
     self.running[id].network = self.network
   end
-  local one = self.running[id]
-  self.member, one.now = id, now
+  local proc = self.running[id]
+  self.member, proc.now = id, now
   if kind == "end" then
-    on_end(self, one)
+    on_end(self, proc)
   elseif kind == "synced" then
-    on_synced(self, one)
+    on_synced(self, proc)
   else
     local input = { kind = "turn", input = kind == "time" and "timer" or kind,
       from = kind == "message" and tag or nil, bytes = (...),
-      request = kind == "request" and request_of(one, tag, ...) or nil }
+      request = kind == "request" and request_of(proc, tag, ...) or nil }
     if self.topologies and input.request
        and input.request.command.type == "topology" then
       self.topologies[id] = input.bytes
     end
-    if one.is_syncing then
-      one.inputs[#one.inputs + 1] = input
+    if proc.is_syncing then
+      proc.inputs[#proc.inputs + 1] = input
     else
-      run(self, one, input)
+      run(self, proc, input)
     end
   end
   if kind == "start" and self.topologies and self.topologies[id] then
@@ -297,8 +298,8 @@ end
 
 --- Ends the code of all processes.
 function Turns:close()
-  for _, one in pairs(self.running) do
-    close(one)
+  for _, proc in pairs(self.running) do
+    close(proc)
   end
 end
 

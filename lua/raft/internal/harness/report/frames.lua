@@ -99,7 +99,7 @@ function frames.of(run)
     return nil
   end
   local offset = run.records[1] and run.records[1].number - 1 or 0
-  local own = reader.new { members = run.nodes, notes = run.notes,
+  local frame_reader = reader.new { members = run.nodes, notes = run.notes,
     operations = run.operations,
     is_program = run.is_program, records = function(first, last)
       local list = {}
@@ -109,21 +109,22 @@ function frames.of(run)
       return list
     end }
   for _, step in ipairs(run.steps) do
-    own:read(step)
+    frame_reader:read(step)
   end
-  own:add_notes(math.huge, run.now)
+  frame_reader:add_notes(math.huge, run.now)
   if run.violation then
-    own:add_violation(run.violation)
+    frame_reader:add_violation(run.violation)
   end
-  local made = own:film(run.title or "run", run.now)
-  made.names_from = run.names_from
-  for _, call in pairs(run.lost_at and run.violation and own.calls or {}) do
+  local film = frame_reader:film(run.title or "run", run.now)
+  film.names_from = run.names_from
+  for _, call in pairs(run.lost_at and run.violation
+                       and frame_reader.calls or {}) do
     if call.mark == "wrong" then
-      made.about = ("%s. In the end, %d gives the wrong answer “%s”."):format(
+      film.about = ("%s. In the end, %d gives the wrong answer “%s”."):format(
         run.violation.text, call.member, call.result)
     end
   end
-  return made
+  return film
 end
 
 --- Encodes a film, or a part of one, as JSON that is safe inside <script>. It
@@ -133,9 +134,9 @@ end
 ---@return string
 function frames.json(value)
   local parts, count = {}, 0
-  local known = setmetatable({}, { __index = function(own, plain)
-    own[plain] = json.encode(plain):gsub("<", "\\u003c")
-    return own[plain]
+  local known = setmetatable({}, { __index = function(cache, plain)
+    cache[plain] = json.encode(plain):gsub("<", "\\u003c")
+    return cache[plain]
   end })
   local function put(before, item)
     count = count + 2

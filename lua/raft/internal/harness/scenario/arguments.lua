@@ -62,8 +62,8 @@ local function find(cluster, target)
 end
 
 local function add_processes(ids, cluster, where, target)
-  local found = find(cluster, target)
-  if not found[1] then
+  local matches = find(cluster, target)
+  if not matches[1] then
     local known = { ("a member, 1 to %d"):format(cluster.member_count) }
     for _, name in ordered.pairs(cluster.names) do
       table.insert(known, name)
@@ -71,7 +71,7 @@ local function add_processes(ids, cluster, where, target)
     user_line.raise(where .. ": " .. select(2,
       messages.expected(table.concat(known, ", or "), target)))
   end
-  tables.append(ids, found)
+  tables.append(ids, matches)
 end
 
 --- Checks an id, a name such as "worker", or a list of these.
@@ -129,11 +129,11 @@ end
 
 --- Checks a table of options against a schema, as options.check does.
 ---@param where string
----@param given any nil: no options
+---@param opts any nil: no options
 ---@param schema table<string, table>
 ---@return table options
-function arguments.options(where, given, schema)
-  local result, message = options.read(given, schema)
+function arguments.options(where, opts, schema)
+  local result, message = options.read(opts, schema)
   if not result then
     user_line.raise(where .. ": " .. message)
   end

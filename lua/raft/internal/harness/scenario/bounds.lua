@@ -29,12 +29,12 @@ end
 
 --- Returns a copy of the simulator's options with both bounds.
 ---@param flat table options of the simulator
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@return table flat
-function bounds.add(flat, read)
+function bounds.add(flat, options)
   local all = { memory_bytes = memory_of(flat.limits or {}),
     events_max = EVENTS_PER_SECOND * math.max(600,
-      math.ceil(read.timeout / 1e6)) }
+      math.ceil(options.timeout / 1e6)) }
   for name, value in pairs(flat) do
     all[name] = value
   end

@@ -91,7 +91,7 @@ local function checked(ok, result)
   return ok and result or user_line.raise(result)
 end
 
-local function read_options(where, verb, given)
+local function read_options(where, verb, options)
   if not SCHEMAS[verb] then
     user_line.raise(where .. ": " .. select(2,
       messages.expected('"propose" or "query"', verb)))
@@ -99,7 +99,7 @@ local function read_options(where, verb, given)
   local method = { name = verb, where = where, schema = SCHEMAS[verb],
     defaults = {} }
   return checked(pcall(methods.check_options, method,
-    given == nil and {} or given, NO_PLACE))
+    options == nil and {} or options, NO_PLACE))
 end
 
 -- Other services and programs have neither keys nor luaraft's services.
@@ -129,8 +129,8 @@ local function check_caller(self, where, name)
 end
 
 ---@return Request
-local function request_of(self, where, verb, value, given)
-  local o = read_options(where, verb, given)
+local function request_of(self, where, verb, value, options)
+  local o = read_options(where, verb, options)
   local process = self.processes:check_stop(where)
   process.has_called, process.where = true, "client"
   if o.read == "lease" and not self.cluster.has_leases then
@@ -174,8 +174,8 @@ local function outlast_index(task, request, ends)
     timeout = left - wait, max_age = request.max_age, index = request.index })
 end
 
-local function try(self, where, verb, value, given)
-  local request = request_of(self, where, verb, value, given)
+local function try(self, where, verb, value, options)
+  local request = request_of(self, where, verb, value, options)
   local body = steps_of(self, request)
   if body then
     return tasks.run(self, body, where)
@@ -205,10 +205,10 @@ end
 --- refuses it.
 ---@param verb "propose"|"query"
 ---@param value any
----@param given QueryOptions|ProposeOptions|nil
+---@param options QueryOptions|ProposeOptions|nil
 ---@return Call call
-function Client:start(verb, value, given)
-  local request = request_of(self, "client:start", verb, value, given)
+function Client:start(verb, value, options)
+  local request = request_of(self, "client:start", verb, value, options)
   local body = steps_of(self, request)
   local call = body and tasks.start(self, nil, body)
     or calls.start(self, "client:start", request)
@@ -223,47 +223,47 @@ end
 --- Like 'propose' or 'query', but a failure raises no error.
 ---@param verb "propose"|"query"
 ---@param value any
----@param given QueryOptions|ProposeOptions|nil
+---@param options QueryOptions|ProposeOptions|nil
 ---@return true? ok
 ---@return any result what the machine returned
 ---@return string? code
 ---@return table? detail has the leader's id in 'leader', if it is known
-function Client:try(verb, value, given)
-  return try(self, "client:try", verb, value, given)
+function Client:try(verb, value, options)
+  return try(self, "client:try", verb, value, options)
 end
 
 --- Proposes a command, and returns the machine's answer. A failure raises an
 --- error.
 ---@param value any
----@param given ProposeOptions?
+---@param options ProposeOptions?
 ---@return any result
-function Client:propose(value, given)
+function Client:propose(value, options)
   local where = "client:propose"
-  return (result_of(where, try(self, where, "propose", value, given)))
+  return (result_of(where, try(self, where, "propose", value, options)))
 end
 
 --- Sends a query, and returns the machine's answer. A failure raises an error.
 ---@param value any
----@param given QueryOptions?
+---@param options QueryOptions?
 ---@return any result
-function Client:query(value, given)
+function Client:query(value, options)
   local where = "client:query"
-  return (result_of(where, try(self, where, "query", value, given)))
+  return (result_of(where, try(self, where, "query", value, options)))
 end
 
 --- Waits for the lock 'name' of raft.services, which then renews itself.
 ---@param name string
----@param given raft.client.LockOptions?
+---@param options raft.client.LockOptions?
 ---@return raft.Lock? lock
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
-function Client:lock(name, given)
+function Client:lock(name, options)
   self.processes:check_stop("client:lock")
   need_luaraft(self, "client:lock")
   local held
   local client = self --[[@as raft.Client]] -- it has what a lock uses
-  local call = lock.start(client, name, given, function(made)
-    held = made
+  local call = lock.start(client, name, options, function(new_lock)
+    held = new_lock
   end, tasks) --[[@as Call]]
   local ok, message, code = call:try()
   if not ok then
@@ -274,39 +274,39 @@ end
 
 --- Calls fn(event) for each event of a service's 'topic', once and in order.
 ---@param topic string
----@param given raft.client.WatchOptions|function|nil
+---@param options raft.client.WatchOptions|function|nil
 ---@param fn raft.client.OnEvent?
 ---@return Call
-function Client:watch(topic, given, fn)
+function Client:watch(topic, options, fn)
   self.processes:check_stop("client:watch")
   need_luaraft(self, "client:watch")
-  local call = tasks.start(self, nil, steps.of_watch(topic, given, fn))
+  local call = tasks.start(self, nil, steps.of_watch(topic, options, fn))
   call.verb = "watch"
   return user_line.wrap("call", call)
 end
 
 --- Gets a lease of a service, which renews itself.
----@param given raft.client.LeaseOptions?
+---@param options raft.client.LeaseOptions?
 ---@return raft.Lease? lease
 ---@return string? message
 ---@return string? code
-function Client:lease(given)
+function Client:lease(options)
   self.processes:check_stop("client:lease")
   need_luaraft(self, "client:lease")
-  local made, message, code = lease.grant(self, given, tasks)
-  return made, message, code
+  local new_lock, message, code = lease.grant(self, options, tasks)
+  return new_lock, message, code
 end
 
 --- Waits for the oldest free job of a queue, which then renews itself.
 ---@param queue string the queue's name
----@param given raft.client.TakeOptions?
+---@param options raft.client.TakeOptions?
 ---@return raft.Job? job
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
-function Client:take(queue, given)
+function Client:take(queue, options)
   self.processes:check_stop("client:take")
   need_luaraft(self, "client:take")
-  local taken, message, code = job.take(self, queue, given, tasks)
+  local taken, message, code = job.take(self, queue, options, tasks)
   return taken, message, code
 end
 
@@ -315,13 +315,13 @@ end
 --- Calls fn(items, changes) with a copy of the store's keys with a prefix.
 ---@param prefix string|{ collection: string } the beginning of the keys, or
 --- the name of a collection
----@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
+---@param options raft.client.MirrorOptions|raft.client.OnMirror|nil
 ---@param fn raft.client.OnMirror?
 ---@return ScenarioMirror
-function Client:mirror(prefix, given, fn)
+function Client:mirror(prefix, options, fn)
   self.processes:check_stop("client:mirror")
   need_luaraft(self, "client:mirror")
-  local body, report, copy = mirror.steps(prefix, given, fn)
+  local body, report, copy = mirror.steps(prefix, options, fn)
   local call = tasks.start(self, nil, body, report)
   call.verb = "mirror"
   return freshness.extend(user_line.wrap("call", call), copy, self, tasks)
@@ -353,13 +353,13 @@ end
 --- Creates a client.
 ---@param cluster Cluster
 ---@param home integer? the member that the client asks first
----@param given ClientOptions?
+---@param options ClientOptions?
 ---@return Client
-function scenario_client.new(cluster, home, given)
+function scenario_client.new(cluster, home, options)
   local where = "cluster:client"
-  given = arguments.options(where, given, CLIENT)
-  local timeout_us = given.timeout or cluster.client_timeout_us or nil
-  if given.only and not home then
+  options = arguments.options(where, options, CLIENT)
+  local timeout_us = options.timeout or cluster.client_timeout_us or nil
+  if options.only and not home then
     user_line.raise(where
       .. ": option only: expected a member before it, got none")
   end
@@ -371,11 +371,11 @@ function scenario_client.new(cluster, home, given)
     timeout_us = timeout_us or false, answered_by = false,
     shared = { timeout_us = timeout_us or TIMEOUT_US, watched_locks = 0 },
     ties = cluster.ties, errors = cluster.errors, cluster = cluster,
-    caller = given.caller or "",
+    caller = options.caller or "",
   }, Client)
   check_caller(client, where, client.caller)
-  client.number = cluster.handle:client(given.session ~= false, home,
-    given.only or false, client.caller:match ".+")
+  client.number = cluster.handle:client(options.session ~= false, home,
+    options.only or false, client.caller:match ".+")
   cluster.clients[#cluster.clients + 1] = client
   return user_line.wrap("client", client)
 end

@@ -133,13 +133,13 @@ end
 ---@return integer[]
 function Cluster:others(...)
   local without, rest = {}, {}
-  local given, count = { ... }, math.max(select("#", ...), 1)
+  local ids, count = { ... }, math.max(select("#", ...), 1)
   local first = ...
   if type(first) == "table" then
-    given, count = first, messages.length(first)
+    ids, count = first, messages.length(first)
   end
   for i = 1, count do
-    without[check_id(self, "cluster:others", given[i])] = true
+    without[check_id(self, "cluster:others", ids[i])] = true
   end
   for id = 1, self.member_count do
     if not without[id] then
@@ -260,17 +260,17 @@ end
 --- Returns a client that tries this 'member' first. You may also pass only the
 --- options.
 ---@param member integer?
----@param given ClientOptions?
+---@param options ClientOptions?
 ---@return Client
 ---@overload fun(self: Cluster, given: ClientOptions): Client
-function Cluster:client(member, given)
-  if type(member) == "table" and given == nil then
-    member, given = nil, member
+function Cluster:client(member, options)
+  if type(member) == "table" and options == nil then
+    member, options = nil, member
   end
   if member ~= nil then
     check_id(self, "cluster:client", member)
   end
-  return scenario_client.new(self, member, given)
+  return scenario_client.new(self, member, options)
 end
 
 --- Returns the history in which a workload's clients record their operations.
@@ -301,16 +301,16 @@ end
 --- and waits for the outcome. Without 'machine', the run ends as not
 --- applicable.
 ---@param machine string
----@param given ScenarioUpgrade?
+---@param options ScenarioUpgrade?
 ---@return true?
 ---@return any result the new version's 'number' and 'hash'
 ---@return string? code as for admin:upgrade
-function Cluster:upgrade(machine, given)
+function Cluster:upgrade(machine, options)
   if type(machine) ~= "string" then
     self:not_applicable("the simulator has no upgrade")
   end
   return require("raft.internal.harness.scenario.cluster.upgrade").run(self,
-    machine, given)
+    machine, options)
 end
 
 -- ---- the class ------------------------------------------------------------
@@ -358,32 +358,32 @@ local scenario_cluster = {}
 ---@field is_replay boolean? its nemesis is a saved schedule
 
 --- Creates the cluster of one run.
----@param given ClusterParts
+---@param parts ClusterParts
 ---@return Cluster
-function scenario_cluster.new(given)
+function scenario_cluster.new(parts)
   local cluster = {
-    handle = given.handle, member_count = given.member_count,
-    place = given.place,
-    spare_count = given.spares or 0, names = given.handle:app_names() or {},
-    generator = given.handle:new_streams(given.seed),
+    handle = parts.handle, member_count = parts.member_count,
+    place = parts.place,
+    spare_count = parts.spares or 0, names = parts.handle:app_names() or {},
+    generator = parts.handle:new_streams(parts.seed),
     clients = {}, custom_runs = {}, parallel_runs = {}, first_nemesis = false,
     evidence = evidence.new(), steps = steps.new(), inject = verbs.inject,
-    has_leases = given.has_leases or false,
-    is_replay = given.is_replay or false, nemesis_process = false,
-    recorded = given.history, counts = {}, initial = given.options,
+    has_leases = parts.has_leases or false,
+    is_replay = parts.is_replay or false, nemesis_process = false,
+    recorded = parts.history, counts = {}, initial = parts.options,
     awaited = false, pauses = 0,
     notes = {}, has_rare_fault = {}, is_on = {}, skews = {}, errors = {},
     doubts = {},
     may_fail = { disk = {}, machine = {} },
-    counted = given.counts_calls and {} or false, was_left_out = {},
+    counted = parts.counts_calls and {} or false, was_left_out = {},
     is_stopping = false, is_settled = false, counts_by_type = false,
-    recovery = given.settle and { sender = false } or false,
-    keep_traces = given.keep_traces, ties = given.ties or false,
-    versions = given.versions, tour = false, workers = false,
-    client_timeout_us = given.client_timeout_us or false,
+    recovery = parts.settle and { sender = false } or false,
+    keep_traces = parts.keep_traces, ties = parts.ties or false,
+    versions = parts.versions, tour = false, workers = false,
+    client_timeout_us = parts.client_timeout_us or false,
     watchers = { seen = 0, waiting = {}, found = {}, at_start = 0 },
-    retained = given.limits and given.limits.retained_entries or math.huge,
-    takes_snapshots = given.takes_snapshots or function()
+    retained = parts.limits and parts.limits.retained_entries or math.huge,
+    takes_snapshots = parts.takes_snapshots or function()
       return true
     end,
   }
@@ -396,7 +396,7 @@ function scenario_cluster.new(given)
       scenario_client.collect(cluster.clients)
       return goes_on
     end,
-  }, { bound = given.bound })
+  }, { bound = parts.bound })
   return user_line.wrap("cluster", setmetatable(cluster, meta))
 end
 

@@ -20,13 +20,13 @@ end
 --- Lets the apps work without faults. What a killed worker has held must
 --- expire before another one can take it over.
 ---@param cluster Cluster
----@param read table the options of the scenario
-function drain.run(cluster, read)
-  if read.drain then
-    drain.sleep(cluster, read.drain)
+---@param options table the options of the scenario
+function drain.run(cluster, options)
+  if options.drain then
+    drain.sleep(cluster, options.drain)
   elseif cluster.workers then
     drain.sleep(cluster, DRAIN_US + 2 * cluster.workers:longest_ttl())
-  elseif read.check then
+  elseif options.check then
     drain.sleep(cluster, DRAIN_US)
   end
 end

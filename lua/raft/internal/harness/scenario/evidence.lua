@@ -75,21 +75,21 @@ end
 ---@param value any the command or query
 ---@return SentOperation? sent nil: the history does not record this call
 function evidence.note_call(cluster, is_command, value)
-  local own, operations = cluster.evidence, cluster.recorded.operations
+  local calls, operations = cluster.evidence, cluster.recorded.operations
   local process = cluster.processes.active or "none"
   local operation = operations[#operations]
-  if operation and not (operation.outcome or own.sent[operation]) then
-    own.current[process], own.sent[operation] = operation, {}
+  if operation and not (operation.outcome or calls.sent[operation]) then
+    calls.current[process], calls.sent[operation] = operation, {}
   end
-  operation = own.current[process]
+  operation = calls.current[process]
   if not operation or operation.outcome then
     return nil
   end
   local word = type(value) == "table" and rawget(value, 1)
   if is_command and check_evidence.ROLES[word] ~= "read" then
-    own.sent[operation].may_write = true
+    calls.sent[operation].may_write = true
   end
-  return own.sent[operation]
+  return calls.sent[operation]
 end
 
 --- Wraps a fault method of the cluster, so that its calls are counted.
@@ -105,9 +105,9 @@ end
 
 -- Simulated faults may keep every write of one seed from succeeding. That run
 -- has still tested the invariants, unless the machine refused all commands.
-local function may_be_unlucky(cluster, read, result)
+local function may_be_unlucky(cluster, options, result)
   local commands, kind = result.commands or 0, cluster.handle.kind
-  return read.nemesis ~= nil and (kind == "simulator" or kind == "program")
+  return options.nemesis ~= nil and (kind == "simulator" or kind == "program")
     and (commands == 0 or result.commands_failed < commands)
 end
 
@@ -123,19 +123,19 @@ local function part_of(history, name)
 end
 
 -- What one part has tested says nothing about another.
-local function doubt_of_parts(cluster, read, parts, facts)
+local function doubt_of_parts(cluster, options, parts, facts)
   for _, part in ipairs(parts) do
     function facts.judges_answers()
-      return vacuous_checks.judges_answers(cluster, read, part)
+      return vacuous_checks.judges_answers(cluster, options, part)
     end
     local workload = traits.of(part.workload)
     facts.model = workload.model
     facts.has_transactions = workload.has_transactions
-    local own = check_evidence.of_run(part_of(cluster.recorded, part.name),
-      facts)
-    if own then
-      return { proved = own.proved, name = own.name,
-        text = part.name .. ": " .. own.text }
+    local part_calls = check_evidence.of_run(part_of(cluster.recorded,
+      part.name), facts)
+    if part_calls then
+      return { proved = part_calls.proved, name = part_calls.name,
+        text = part.name .. ": " .. part_calls.text }
     end
   end
 end
@@ -154,22 +154,22 @@ local function doubt_of_refusals(history, sent)
   end
 end
 
-local function doubt_of_history(cluster, read, result)
-  if read.workload.read_effects and not result.unknown then
+local function doubt_of_history(cluster, options, result)
+  if options.workload.read_effects and not result.unknown then
     return nil -- exactly_once has seen effects, even if its calls use GET
   end
-  local workload = traits.of(read.workload)
+  local workload = traits.of(options.workload)
   local facts = { model = workload.model, is_built_in = workload.is_generated,
     has_transactions = workload.has_transactions, sent = cluster.evidence.sent,
     judges_answers = function()
-      return vacuous_checks.judges_answers(cluster, read)
+      return vacuous_checks.judges_answers(cluster, options)
     end,
     commonest = evidence.commonest(cluster.errors),
-    accepts = function(name) return doubts.is_accepted(read, name) end,
-    may_be_unlucky = may_be_unlucky(cluster, read, result) }
+    accepts = function(name) return doubts.is_accepted(options, name) end,
+    may_be_unlucky = may_be_unlucky(cluster, options, result) }
   local doubt = check_evidence.of_run(cluster.recorded, facts)
   if workload.parts and not (doubt and doubt.is_final) then
-    doubt = doubt_of_parts(cluster, read, workload.parts, facts)
+    doubt = doubt_of_parts(cluster, options, workload.parts, facts)
   end
   if not doubt and workload.records_refusals then
     doubt = doubt_of_refusals(cluster.recorded, facts.sent)
@@ -189,16 +189,16 @@ end
 ---@param run EndedRun
 ---@return Doubt?
 function evidence.examine(run)
-  local cluster, read, result = assert(run.cluster), run.read, run.result
+  local cluster, options, result = assert(run.cluster), run.read, run.result
   local doubt
-  if not read.workload or result.interrupted then
+  if not options.workload or result.interrupted then
     return nil
-  elseif not verdict_history.is_checked(read.workload) then
+  elseif not verdict_history.is_checked(options.workload) then
     doubt = doubt_of_load(cluster.errors)
   elseif result.history then
-    doubt = doubt_of_history(cluster, read, result)
+    doubt = doubt_of_history(cluster, options, result)
   end
-  if doubt and read.schedule and not doubt.is_final then
+  if doubt and options.schedule and not doubt.is_final then
     return nil -- shrinking removes all that it can
   elseif doubt and result.unknown and doubt.proved > 0 then
     return nil -- the check of the history has the better explanation

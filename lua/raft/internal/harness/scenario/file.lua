@@ -95,7 +95,7 @@ local function is_for_machines(name)
     or (name .. "."):find "^raft%.services%." ~= nil
 end
 
-local function new_require(env, folder)
+local function new_require(env, dir)
   ---@type table<string, any>
   local shared = { raft = setmetatable({}, { __index = require "raft" }) }
   refuse(shared, INSTEAD_OF_REAL)
@@ -119,7 +119,7 @@ local function new_require(env, folder)
       return loaded[name]
     end
     local path = files.search(name,
-      files.escape(folder) .. "?.lua;" .. package.path)
+      files.escape(dir) .. "?.lua;" .. package.path)
     if not path then
       user_line.raise(("require: there is no module '%s' beside the scenario or"
         .. " on package.path"):format(name))
@@ -146,10 +146,10 @@ local TEXTS = sandbox_text.new {
 }
 
 --- Makes the globals of a scenario file, or of a program.
----@param folder string where 'require' looks first, with a slash at the end
+---@param dir string where 'require' looks first, with a slash at the end
 ---@param instead table<string, string>? overrides rows of INSTEAD
 ---@return table env
-function scenario_file.environment(folder, instead)
+function scenario_file.environment(dir, instead)
   local env = {}
   for _, name in ipairs(KEPT) do
     env[name] = rawget(_G, name)
@@ -166,7 +166,7 @@ function scenario_file.environment(folder, instead)
   env.tostring, env.string.format, env.table.concat = TEXTS.tostring,
     TEXTS.format, TEXTS.concat
   env.pairs, env.next = ordered.pairs, ordered.next
-  env.require = new_require(env, folder)
+  env.require = new_require(env, dir)
   env._G = env
   return env
 end
@@ -186,7 +186,7 @@ local function limits_for(size)
   return limits
 end
 
-local function folder_of(path)
+local function dir_of(path)
   return path:match("^(.*/)[^/]*$") or "./"
 end
 
@@ -195,7 +195,7 @@ end
 ---@return boolean has_used
 function scenario_file.uses_node(path)
   local chunk, _, size = compile(path,
-    scenario_file.environment(folder_of(path)))
+    scenario_file.environment(dir_of(path)))
   local has_used = false
   local function stop()
     has_used = true
@@ -214,7 +214,7 @@ end
 ---@param path string
 ---@return string? message about the first of them; nil: it is no scenario
 function scenario_file.blame_require(path)
-  local env = scenario_file.environment(folder_of(path))
+  local env = scenario_file.environment(dir_of(path))
   local chunk, _, size = compile(path, env)
   local own, stand_in, message = env.require, {}, nil
   local function itself() return stand_in end
@@ -236,8 +236,8 @@ function scenario_file.blame_require(path)
 end
 
 local function evaluate(path, source)
-  local folder = folder_of(path)
-  local env = scenario_file.environment(folder)
+  local dir = dir_of(path)
+  local env = scenario_file.environment(dir)
   worker_globals.add(env)
   local chunk, message = guard.compile(source, "@" .. path, env)
   if not chunk then
@@ -248,7 +248,7 @@ local function evaluate(path, source)
     return nil, value:find "^[^\n]-:%d+: " and value or path .. ": " .. value,
       needs_machine[env]
   elseif scenario.is(value) then
-    value.folder, value.path = folder, path
+    value.folder, value.path = dir, path
     value.name = value.given.name or path
     if not (value.options.schedule or value.driven) then -- it has code to run
       function value.reload() -- the user may be editing the file meanwhile

@@ -10,24 +10,24 @@ local scenario_machine = {}
 --- Returns the table with which raft.core opens the scenario's machine. Raises
 --- an error that begins with 'place' if the machine that the scenario names
 --- cannot be found.
----@param read table the options of the scenario
----@param folder string? directory of the scenario's file, with a slash at the
+---@param options table the options of the scenario
+---@param dir string? directory of the scenario's file, with a slash at the
 ---  end
 ---@param place string "file.lua:1: ", where the scenario is defined
 ---@return table? machine nil if the scenario has no Lua machine, because it
 --- uses the simulator's built-in register, runs a program or tests an external
 --- service
-function scenario_machine.of(read, folder, place)
-  if read.driver or read.program or read.machine == "register" then
+function scenario_machine.of(options, dir, place)
+  if options.driver or options.program or options.machine == "register" then
     return nil
   end
-  local name, message = subject.find(read.machine, folder)
+  local name, message = subject.find(options.machine, dir)
   if not name then
     error(place .. message, 0)
   end
-  return { machine = name, options = read.machine_options,
-           sandbox = read.sandbox, memory = read.memory,
-           instructions = read.instructions }
+  return { machine = name, options = options.machine_options,
+           sandbox = options.sandbox, memory = options.memory,
+           instructions = options.instructions }
 end
 
 -- Opens the machine and attempts a snapshot, to see whether it lacks the method

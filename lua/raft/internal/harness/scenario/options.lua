@@ -229,87 +229,90 @@ local function check_command(command)
   end
 end
 
-local function check_program(read)
-  local kind = type(read.program)
+local function check_program(settings)
+  local kind = type(settings.program)
   for _, name in ipairs(FOR_PROGRAMS) do
-    if read[name] ~= nil and kind == "nil" then
+    if settings[name] ~= nil and kind == "nil" then
       error(("raft.scenario: expected the option program beside %s, got none")
         :format(name), 0)
     end
   end
   if kind == "table" then
-    check_command(read.program)
+    check_command(settings.program)
   elseif kind ~= "nil" and kind ~= "string" and kind ~= "function" then
     error("raft.scenario: option program: " .. select(2,
-      messages.expected("a Lua file, a function or a command", read.program)),
-      0)
+      messages.expected("a Lua file, a function or a command",
+      settings.program)), 0)
   end
-  check_value("program_options", read.program_options)
-  for name, invariant in pairs(read.invariants or {}) do
+  check_value("program_options", settings.program_options)
+  for name, invariant in pairs(settings.invariants or {}) do
     if type(name) ~= "string" or type(invariant) ~= "function" then
       error("raft.scenario: option invariants: expected functions by name, such"
         .. " as { one_leader = function(state, id, memory) … end }", 0)
     end
   end
-  if read.program and not (read.run or read.schedule) then
-    read.workload = read.workload or NO_CLIENTS
+  if settings.program and not (settings.run or settings.schedule) then
+    settings.workload = settings.workload or NO_CLIENTS
   end
 end
 
-local function check_kinds(read)
+local function check_kinds(settings)
   local kinds = {}
   for _, name in ipairs { "run", "workload", "schedule" } do
-    if read[name] ~= nil then
+    if settings[name] ~= nil then
       kinds[#kinds + 1] = name
     end
   end
-  if #kinds == 0 and read.of and read.nemesis and not read.live then
+  if #kinds == 0 and settings.of and settings.nemesis and not settings.live then
     return -- the workload is that of the original
-  elseif #kinds > 1 or #kinds == 0 and not read.has_workers then
+  elseif #kinds > 1 or #kinds == 0 and not settings.has_workers then
     error("raft.scenario: expected one of run, workload, schedule, got "
       .. (#kinds == 0 and "none" or table.concat(kinds, " and ")), 0)
-  elseif read.nemesis and not (read.workload or read.has_workers) then
+  elseif settings.nemesis
+     and not (settings.workload or settings.has_workers) then
     error("raft.scenario: expected the option workload beside nemesis, got "
       .. kinds[1], 0)
-  elseif read.of and not read.schedule then
+  elseif settings.of and not settings.schedule then
     error("raft.scenario: expected the option schedule beside 'of', got "
       .. (kinds[1] or "none"), 0)
-  elseif read.schedule and not read.live and read.expect
-         and expect.has_figures(read.expect) then
+  elseif settings.schedule and not settings.live and settings.expect
+         and expect.has_figures(settings.expect) then
     error("raft.scenario: expected run or workload beside the option expect,"
       .. " got schedule", 0)
-  elseif read.live and not read.of then
+  elseif settings.live and not settings.of then
     error("raft.scenario: expected the option 'of' beside live, got none", 0)
-  elseif read.faults ~= nil and not read.live then
+  elseif settings.faults ~= nil and not settings.live then
     error("raft.scenario: expected the option live beside faults, got none", 0)
   end
 end
 
 -- Functions in 'apps' become the option 'workers', so that 'apps' has only what
 -- needs real processes.
-local function read_apps(read)
-  local list = read.apps and apps.read(read.apps, scenario_options.NO_PLACE)
-  read.has_workers = list ~= nil and list[1].fn ~= nil
-  if read.has_workers then
-    read.apps, read.workers = nil, workers.list(list)
+local function read_apps(settings)
+  local list = settings.apps
+    and apps.read(settings.apps, scenario_options.NO_PLACE)
+  settings.has_workers = list ~= nil and list[1].fn ~= nil
+  if settings.has_workers then
+    settings.apps, settings.workers = nil, workers.list(list)
   else
-    read.apps = list
+    settings.apps = list
   end
   for _, name in ipairs { "check", "drain", "env" } do
-    if read[name] and not list then
+    if settings[name] and not list then
       error(("raft.scenario: option %s: expected the option apps beside it")
         :format(name), 0)
     end
   end
-  if read.apps and read.program then
+  if settings.apps and settings.program then
     error("raft.scenario: expected a machine or a driver beside apps, got a"
       .. " program", 0)
-  elseif read.has_workers and (read.program or read.driver or read.env) then
+  elseif settings.has_workers
+     and (settings.program or settings.driver or settings.env) then
     error("raft.scenario: option apps: expected commands beside program, driver"
       .. " or env, got functions", 0)
-  elseif read.has_workers and #read.workers > WORKERS_MAX then
+  elseif settings.has_workers and #settings.workers > WORKERS_MAX then
     error(("raft.scenario: option apps: expected at most %d workers, got %d")
-      :format(WORKERS_MAX, #read.workers), 0)
+      :format(WORKERS_MAX, #settings.workers), 0)
   end
 end
 
@@ -327,13 +330,13 @@ local function check_model(workload)
 end
 
 -- Gives a workload of raft.workload its machine and enough clients.
-local function fit_to_workload(read, given)
-  local workload = traits.of(read.workload)
+local function fit_to_workload(settings, opts)
+  local workload = traits.of(settings.workload)
   if workload.machine
-     and not (given.machine or read.program or read.driver) then
-    read.machine = workload.machine
+     and not (opts.machine or settings.program or settings.driver) then
+    settings.machine = workload.machine
   end
-  read.concurrency = math.max(read.concurrency, #(workload.parts or {}))
+  settings.concurrency = math.max(settings.concurrency, #(workload.parts or {}))
 end
 
 local function check_witnesses(flat, voters)
@@ -352,10 +355,11 @@ end
 
 --- Raises an error if a cluster would have too many members or witnesses.
 ---@param flat table options of the simulator
----@param read table options of the scenario
-function scenario_options.check_members(flat, read)
+---@param settings table options of the scenario
+function scenario_options.check_members(flat, settings)
   local most = address.MEMBERS_MAX
-  if read.program or read.of then -- 'of' is checked again when it is loaded
+  if settings.program or settings.of then
+    -- 'of' is checked again when it is loaded.
     most = address.PROGRAM_MEMBERS_MAX
   end
   local spares = tonumber(flat.spares) or 0
@@ -371,10 +375,10 @@ end
 -- 'of' is given. That option names the file of the recorded scenario, which may
 -- set the number of members. The schedule can therefore be checked only after
 -- that file is loaded.
-local function check_schedule(read, flat)
+local function check_schedule(settings, flat)
   local ok, message = true, nil ---@type any, string?
-  if read.schedule and not read.of then
-    ok, message = schedule.read(read.schedule, sim.members_of(flat))
+  if settings.schedule and not settings.of then
+    ok, message = schedule.read(settings.schedule, sim.members_of(flat))
   end
   if not ok then
     error("raft.scenario: " .. message, 0)
@@ -383,52 +387,53 @@ end
 
 --- Checks the options of a scenario and fills in defaults. Raises an error for
 --- an invalid option.
----@param given ScenarioOptions
+---@param opts ScenarioOptions
 ---@return table read
-function scenario_options.read(given)
-  if type(given) ~= "table" then
+function scenario_options.read(opts)
+  if type(opts) ~= "table" then
     error("raft.scenario: "
-      .. select(2, messages.expected("a table of options", given)), 0)
+      .. select(2, messages.expected("a table of options", opts)), 0)
   end
-  local wants_faults = given.nemesis ~= false
+  local wants_faults = opts.nemesis ~= false
   if not wants_faults then
-    given = tables.copy(given)
-    given.nemesis = nil
+    opts = tables.copy(opts)
+    opts.nemesis = nil
   end
-  local read = options.check("raft.scenario", given, SCHEMA,
+  local settings = options.check("raft.scenario", opts, SCHEMA,
     scenario_options.NO_PLACE)
-  check_program(read)
-  read_apps(read)
-  check_kinds(read)
-  check_defaults(read.defaults)
-  check_accepted(read.accept)
-  if read.has_workers and wants_faults and not read.nemesis then
-    read.nemesis = worker_faults.new(read.workers)
+  check_program(settings)
+  read_apps(settings)
+  check_kinds(settings)
+  check_defaults(settings.defaults)
+  check_accepted(settings.accept)
+  if settings.has_workers and wants_faults and not settings.nemesis then
+    settings.nemesis = worker_faults.new(settings.workers)
   end
-  if (read.strikes or 0) > 0 and given.duration == nil then
-    read.duration = STRIKES_US
-  elseif read.has_workers and given.duration == nil then
-    read.duration = WORKERS_US
+  if (settings.strikes or 0) > 0 and opts.duration == nil then
+    settings.duration = STRIKES_US
+  elseif settings.has_workers and opts.duration == nil then
+    settings.duration = WORKERS_US
   end
-  if (read.workload or read.has_workers) and given.timeout == nil then
-    read.timeout = read.timeout + read.duration
+  if (settings.workload or settings.has_workers) and opts.timeout == nil then
+    settings.timeout = settings.timeout + settings.duration
   end
-  read.expect = read.expect
-    and expect.read(read.expect, scenario_options.NO_PLACE)
-  check_value("machine_options", read.machine_options)
-  check_object("workload", read.workload, "client")
-  check_model(read.workload)
-  fit_to_workload(read, given)
-  check_object("nemesis", read.nemesis, "run")
-  local flat = sim_options.read("sim_options", sim.mix(read.sim_options or {},
-    { members = read.members }), scenario_options.NO_PLACE)
-  scenario_options.check_members(flat, read)
-  if (flat.witnesses or 0) > 0 and (read.program or read.driver) then
+  settings.expect = settings.expect
+    and expect.read(settings.expect, scenario_options.NO_PLACE)
+  check_value("machine_options", settings.machine_options)
+  check_object("workload", settings.workload, "client")
+  check_model(settings.workload)
+  fit_to_workload(settings, opts)
+  check_object("nemesis", settings.nemesis, "run")
+  local flat = sim_options.read("sim_options",
+    sim.mix(settings.sim_options or {}, { members = settings.members }),
+    scenario_options.NO_PLACE)
+  scenario_options.check_members(flat, settings)
+  if (flat.witnesses or 0) > 0 and (settings.program or settings.driver) then
     error("raft.scenario: expected a machine beside witnesses, got a "
-      .. (read.program and "program" or "driver"), 0)
+      .. (settings.program and "program" or "driver"), 0)
   end
-  check_schedule(read, flat)
-  return read
+  check_schedule(settings, flat)
+  return settings
 end
 
 return scenario_options

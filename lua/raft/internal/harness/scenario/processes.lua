@@ -66,14 +66,14 @@ local RESUMES_MAX = 100000
 ---@param driver { now: function, advance: function }? now() returns the time.
 --- advance(time) advances the clock no further than 'time', and returns whether
 --- the run continues. The driver may be nil if no process ever waits.
----@param given { limits: table?, bound: integer? } 'limits' bounds the
+---@param options { limits: table?, bound: integer? } 'limits' bounds the
 --- instructions and memory that a process may use between two waits; 'bound' is
 --- the time by which the run must have ended
 ---@return Processes
-function processes.new(driver, given)
+function processes.new(driver, options)
   return setmetatable({
-    driver = driver, limits = given.limits or run_limits.LIMITS.run,
-    bound = given.bound,
+    driver = driver, limits = options.limits or run_limits.LIMITS.run,
+    bound = options.bound,
     ready = {}, first = 1, sleepers = {}, alive = {}, running_count = 0,
     spawned = 0,
     sleep_count = 0, resumed = 0,

@@ -91,12 +91,12 @@ end
 
 -- ---- what a history takes from an answer -----------------------------------
 
-local function is_same(one, other)
-  if type(one) ~= "table" or type(other) ~= "table" then
-    return one == other
+local function is_same(left, right)
+  if type(left) ~= "table" or type(right) ~= "table" then
+    return left == right
   end
-  local ok, bytes = core.encode(one)
-  local again, others = core.encode(other)
+  local ok, bytes = core.encode(left)
+  local again, others = core.encode(right)
   return ok and again and bytes == others
 end
 

@@ -61,11 +61,12 @@ end
 ---@param cluster Cluster
 ---@param step Step
 function steps.strike(cluster, step)
-  local own = cluster.steps
+  local script_steps = cluster.steps
   if step.place then
-    own.struck[step.place .. step.name] = true
+    script_steps.struck[step.place .. step.name] = true
     if step.label then
-      own.counts[step.label] = (own.counts[step.label] or 0) + 1
+      script_steps.counts[step.label] =
+        (script_steps.counts[step.label] or 0) + 1
       step.label = nil
     end
   end
@@ -114,13 +115,13 @@ end
 --- Credits the steps of steps.expect whose effect has come.
 ---@param cluster Cluster
 function steps.check_pending(cluster)
-  local own = cluster.steps
-  for id, one in pairs(own.pending) do
+  local script_steps = cluster.steps
+  for id, one in pairs(script_steps.pending) do
     if one.has_struck() then
       steps.strike(cluster, one.step)
-      own.pending[id] = nil
-    elseif one.key and not own.on[one.key] then
-      own.pending[id] = nil
+      script_steps.pending[id] = nil
+    elseif one.key and not script_steps.on[one.key] then
+      script_steps.pending[id] = nil
     end
   end
 end
@@ -128,16 +129,16 @@ end
 -- ---- faults that last ------------------------------------------------------
 
 local function begin(cluster, step, kind, from, to)
-  local own, handle = cluster.steps, cluster.handle
+  local script_steps, handle = cluster.steps, cluster.handle
   local key, row = ("%s %d %d"):format(kind, from, to), faults.LASTING[kind]
   local function hits()
     local count = handle:hits(kind, from, to)
     return count and kind == "reset" and count + handle:hits(kind, to, from)
       or count
   end
-  local on = kind == "cut" and own.on[key] -- only cuts are counted
+  local on = kind == "cut" and script_steps.on[key] -- only cuts are counted
     or { depth = 0, hits = row.missed and hits() }
-  own.on[key], on.depth = on, on.depth + 1
+  script_steps.on[key], on.depth = on, on.depth + 1
   if not on.hits then
     if kind == "full" then -- a service may have reserved its space
       steps.remark(cluster, step, "may have refused no write, which luaraft"
@@ -147,7 +148,7 @@ local function begin(cluster, step, kind, from, to)
   end
   steps.miss(cluster, step, "idle_step", "met nothing: " .. row.missed)
   steps.expect(cluster, step, function() -- unless a later step has replaced it
-    return (own.on[key] or on) == on and hits() > on.hits
+    return (script_steps.on[key] or on) == on and hits() > on.hits
   end, key)
 end
 
@@ -229,20 +230,20 @@ local function of_links(cluster, step, row, ...)
   end
 end
 
-local function of_options(cluster, step, row, id, given)
+local function of_options(cluster, step, row, id, options)
   if row.call == "options" then
-    id, given = 0, id
+    id, options = 0, id
   else
     arguments.check_id(cluster, "cluster:" .. row.name, id)
   end
-  if type(given) ~= "table" or next(given) == nil then
+  if type(options) ~= "table" or next(options) == nil then
     return steps.miss(cluster, step, "idle_step", "names no fault")
   end
   for option, kind in ordered.pairs(row.effect.options) do
-    if given[option] ~= nil then
+    if options[option] ~= nil then
       set(cluster, { name = ("%s { %s }"):format(step.name, option),
         place = step.place, label = faults.LASTING[kind].label }, kind, id, 0,
-        given[option])
+        options[option])
     end
   end
 end
@@ -309,10 +310,10 @@ local function is_fault(row)
 end
 
 local function judge(cluster, step, row, ...)
-  local own, effect = cluster.steps, row.effect
-  if own.after_fault and is_fault(row) and not effect.result then
-    own.after_fault()
-    own.after_fault = nil
+  local script_steps, effect = cluster.steps, row.effect
+  if script_steps.after_fault and is_fault(row) and not effect.result then
+    script_steps.after_fault()
+    script_steps.after_fault = nil
   end
   if effect.result then
     of_results(cluster, step, row, ...)

@@ -158,34 +158,34 @@ end
 
 --- Returns whether a workload's own judge is known to read the answers.
 ---@param cluster Cluster
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param part table? of workload.all
 ---@return boolean
-function vacuous_checks.judges_answers(cluster, read, part)
-  local record, _, judge = checks_of(cluster, (part or read).workload, part)
-  if not judge or doubts.is_accepted(read, "blind_judge") then
+function vacuous_checks.judges_answers(cluster, options, part)
+  local record, _, judge = checks_of(cluster, (part or options).workload, part)
+  if not judge or doubts.is_accepted(options, "blind_judge") then
     return false
   end
   return not ignores(judge, record, ANSWERS)
 end
 
-local function examine(found, cluster, read, part)
-  local workload = (part or read).workload
+local function examine(findings, cluster, options, part)
+  local workload = (part or options).workload
   local record, model, judge = checks_of(cluster, workload, part)
   if not record then
     return
   end
   local function raise(name, text)
-    table.insert(found, { name = name, key = part and part.name,
+    table.insert(findings, { name = name, key = part and part.name,
       text = (part and part.name .. ": " or "") .. text })
   end
   local function may_forge(name)
-    return record:count() > 0 and not doubts.is_accepted(read, name)
+    return record:count() > 0 and not doubts.is_accepted(options, name)
   end
   if not (model or judge) then
-    local may_check = workload.finish or read.check or read.observer
-      or read.settled or next(read.invariants or {})
-      or next(read.expect or {})
+    local may_check = workload.finish or options.check or options.observer
+      or options.settled or next(options.invariants or {})
+      or next(options.expect or {})
     if record:count() > 0 or not may_check then
       raise("no_check", "the workload has no model and no judge, so nothing"
         .. " checks its answers")
@@ -209,21 +209,21 @@ end
 
 --- Returns the doubts about the workload of a run that has passed.
 ---@param cluster Cluster
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@return Doubt[]
-function vacuous_checks.examine(cluster, read)
-  local found, parts = {}, traits.of(read.workload).parts
+function vacuous_checks.examine(cluster, options)
+  local findings, parts = {}, traits.of(options.workload).parts
   if cluster.recorded.odd_verdict then
-    found[1] = { name = "judge_result", is_certain = true,
+    findings[1] = { name = "judge_result", is_certain = true,
       text = cluster.recorded.odd_verdict }
   end
   if not parts then
-    examine(found, cluster, read)
+    examine(findings, cluster, options)
   end
   for _, part in ipairs(parts or {}) do
-    examine(found, cluster, read, part)
+    examine(findings, cluster, options, part)
   end
-  return found
+  return findings
 end
 
 return vacuous_checks

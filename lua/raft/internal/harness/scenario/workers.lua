@@ -266,35 +266,35 @@ end
 --- Returns a back end that has both the members and the workers.
 ---@return Backend
 function Workers:as_backend()
-  local backend, own, names = self.backend, {}, {}
+  local backend, wrapper, names = self.backend, {}, {}
   for id, worker in pairs(self.by_id) do
     names[id] = worker.name
   end
-  function own.app_names()
+  function wrapper.app_names()
     return names
   end
-  function own.hits(_, name, from, to)
+  function wrapper.hits(_, name, from, to)
     if not (names[from] or names[to]) then
       return backend:hits(name, from, to)
     end
   end
-  function own.heal()
+  function wrapper.heal()
     forget_cuts(self)
     backend:heal()
   end
-  function own.settle()
+  function wrapper.settle()
     forget_cuts(self)
     for _, worker in ipairs(self.list) do
       worker:resume()
     end
     return backend:settle()
   end
-  return setmetatable(own, { __index = function(_, name)
+  return setmetatable(wrapper, { __index = function(_, name)
     if type(backend[name]) ~= "function" then
       return backend[name]
     end
-    own[name] = route(self, name)
-    return own[name]
+    wrapper[name] = route(self, name)
+    return wrapper[name]
   end })
 end
 

@@ -87,8 +87,8 @@ local KINDS = {
 -- Returns an argument type that accepts only the words in 'text'.
 local function word(text)
   local list, is_one = {}, {}
-  for one in text:gmatch("%S+") do
-    list[#list + 1], is_one[one] = one, true
+  for name in text:gmatch("%S+") do
+    list[#list + 1], is_one[name] = name, true
   end
   return { function(value)
     return is_one[value] == true
@@ -121,17 +121,17 @@ KINDS.option[2] = "an option of the simulator"
 -- Parses the description of a schedule row: the kinds of its arguments, then
 -- its fields as "name=kind". "?" marks an optional part.
 local function shape(text)
-  local made = { fields = {} }
+  local parts = { fields = {} }
   for part in text:gmatch "%S+" do
     local name, mark, kind = part:match "^([%w_]-)=?(%??)(%w+)$"
-    local one = { kind = KINDS[kind], may_miss = mark == "?", name = name }
+    local argument = { kind = KINDS[kind], may_miss = mark == "?", name = name }
     if name == "" then
-      made[#made + 1] = one
+      parts[#parts + 1] = argument
     else
-      made.fields[#made.fields + 1], made.fields[name] = one, one
+      parts.fields[#parts.fields + 1], parts.fields[name] = argument, argument
     end
   end
-  return made
+  return parts
 end
 
 local function shapes(texts)
@@ -190,28 +190,28 @@ local function nearest(value, names)
   return near and (', did you mean "%s"?'):format(near) or ""
 end
 
-local function refuse(what, one, value, members)
-  local _, message = messages.expected(one.kind[2]:format(members), value)
-  return nil, what .. ": " .. message .. nearest(value, one.kind[3] or {})
+local function refuse(what, argument, value, members)
+  local _, message = messages.expected(argument.kind[2]:format(members), value)
+  return nil, what .. ": " .. message .. nearest(value, argument.kind[3] or {})
 end
 
 local function check_arguments(row, name, expected, members)
-  for i, one in ipairs(expected) do
+  for i, argument in ipairs(expected) do
     local value = row[i + 1]
-    if not (value == nil and one.may_miss)
-       and not one.kind[1](value, members) then
-      return refuse(name, one, value, members)
+    if not (value == nil and argument.may_miss)
+       and not argument.kind[1](value, members) then
+      return refuse(name, argument, value, members)
     end
   end
   return true
 end
 
 local function check_fields(row, name, list, members)
-  for _, one in ipairs(list) do
-    local value = row[one.name]
-    if not (value == nil and one.may_miss)
-       and not one.kind[1](value, members) then
-      return refuse(name .. ": " .. one.name, one, value, members)
+  for _, argument in ipairs(list) do
+    local value = row[argument.name]
+    if not (value == nil and argument.may_miss)
+       and not argument.kind[1](value, members) then
+      return refuse(name .. ": " .. argument.name, argument, value, members)
     end
   end
   return true
@@ -230,8 +230,8 @@ local function check_keys(row, name, count, lists)
     elseif not is_known then
       local names = {}
       for _, list in ipairs(lists) do
-        for _, one in ipairs(list) do
-          names[#names + 1] = one.name
+        for _, argument in ipairs(list) do
+          names[#names + 1] = argument.name
         end
       end
       return nil, ("%s: unknown field %s%s"):format(name,

@@ -47,11 +47,11 @@ end
 
 --- Gives the fields that an earlier release saved their names of today, and
 --- drops the options that this release refuses.
----@param given table what a saved file passes to raft.scenario, raft.drive or
---- sim.replay; not changed
+---@param definition table what a saved file passes to raft.scenario, raft.drive
+--- or sim.replay; not changed
 ---@return table converted
-function saved.convert(given)
-  local converted = without_dropped(given)
+function saved.convert(definition)
+  local converted = without_dropped(definition)
   for old, new in pairs(RENAMED) do
     if converted[new] == nil then
       converted[new], converted[old] = converted[old], nil
@@ -67,20 +67,21 @@ end
 
 --- Returns whether luaraft has written a schedule, and not its user. Releases
 --- before 2.0 did not name themselves, but all of them wrote these options.
----@param read table the options of a scenario
+---@param settings table the options of a scenario
 ---@return boolean
-function saved.is_recorded(read)
-  local options = read.sim_options or {}
-  return read.schedule ~= nil and (read.release
-    or read.seed and options.clients and options.duration_us) ~= nil
+function saved.is_recorded(settings)
+  local options = settings.sim_options or {}
+  return settings.schedule ~= nil and (settings.release
+    or settings.seed and options.clients and options.duration_us) ~= nil
 end
 
 --- Returns whether the options of raft.drive may be those of a saved failure.
 --- Before 2.0, a file with only a seed always had the option 'settings'.
----@param given table
+---@param definition table
 ---@return boolean
-function saved.is_driven(given)
-  return (given.steps or given.seed and (given.release or given.settings))
+function saved.is_driven(definition)
+  return (definition.steps
+    or definition.seed and (definition.release or definition.settings))
     ~= nil
 end
 

@@ -170,20 +170,21 @@ local FIELDS = { "name", "release", "bug", "check", "of", "live", "members",
                  "sandbox", "unchecked" }
 
 -- Formats the fields of a table constructor, one per line.
-local function body_of(given, lines)
+local function body_of(recording, lines)
   for _, name in ipairs(FIELDS) do
-    if given[name] ~= nil and not (name == "starts" and given.starts) then
-      lines[#lines + 1] = ("  %s = %s,"):format(name, text_of(given[name]))
+    if recording[name] ~= nil
+       and not (name == "starts" and recording.starts) then
+      lines[#lines + 1] = ("  %s = %s,"):format(name, text_of(recording[name]))
     end
   end
   lines[#lines + 1] = "  sim_options = {"
-  for _, name in ipairs(sorted_keys(given.sim_options or {})) do
+  for _, name in ipairs(sorted_keys(recording.sim_options or {})) do
     lines[#lines + 1] = ("    %s = %s,"):format(text_of_key(name),
-      text_of(given.sim_options[name]))
+      text_of(recording.sim_options[name]))
   end
   lines[#lines + 1] = "  },"
   lines[#lines + 1] = "  schedule = {"
-  for _, row in ipairs(given.schedule) do
+  for _, row in ipairs(recording.schedule) do
     lines[#lines + 1] = "    " .. text_of_table(row, true) .. ","
   end
   lines[#lines + 1] = "  },"
@@ -193,22 +194,22 @@ end
 
 --- Writes a schedule as a scenario file: Lua source that returns raft.scenario
 --- { … }.
----@param given Schedule may also have name, machine and other options of a
+---@param recording Schedule may also have name, machine and other options of a
 ---  scenario
 ---@return string
-function source.text(given)
-  local copy = tables.copy(given, { release = core.version })
-  copy.machine = not given.of and (given.machine or "register") or nil
+function source.text(recording)
+  local copy = tables.copy(recording, { release = core.version })
+  copy.machine = not recording.of and (recording.machine or "register") or nil
   return body_of(copy, { "local raft = require \"raft\"", "",
                           "return raft.scenario {" })
 end
 
 --- Writes a schedule as Lua source that returns a plain table, for sim.replay.
----@param given Schedule
+---@param recording Schedule
 ---@param head string? put before the source, for example comments
 ---@return string
-function source.table_text(given, head)
-  local body = body_of(given, { "return {" })
+function source.table_text(recording, head)
+  local body = body_of(recording, { "return {" })
   local needs_raft = body:find("raft%.null") or body:find("raft%.map {}")
   return (head or "")
     .. (needs_raft and 'local raft = require "raft"\n\n' or "") .. body

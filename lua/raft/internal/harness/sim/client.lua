@@ -47,29 +47,29 @@ end
 
 --- Starts a proposal and returns without waiting for it.
 ---@param value any
----@param given { timeout: string? }? a 'timeout' such as "5s"; default: the
+---@param opts { timeout: string? }? a 'timeout' such as "5s"; default: the
 --- simulation's option deadline_us
 ---@return integer? number identifies the call
 ---@return string? message
 ---@return string? code
-function Client:propose(value, given)
-  local o = options.check("client:propose", given, PROPOSE)
+function Client:propose(value, opts)
+  local o = options.check("client:propose", opts, PROPOSE)
   return invoke(self, "write", value, o.timeout)
 end
 
 --- Starts a read and returns without waiting for it.
 ---@param value any
----@param given raft.client.QueryOptions? the options 'read', 'max_age', 'wait'
+---@param opts raft.client.QueryOptions? the options 'read', 'max_age', 'wait'
 --- and 'timeout'
 ---@return integer? number identifies the call
 ---@return string? message
 ---@return string? code
-function Client:query(value, given, ...)
+function Client:query(value, opts, ...)
   if select("#", ...) > 0 then
     error("client:query: expected the timeout among the options, got a third"
       .. " argument", 2)
   end
-  local o = options.check("client:query", given, QUERY)
+  local o = options.check("client:query", opts, QUERY)
   if o.max_age and o.read ~= "stale" then
     error('client:query: option max_age: expected read = "stale" beside it', 2)
   end

@@ -104,8 +104,8 @@ function sim_options.value_of(name, value, level, written)
          and ROWS[name].unit == "yes or no" then
     return value and 1 or 0
   end
-  local read = ROWS[name] and READERS[ROWS[name].unit]
-  if type(value) ~= "string" or not read then
+  local reader = ROWS[name] and READERS[ROWS[name].unit]
+  if type(value) ~= "string" or not reader then
     if SCHEMA[name][1] == "any" and (type(value) ~= "number" or value < 0
                                      or value % 1 ~= 0) then
       error(("option %s: %s"):format(written or name, select(2,
@@ -113,7 +113,7 @@ function sim_options.value_of(name, value, level, written)
     end
     return value
   end
-  local number, message = read(value)
+  local number, message = reader(value)
   if not number then
     error(("option %s: %s"):format(written or name, message), level + 2)
   end
@@ -122,9 +122,9 @@ end
 
 -- Flattens groups of options such as { faults = { crash = 3 } }, and gives
 -- durations the simulator's names. The second result has the user's names.
-local function flatten(given)
+local function flatten(opts)
   local flat = {}
-  for name, value in pairs(given or {}) do
+  for name, value in pairs(opts or {}) do
     if tables.contains(GROUPS, name) and type(value) == "table" then
       tables.update(flat, value)
     else
@@ -156,47 +156,47 @@ function sim_options.mix(...)
   return mixed
 end
 
--- Adds options with random values derived from the seed, if 'given' asks for
+-- Adds options with random values derived from the seed, if 'opts' asks for
 -- them. The option swarm = 1 asks for random faults, limits, timings and
 -- optional features such as leases; the option uses = 1 asks only for the
 -- features. The profiles of sim/drawn.lua have their name as the value of
 -- 'swarm'. Options that the user gave keep their values.
-local function add_drawn(given)
-  local seed = tonumber(given.seed) or 1
-  local named = drawn.options(given.swarm, seed)
+local function add_drawn(opts)
+  local seed = tonumber(opts.seed) or 1
+  local named = drawn.options(opts.swarm, seed)
   if named then
-    given = sim_options.mix(named, given)
-  elseif given.swarm == 1 then
-    given = sim_options.mix(swarm.draw(seed), given)
-  elseif given.uses == 1 then
-    given = swarm.add_uses(given, seed)
+    opts = sim_options.mix(named, opts)
+  elseif opts.swarm == 1 then
+    opts = sim_options.mix(swarm.draw(seed), opts)
+  elseif opts.uses == 1 then
+    opts = swarm.add_uses(opts, seed)
   end
-  given.swarm, given.uses = nil, nil
-  return given
+  opts.swarm, opts.uses = nil, nil
+  return opts
 end
 
 --- Counts the members of a simulated cluster, spares included.
----@param read table options as sim_options.read returns them
+---@param settings table options as sim_options.read returns them
 ---@return integer
-function sim_options.members_of(read)
-  return (tonumber(read.members) or ROWS.members.value)
-    + (tonumber(read.spares) or 0)
+function sim_options.members_of(settings)
+  return (tonumber(settings.members) or ROWS.members.value)
+    + (tonumber(settings.spares) or 0)
 end
 
 --- Checks options, flattens their groups, and converts values such as "5s" and
 --- "8KiB" to numbers. Raises an error for an invalid option.
 ---@param where string name of the called function, for messages
----@param given table? options as people write them
+---@param opts table? options as people write them
 ---@param level integer stack level at which to report an error; 1: the caller's
 --- caller
 ---@return table flat
-function sim_options.read(where, given, level)
+function sim_options.read(where, opts, level)
   local written = {}
-  if type(given) == "table" then
-    given, written = flatten(given)
-    given = add_drawn(given)
+  if type(opts) == "table" then
+    opts, written = flatten(opts)
+    opts = add_drawn(opts)
   end
-  local result = options.check(where, given, SCHEMA, level + 1)
+  local result = options.check(where, opts, SCHEMA, level + 1)
   for name, value in pairs(result) do
     result[name] = sim_options.value_of(name, value, level + 1, written[name])
   end
@@ -213,14 +213,15 @@ function sim_options.read(where, given, level)
 end
 
 --- Options of a run that replays a recorded schedule.
----@param given Schedule see lua/raft/schedule.lua
+---@param recording Schedule see lua/raft/schedule.lua
 ---@param more table? further options, such as { bug = "stale_vote" }
 ---@return table
-function sim_options.of_schedule(given, more)
-  given = saved.convert(given)
-  return sim_options.mix(chances.options(given), {
-    members = given.members, seed = given.seed, schedule = given.schedule,
-    starts = given.starts == false and 0 or nil,
+function sim_options.of_schedule(recording, more)
+  recording = saved.convert(recording)
+  return sim_options.mix(chances.options(recording), {
+    members = recording.members, seed = recording.seed,
+    schedule = recording.schedule,
+    starts = recording.starts == false and 0 or nil,
   }, more)
 end
 

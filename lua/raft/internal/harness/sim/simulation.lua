@@ -25,10 +25,10 @@ local Simulation = {}
 Simulation.__index = Simulation
 
 --- Wraps a raft.core simulation in a Simulation object.
----@param read table? options as sim_options.read returns them
+---@param options table? options as sim_options.read returns them
 ---@return Simulation
-function Simulation.of(handle, members, read)
-  return setmetatable({ handle = handle, members = members, read = read },
+function Simulation.of(handle, members, options)
+  return setmetatable({ handle = handle, members = members, read = options },
     Simulation)
 end
 
@@ -154,17 +154,17 @@ function Simulation:mend(from, to)
 end
 
 --- As cluster:partition, for two groups.
----@param one Side
+---@param side Side
 ---@param other Side
-function Simulation:partition(one, other)
-  return self.handle:partition(one, other)
+function Simulation:partition(side, other)
+  return self.handle:partition(side, other)
 end
 
 --- As cluster:join, for two groups.
----@param one Side
+---@param side Side
 ---@param other Side
-function Simulation:join(one, other)
-  return self.handle:join(one, other)
+function Simulation:join(side, other)
+  return self.handle:join(side, other)
 end
 
 --- As cluster:heal.
@@ -332,11 +332,11 @@ end
 -- ---- clients ---------------------------------------------------------------
 
 --- Creates a client of the simulated cluster.
----@param given { session: boolean }? { session = false } makes a client without
---- a session
+---@param options { session: boolean }? { session = false } makes a client
+--- without a session
 ---@return SimClient
-function Simulation:client(given)
-  return Client.new(self, not (given and given.session == false))
+function Simulation:client(options)
+  return Client.new(self, not (options and options.session == false))
 end
 
 -- ---- looking at the run ----------------------------------------------------

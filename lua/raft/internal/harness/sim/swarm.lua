@@ -131,15 +131,15 @@ local function draw_uses(generator, options)
 end
 
 --- Enables optional features such as leases at random, based on the seed.
---- Options in 'given' keep their values.
----@param given table a flat table of options, without nested groups
+--- Those in 'options' keep their values.
+---@param options table a flat table of options, without nested groups
 ---@param seed integer
 ---@return table options
-function swarm.add_uses(given, seed)
-  local drawn = { limits = {}, heal = given.heal, obey = given.obey }
+function swarm.add_uses(options, seed)
+  local drawn = { limits = {}, heal = options.heal, obey = options.obey }
   draw_uses(random.new(seed), drawn)
-  local mixed = tables.copy(drawn, given)
-  mixed.limits = tables.copy(drawn.limits, given.limits)
+  local mixed = tables.copy(drawn, options)
+  mixed.limits = tables.copy(drawn.limits, options.limits)
   -- The option 'obey' ends a run by testing that a leadership transfer
   -- succeeds. That option must be off if members have priorities, because the
   -- preferred member would take the leadership back.

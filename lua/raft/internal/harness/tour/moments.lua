@@ -27,14 +27,14 @@ local BACKLOG, BATCH_ATTEMPTS = 3, 6
 -- Lists the callers and callees whose steps belong to a cell.
 local function ends_of(tour, cell)
   local cluster = tour.cluster
-  local own, others = cluster:ids { cell.app.name }, { CLIENTS }
+  local app_ids, others = cluster:ids { cell.app.name }, { CLIENTS }
   if cell.to[1] then
-    return own, cluster:ids(cell.to)
+    return app_ids, cluster:ids(cell.to)
   end
   for id = 1, (cluster.handle --[[@as AppCluster]]).plan.last_id do
     table.insert(others, id)
   end
-  return others, own
+  return others, app_ids
 end
 
 -- An idle part would take each job alone, so it is paused while jobs arrive.

@@ -316,10 +316,10 @@ local function test_all(tour)
   end
 end
 
-local function new_tour(cluster, read, options)
-  if not read.apps then
+local function new_tour(cluster, settings, options)
+  if not settings.apps then
     cluster:not_applicable "nemesis.tour needs the option apps"
-  elseif not read.workload.read_effects then
+  elseif not settings.workload.read_effects then
     cluster:not_applicable("nemesis.tour needs workload.exactly_once, whose"
       .. " effects tell it when to inject a fault")
   elseif not cluster.handle.apps.links.hosts then
@@ -327,14 +327,14 @@ local function new_tour(cluster, read, options)
       .. (cluster.handle.plan.needs:network() or "--namespaces"))
   end
   local tour = { cluster = cluster, hosts = cluster.handle.apps.links.hosts,
-    apps = read.apps, options = options, timeout_us = read.timeout,
-    start_us = cluster:now(), burst = read.concurrency,
+    apps = settings.apps, options = options, timeout_us = settings.timeout,
+    start_us = cluster:now(), burst = settings.concurrency,
     process = cluster.processes:current "nemesis.tour", cells = {},
     attempts = {}, is_for_reads = {},
     is_kept = set_of(options.keeps), is_chosen = set_of(options.only),
-    traffic = traffic.new(cluster, read.workload) }
+    traffic = traffic.new(cluster, settings.workload) }
   local parts = { store = true }
-  for _, app in ipairs(read.apps) do
+  for _, app in ipairs(settings.apps) do
     parts[app.name], tour.burst = true, math.max(tour.burst, app.count)
   end
   check_names(tour, "keeps", parts)
@@ -343,11 +343,11 @@ end
 
 --- Makes a tour, and leaves what it has seen in cluster.tour.
 ---@param cluster Cluster
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@return Process[] calls that are still in flight
 ---@return FinishOptions for the workload
-function run.tour(cluster, read)
-  local tour = new_tour(cluster, read, read.nemesis.tour_options)
+function run.tour(cluster, options)
+  local tour = new_tour(cluster, options, options.nemesis.tour_options)
   cluster.tour = tour
   tour.hosts:begin_round()
   if warm_up(tour) then

@@ -90,11 +90,11 @@ end
 ---@return boolean is_read
 function Traffic:look()
   local sent = self.cluster:history():count()
-  local read, pending = self.workload:read_effects(self.reader, self.cluster)
+  local effects, pending = self.workload:read_effects(self.reader, self.cluster)
   if not pending then
     return false
   end
-  local counts = check_once.counts(read)
+  local counts = check_once.counts(effects)
   for id in pairs(counts) do
     if self.appeared[id] == nil then
       self.appeared[id], self.done = self.attempt or false, self.done + 1
@@ -107,7 +107,8 @@ function Traffic:look()
     end
   end
   self.pending = pending
-  self.latest = { ids = read.ids, sent = sent, unsettled = "the tour goes on" }
+  self.latest = { ids = effects.ids, sent = sent,
+    unsettled = "the tour goes on" }
   return true
 end
 

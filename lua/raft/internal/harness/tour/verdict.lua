@@ -54,14 +54,14 @@ end
 
 -- Returns what is wrong with an operation that was sent in the attempt 'sent'.
 -- A redelivered job may have its first effect, and its trouble, in a later one.
-local function examine(traffic, operation, count, sent, read)
+local function examine(traffic, operation, count, sent, effects)
   local id = check_once.id_text(operation.input)
   local text = check_once.mismatch(operation, count)
   local appeared, vanished = traffic.appeared[id], traffic.vanished[id]
   if not text then
     return nil
   elseif count == 0 and appeared ~= nil and traffic.attempt
-         and not read.unsettled then
+         and not effects.unsettled then
     local attempt = vanished or traffic.attempt
     text = ("the effect of operation %s disappeared"):format(id)
     if attempt.cell.fault == "crash" and attempt.cell.victim ~= "store" then
@@ -74,27 +74,27 @@ local function examine(traffic, operation, count, sent, read)
     return finding("repeated", appeared or sent, text, id)
   elseif count == 1 then
     return finding("unwanted", sent, text, id)
-  elseif read.unsettled then
+  elseif effects.unsettled then
     return finding("unknown", sent, text .. " yet (option converge)", id)
   end
   return finding("lost", sent, text, id)
 end
 
 -- Returns the first wrong operation of each cell.
-local function wrong_operations(tour, read)
-  local counts, wrong, at = check_once.counts(read), {}, 0
+local function wrong_operations(tour, effects)
+  local counts, wrong, at = check_once.counts(effects), {}, 0
   for number, operation in tour.cluster.recorded:each() do
     while tour.attempts[at + 1] and tour.attempts[at + 1].first <= number do
       at = at + 1
     end
-    local found = operation.f == "call" and number <= (read.sent or number)
+    local problem = operation.f == "call" and number <= (effects.sent or number)
       and examine(tour.traffic, operation,
         counts[check_once.id_text(operation.input)] or 0, tour.attempts[at],
-        read)
-    if found then
-      local known = wrong[found.attempt.cell]
-      if not known or IS_BAD[found.verdict] and not IS_BAD[known.verdict] then
-        wrong[found.attempt.cell] = found
+        effects)
+    if problem then
+      local known = wrong[problem.attempt.cell]
+      if not known or IS_BAD[problem.verdict] and not IS_BAD[known.verdict] then
+        wrong[problem.attempt.cell] = problem
       end
     end
   end
@@ -109,7 +109,7 @@ local function count_with(cell, field)
   return count
 end
 
-local function judge(tour, cell, wrong, read)
+local function judge(tour, cell, wrong, effects)
   local attempt = cell.attempts[#cell.attempts]
   if not (attempt and attempt.ending) then
     return { verdict = "untested" }
@@ -126,17 +126,17 @@ local function judge(tour, cell, wrong, read)
     return wrong
   elseif attempt.ending ~= "recovered"
          or attempt.moment == "after" and not attempt.has_jobs then
-    local found = finding(is_tested and "unknown" or "untested", attempt,
+    local problem = finding(is_tested and "unknown" or "untested", attempt,
       silence .. ", so raise the option recover if the application is slow")
-    tour.problem = tour.problem or cell.name .. ": " .. found.text
-    return found
+    tour.problem = tour.problem or cell.name .. ": " .. problem.text
+    return problem
   elseif not is_tested then
     return { verdict = "untested",
       text = "no job was in progress there when the fault was injected" }
-  elseif not read or read.sent and read.sent < attempt.probe then
+  elseif not effects or effects.sent and effects.sent < attempt.probe then
     return { verdict = "unknown" }
   end
-  return wrong or { verdict = read.unsettled and "ok so far" or "ok",
+  return wrong or { verdict = effects.unsettled and "ok so far" or "ok",
     text = cell.is_cut_short and "its job has further, untested steps" or nil }
 end
 
@@ -150,26 +150,27 @@ function verdict.examine(tour, result)
   end
   local history = tour.cluster.recorded
   local last = history.operations[history:count()]
-  local read = last and last.f == "read" and last.output
+  local effects = last and last.f == "read" and last.output
     or result.interrupted and tour.traffic.at_rest
-  local wrong = read and wrong_operations(tour, read) or {}
+  local wrong = effects and wrong_operations(tour, effects) or {}
   local untested, failure = {}, nil
   result.tour = tour.cells[1] and {}
   for i, cell in ipairs(tour.cells) do
-    local found = judge(tour, cell, wrong[cell], read)
-    local attempt = found.attempt or cell.attempts[1] or { band = {} }
-    result.tour[i] = { row = cell.row, fault = cell.fault, text = found.text,
-      verdict = found.verdict, is_bad = IS_BAD[found.verdict] or false,
-      operation = found.operation, injections = #cell.attempts,
+    local problem = judge(tour, cell, wrong[cell], effects)
+    local attempt = problem.attempt or cell.attempts[1] or { band = {} }
+    result.tour[i] = { row = cell.row, fault = cell.fault, text = problem.text,
+      verdict = problem.verdict, is_bad = IS_BAD[problem.verdict] or false,
+      operation = problem.operation, injections = #cell.attempts,
       mid_job = count_with(cell, "is_mid_job"), from_us = attempt.band.from,
       at_us = attempt.at, to_us = attempt.band.to }
-    if found.verdict == "stalled" then
+    if problem.verdict == "stalled" then
       failure = failure
-        or { name = "liveness", text = found.text, time = attempt.at }
-    elseif IS_BAD[found.verdict] and result.interrupted then -- no judge has run
+        or { name = "liveness", text = problem.text, time = attempt.at }
+    elseif IS_BAD[problem.verdict] and result.interrupted then
+      -- No judge has run.
       failure = failure
-        or { name = "workload", text = found.text, time = attempt.at }
-    elseif found.verdict == "untested" then
+        or { name = "workload", text = problem.text, time = attempt.at }
+    elseif problem.verdict == "untested" then
       table.insert(untested, cell.name)
     end
   end

@@ -65,27 +65,27 @@ function statistics.quantiles(numbers)
     return nil
   end
   table.sort(numbers)
-  local made = {}
+  local figures = {}
   for _, row in ipairs(statistics.QUANTILES) do
-    made[row[1]] = numbers[math.ceil(#numbers * row[2] / 100)]
+    figures[row[1]] = numbers[math.ceil(#numbers * row[2] / 100)]
   end
-  return made
+  return figures
 end
 
 ---@param calls CountedCall[]
 ---@return CallCounts
 local function counts_of(calls)
-  local made, latencies = { ok = 0, fail = 0, unknown = 0 }, {}
+  local figures, latencies = { ok = 0, fail = 0, unknown = 0 }, {}
   for _, call in ipairs(calls) do
-    made[call.outcome] = made[call.outcome] + 1
+    figures[call.outcome] = figures[call.outcome] + 1
     if call.outcome == "ok" then
       latencies[#latencies + 1] = call.to - call.from
     elseif call.is_refused then
-      made.refused = (made.refused or 0) + 1
+      figures.refused = (figures.refused or 0) + 1
     end
   end
-  made.latency_us = statistics.quantiles(latencies)
-  return made
+  figures.latency_us = statistics.quantiles(latencies)
+  return figures
 end
 
 -- Divides the calls into at most 'most' + 1 lists, in the order of their first
@@ -187,16 +187,16 @@ local function quiet_times(faults)
   return list
 end
 
-local function keep_longest(made, name, us, ended)
-  if us > (made[name .. "_us"] or -1) then
-    made[name .. "_us"], made[name .. "_end_us"] = us, ended
+local function keep_longest(figures, name, us, ended)
+  if us > (figures[name .. "_us"] or -1) then
+    figures[name .. "_us"], figures[name .. "_end_us"] = us, ended
   end
 end
 
-local function add_outages(made, writes, faults)
+local function add_outages(figures, writes, faults)
   local quiet, first = quiet_times(faults), 1
   for _, outage in ipairs(outages_of(writes)) do
-    keep_longest(made, "outage", outage.to - outage.from, outage.to)
+    keep_longest(figures, "outage", outage.to - outage.from, outage.to)
     while quiet[first] and quiet[first].to <= outage.from do
       first = first + 1
     end
@@ -207,8 +207,8 @@ local function add_outages(made, writes, faults)
       at = at + 1
     end
     if at > first then
-      keep_longest(made, "recovery", us, outage.to)
-      made.has_recovered = made.has_recovered or outage.is_over == true
+      keep_longest(figures, "recovery", us, outage.to)
+      figures.has_recovered = figures.has_recovered or outage.is_over == true
     end
   end
 end
@@ -241,16 +241,16 @@ end
 ---@param faults { from: integer, to: integer }[]
 ---@return Statistics
 function statistics.of(calls, faults)
-  local made, writes = counts_of(calls) --[[@as Statistics]], {}
+  local figures, writes = counts_of(calls) --[[@as Statistics]], {}
   for _, call in ipairs(calls) do
     writes[#writes + 1] = call.is_write and call or nil
   end
   local _, us = statistics.periods(calls)
-  made.rate = made.ok * 1e6 / us
-  made.writes, made.has_recovered = counts_of(writes), false
-  made.operations, made.errors = operations_of(calls), errors_of(calls)
-  add_outages(made, writes, faults)
-  return made
+  figures.rate = figures.ok * 1e6 / us
+  figures.writes, figures.has_recovered = counts_of(writes), false
+  figures.operations, figures.errors = operations_of(calls), errors_of(calls)
+  add_outages(figures, writes, faults)
+  return figures
 end
 
 --- Returns the share of calls that succeeded, in percent; nil without calls.

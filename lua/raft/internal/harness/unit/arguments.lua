@@ -56,13 +56,13 @@ end
 
 ---@param where string
 ---@param name any
----@param folder string? is searched first
+---@param dir string? is searched first
 ---@return string path or the name of one of luaraft's modules
-function arguments.machine(where, name, folder)
+function arguments.machine(where, name, dir)
   if type(name) ~= "string" then
     refuse(where, "a Lua file or the name of a module", name)
   end
-  local path, message = subject.find(name, folder)
+  local path, message = subject.find(name, dir)
   if not path then
     user_line.raise(where .. ": " .. message)
   end

@@ -133,13 +133,13 @@ end
 ---@param name string
 ---@param verb "propose"|"query"
 ---@param value any
----@param given table options for Client:start
+---@param options table options for Client:start
 ---@return Call
-function Member:send(number, name, verb, value, given)
+function Member:send(number, name, verb, value, options)
   local caller = self.callers[number]
     or { client = self.cluster:client { session = false }, calls = {} }
   self.callers[number], caller.client.caller = caller, name
-  local call = caller.client:start(verb, value, given)
+  local call = caller.client:start(verb, value, options)
   table.insert(caller.calls, call)
   return call
 end

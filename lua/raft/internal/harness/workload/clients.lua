@@ -206,14 +206,15 @@ end
 ---@param as WorkloadPart?
 function Workload:client(cluster, process, as)
   local run, draw = self:run_of(cluster, as), draw_from(cluster)
-  local client, own = self:client_of(cluster, process), { due = cluster:now() }
+  local client, client_state = self:client_of(cluster, process),
+    { due = cluster:now() }
   run.clients = run.clients + 1
   while cluster:is_running() do
-    local operation = self:generate(draw, run, own)
+    local operation = self:generate(draw, run, client_state)
     if self:perform(cluster, client, process, operation, as) == nil then
       process = history.next_process(process)
     end
-    cluster:sleep(("%.0fus"):format(self:pause_us(cluster, run, own)))
+    cluster:sleep(("%.0fus"):format(self:pause_us(cluster, run, client_state)))
   end
 end
 

@@ -117,32 +117,32 @@ end
 local function operation_of(o, f, key, run, draw)
   local generate = o.operations[f]
   local where = user_line.function_place(generate) .. "operation " .. f
-  local made = options.check(where, generate(key, run:unique(), draw), CALL,
+  local call = options.check(where, generate(key, run:unique(), draw), CALL,
     NO_PLACE)
-  if made.http then
-    if made.command ~= nil or made.query ~= nil then
+  if call.http then
+    if call.command ~= nil or call.query ~= nil then
       error(where .. ": expected no command or query beside http", 0)
     end
-    local is_read = check_evidence.HTTP_READS[made.http[2]]
-    made[is_read and "query" or "command"] = made.http
+    local is_read = check_evidence.HTTP_READS[call.http[2]]
+    call[is_read and "query" or "command"] = call.http
     run.has_http = true
   end
-  if (made.command == nil) == (made.query == nil) then
+  if (call.command == nil) == (call.query == nil) then
     error(where .. ": expected it to return either { command = … } or"
       .. " { query = … }", 0)
   elseif transactions_of(o.model) then
-    if not elle.is_steps(made.value) then
+    if not elle.is_steps(call.value) then
       error(where .. ': expected a value with steps, such as { { "r", key } }',
         0)
     end
     key = nil -- the steps name the keys
   end
-  if made.command ~= nil and f ~= o.final
+  if call.command ~= nil and f ~= o.final
      and check_evidence.ROLES[f] ~= "read" then
     run.may_write[f] = true
   end
-  return { f = f, key = key, value = made.value, command = made.command,
-    question = made.query, http = made.http }
+  return { f = f, key = key, value = call.value, command = call.command,
+    question = call.query, http = call.http }
 end
 
 -- Without the option 'final', each operation that only reads is a final read.
@@ -151,9 +151,9 @@ local function final_reads(o, run, draw)
   local list = {}
   for _, f in ipairs(o.final and { o.final } or ordered.keys(o.operations)) do
     for _, key in ipairs(run.keys) do
-      local made = not run.may_write[f] and operation_of(o, f, key, run, draw)
+      local call = not run.may_write[f] and operation_of(o, f, key, run, draw)
       if not run.may_write[f] then
-        table.insert(list, made)
+        table.insert(list, call)
       end
     end
   end

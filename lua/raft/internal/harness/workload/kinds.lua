@@ -29,8 +29,8 @@ local function write(f, key, value, command)
   return { f = f, key = key, value = value, command = command }
 end
 
-local function read(key, question)
-  return { f = "read", key = key, question = question }
+local function read(key, query)
+  return { f = "read", key = key, question = query }
 end
 
 local function any_key(draw, run, o)

@@ -116,11 +116,11 @@ end
 ---@return number? pending unfinished jobs; nil: the effects cannot be read
 function Once:read_effects(client, cluster)
   local list, pending = self.options.effects(client, cluster)
-  local read = { ids = {} }
+  local effects = { ids = {} }
   if not list then
-    read.unsettled = "they cannot be read: "
+    effects.unsettled = "they cannot be read: "
       .. printable.line(tostring(pending or "no answer"))
-    return read
+    return effects
   elseif type(list) ~= "table" then
     reject(self, "effects", "a list of ids", list)
   elseif type(pending) ~= "number" then
@@ -128,17 +128,18 @@ function Once:read_effects(client, cluster)
       "the number of unfinished jobs as the second result", pending)
   end
   for _ in pairs(list) do -- a table with other keys leads to a nil
-    local id = list[#read.ids + 1]
+    local id = list[#effects.ids + 1]
     if type(id) ~= "number" and type(id) ~= "string" then
       reject(self, "effects", "a list of ids, each a number or a string", id)
     end
-    table.insert(read.ids, check_once.id_text(id))
+    table.insert(effects.ids, check_once.id_text(id))
   end
-  table.sort(read.ids)
+  table.sort(effects.ids)
   if pending ~= 0 then
-    read.unsettled = ("the number of unfinished jobs is %.0f"):format(pending)
+    effects.unsettled = ("the number of unfinished jobs is %.0f")
+      :format(pending)
   end
-  return read, pending
+  return effects, pending
 end
 
 -- Reads until the effects are final, one is too many, or the time is over.
@@ -147,23 +148,25 @@ local function await_effects(self, cluster, reads_all)
   local ends, previous, since = cluster:now() + o.converge, nil, 0
   while true do
     local began = cluster:now()
-    local read, pending = self:read_effects(client, cluster)
-    local state = not read.unsettled and table.concat(read.ids, " ")
+    local effects, pending = self:read_effects(client, cluster)
+    local state = not effects.unsettled and table.concat(effects.ids, " ")
     if not state or state ~= previous then
       previous, since = state, cluster:now()
     elseif began - since >= o.quiet then
-      return read
+      return effects
     end
-    read.unsettled = ("the effects are not final after %g s (option converge):"
-      .. " %s"):format(o.converge / 1e6, read.unsettled or "they still change")
+    effects.unsettled =
+      ("the effects are not final after %g s (option converge):"
+      .. " %s"):format(o.converge / 1e6,
+      effects.unsettled or "they still change")
     if since > ends
-       or not reads_all and check_once.first_wrong(cluster:history(), read)
+       or not reads_all and check_once.first_wrong(cluster:history(), effects)
     then
       if pending then
-        read.unsettled = read.unsettled
-          .. check_once.waiting_text(cluster:history(), read)
+        effects.unsettled = effects.unsettled
+          .. check_once.waiting_text(cluster:history(), effects)
       end
-      return read
+      return effects
     end
     cluster:sleep "200ms"
   end
@@ -180,16 +183,16 @@ end
 --- A run without an acknowledgement has tested no fault. It stays inconclusive,
 --- because it gets no further operation.
 ---@param cluster Cluster
----@param given FinishOptions?
-function Once:finish(cluster, given)
-  local record, options = cluster:history(), given or {}
+---@param opts FinishOptions?
+function Once:finish(cluster, opts)
+  local record, options = cluster:history(), opts or {}
   if cluster.recovery and check_once.has_acknowledgement(record)
      and not options.is_stuck then
     test_recovery(self, cluster)
   end
-  local read = await_effects(self, cluster, options.reads_all_effects)
+  local effects = await_effects(self, cluster, options.reads_all_effects)
   local now = cluster:now()
-  record:ok(record:invoke("final", "read", nil, nil, now), read, now)
+  record:ok(record:invoke("final", "read", nil, nil, now), effects, now)
 end
 
 ---@param record History

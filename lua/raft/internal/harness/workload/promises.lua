@@ -46,14 +46,17 @@ function promises.lock(operations)
       ends = got.call_time + got.input * TRUSTED }
     holds[#holds + 1] = by_token[name]
   end
-  for _, one in ipairs(operations) do
-    local is_renewal = one.f == "renew" and one.outcome == "ok" and one.output
-    local hold = is_renewal and by_token[name_of(one.key, one.input[1])]
-      or one.f == "release" and by_token[name_of(one.key, one.input)]
+  for _, operation in ipairs(operations) do
+    local is_renewal = operation.f == "renew" and operation.outcome == "ok"
+      and operation.output
+    local hold = is_renewal
+      and by_token[name_of(operation.key, operation.input[1])]
+      or operation.f == "release"
+      and by_token[name_of(operation.key, operation.input)]
     if hold and is_renewal then
-      hold.ends = one.call_time + one.input[2] * TRUSTED
+      hold.ends = operation.call_time + operation.input[2] * TRUSTED
     elseif hold then
-      hold.ends = math.min(hold.ends, one.call_time)
+      hold.ends = math.min(hold.ends, operation.call_time)
     end
   end
   table.sort(holds, function(a, b)
@@ -79,15 +82,16 @@ end
 ---@return table? operation
 function promises.unfinished(operations, key)
   local is_done = {}
-  for _, one in ipairs(operations) do
-    if one.f == "done" and one.outcome ~= "fail" then
-      is_done[one.input] = true
+  for _, operation in ipairs(operations) do
+    if operation.f == "done" and operation.outcome ~= "fail" then
+      is_done[operation.input] = true
     end
   end
-  for _, one in ipairs(operations) do
-    if one.f == "put" and one.outcome == "ok" and not is_done[one.output]
-       and one.key == (key or one.key) then
-      return one
+  for _, operation in ipairs(operations) do
+    if operation.f == "put" and operation.outcome == "ok"
+       and not is_done[operation.output]
+       and operation.key == (key or operation.key) then
+      return operation
     end
   end
 end
@@ -102,11 +106,11 @@ end
 ---@return table? operation
 function promises.jobs(operations)
   local puts, done, takes = {}, {}, {}
-  for _, one in ipairs(operations) do
-    if one.f == "put" and one.outcome ~= "fail" then
-      puts[one.input] = one
-    elseif one.f == "done" and one.outcome == "ok" then
-      done[one.input] = done[one.input] or one
+  for _, operation in ipairs(operations) do
+    if operation.f == "put" and operation.outcome ~= "fail" then
+      puts[operation.input] = operation
+    elseif operation.f == "done" and operation.outcome == "ok" then
+      done[operation.input] = done[operation.input] or operation
     end
   end
   for _, take in ipairs(granted(operations, "take")) do
@@ -174,24 +178,25 @@ end
 ---@return table? operation
 function promises.watch(operations, o)
   local writes, seen, tried, acknowledged, last = {}, {}, {}, 0, nil
-  for _, one in ipairs(operations) do
-    if one.f == "write" and one.outcome ~= "fail" then
-      writes[one.input], tried[#tried + 1] = one, one
-      acknowledged = acknowledged + (one.outcome == "ok" and 1 or 0)
+  for _, operation in ipairs(operations) do
+    if operation.f == "write" and operation.outcome ~= "fail" then
+      writes[operation.input], tried[#tried + 1] = operation, operation
+      acknowledged = acknowledged + (operation.outcome == "ok" and 1 or 0)
     end
   end
-  for _, one in ipairs(operations) do
-    if one.f == "read" and one.outcome == "ok" then
-      local message = one.input and check_events(one, writes, seen)
+  for _, operation in ipairs(operations) do
+    if operation.f == "read" and operation.outcome == "ok" then
+      local message = operation.input and check_events(operation, writes, seen)
       if message then
-        return message, one
+        return message, operation
       end
-      last = one.process == promises.FINAL and not one.output.more and one
+      last = operation.process == promises.FINAL and not operation.output.more
+        and operation
         or last
-    elseif one.reason == "position_lost" then
-      local beyond = tried[number_of(one.input) + o.keep + 1]
-      if not beyond or beyond.call_time > one.end_time then
-        return "a position is lost too early: " .. at(one), one
+    elseif operation.reason == "position_lost" then
+      local beyond = tried[number_of(operation.input) + o.keep + 1]
+      if not beyond or beyond.call_time > operation.end_time then
+        return "a position is lost too early: " .. at(operation), operation
       end
     end
   end

@@ -150,9 +150,9 @@ function finish.jobs(user)
 end
 
 -- Returns whether the reader should ask again at once.
-local function read(user, given)
+local function read(user, opts)
   local ok, answer, code = user:call({ "read", "changes", user.position },
-    "query", { "events", "changes", user.position }, given)
+    "query", { "events", "changes", user.position }, opts)
   if ok then
     user.position = answer.position
   elseif code == "position_lost" then
@@ -248,22 +248,22 @@ end
 ---@return string? message
 ---@return table? detail
 function Workload:judge(history)
-  local message, guilty = promises[self.name](history.operations, self.options)
+  local message, culprit = promises[self.name](history.operations, self.options)
   local lack = progress.lack(history)
   if lack and not message then
     return nil, self.name .. ": " .. lack, { verdict = "unknown" }
   end
   return not message, message and self.name .. ": " .. message,
-    guilty and { operation = guilty.number }
+    culprit and { operation = culprit.number }
 end
 
 ---@param name "lock"|"jobs"|"watch"
----@param given ServiceWorkloadOptions?
+---@param opts ServiceWorkloadOptions?
 ---@return ServiceWorkload
-function services.new(name, given)
+function services.new(name, opts)
   return setmetatable({ name = name, machine = MACHINES[name],
     names_machine = true, -- see traits.lua
-    options = options.check("workload." .. name, given, SCHEMA, 2) }, Workload)
+    options = options.check("workload." .. name, opts, SCHEMA, 2) }, Workload)
 end
 
 return services

@@ -26,20 +26,20 @@ function traits.of(workload)
   if not workload or workload.is_absent then
     return {}
   end
-  local own = { machine = workload.names_machine and workload.machine,
+  local result = { machine = workload.names_machine and workload.machine,
     judges_result = workload.is_maelstrom }
   if not workload.judge_so_far then
-    own.model, own.user_checks = workload.model, { model = workload.model,
+    result.model, result.user_checks = workload.model, { model = workload.model,
       judge = workload.judge and function(h) return workload:judge(h) end }
-    return own
+    return result
   end
   local kind = workload.kind or workload
-  own.is_generated, own.parts = true, workload.parts
-  own.model, own.has_transactions = kind.model, kind.has_transactions
-  own.user_checks = workload.is_custom and workload.kind
-  own.records_refusals = workload.is_custom
-  own.has_writer = getmetatable(workload) == Workload
-  return own
+  result.is_generated, result.parts = true, workload.parts
+  result.model, result.has_transactions = kind.model, kind.has_transactions
+  result.user_checks = workload.is_custom and workload.kind
+  result.records_refusals = workload.is_custom
+  result.has_writer = getmetatable(workload) == Workload
+  return result
 end
 
 return traits

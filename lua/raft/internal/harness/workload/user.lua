@@ -41,10 +41,10 @@ function User.new(cluster, process, options, timeout)
 end
 
 --- Makes and records a call. 'op' has the operation's name, key and input.
-function User:call(op, verb, value, given)
+function User:call(op, verb, value, options)
   local cluster, record = self.cluster, self.cluster:history()
   local number = record:invoke(self.process, op[1], op[2], op[3], cluster:now())
-  local ok, result, code, detail = self.client:try(verb, value, given)
+  local ok, result, code, detail = self.client:try(verb, value, options)
   if ok then
     record:ok(number, result, cluster:now())
   elseif code == "apply_failed"

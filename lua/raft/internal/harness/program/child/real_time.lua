@@ -42,11 +42,11 @@ local LOOK_US = 20000 -- between two looks at a child that is silent
 local real_time = {}
 
 ---@param turns ProgramTurns
----@param given RealTimeOptions
+---@param options RealTimeOptions
 ---@param is_strict boolean?
 ---@return RealTime
-function real_time.new(turns, given, is_strict)
-  return setmetatable({ turns = turns, given = given, shown = 0, logs = {},
+function real_time.new(turns, options, is_strict)
+  return setmetatable({ turns = turns, given = options, shown = 0, logs = {},
     is_strict = is_strict, lag_us = 0, look_at = 0,
     calls = {}, seen = setmetatable({}, { __mode = "k" }) }, RealTime)
 end

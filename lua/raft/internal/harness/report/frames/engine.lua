@@ -15,15 +15,15 @@ local term_at = member.term_at
 -- ---- elections --------------------------------------------------------------
 
 local function why_behind(event, before)
-  local asked, own = event.content, term_at(before, before.last)
-  if not (asked and own) then
+  local asked, local_term = event.content, term_at(before, before.last)
+  if not (asked and local_term) then
     return "the candidate's log is behind its own"
-  elseif asked.last_term ~= own then
-    return ("its log ends in term %d, the candidate's in term %d"):format(own,
-      asked.last_term)
+  elseif asked.last_term ~= local_term then
+    return ("its log ends in term %d, the candidate's in term %d")
+      :format(local_term, asked.last_term)
   end
   return ("both logs end in term %d, but its own at index %d and the"
-    .. " candidate's at %d"):format(own, before.last, asked.last)
+    .. " candidate's at %d"):format(local_term, before.last, asked.last)
 end
 
 local function why_refused(event, before, reason)
@@ -61,8 +61,9 @@ local function of_vote(event, before, after)
 end
 
 local function votes_of(event, before)
-  local one = event.received
-  return words.list((one and one.ok and member.with_vote(before, one.from)
+  local received = event.received
+  return words.list((received and received.ok
+    and member.with_vote(before, received.from)
     or before).votes)
 end
 
@@ -100,68 +101,69 @@ local function of_role(event, before, after)
 end
 
 local function of_vote_result(event, before, after)
-  local one = event.received
-  if not (one and one.kind:find "vote_result$") then
+  local received = event.received
+  if not (received and received.kind:find "vote_result$") then
     return nil
   end
-  local noun = one.kind == "vote_result" and "vote" or "pre-vote"
+  local noun = received.kind == "vote_result" and "vote" or "pre-vote"
   if #after.votes > #before.votes then
     return ("%d has the %ss of %s, which is no majority yet"):format(after.id,
       noun, words.list(after.votes))
-  elseif not one.ok and after.role:find "candidate$" then
-    return ("%d does not get the %s of %d"):format(after.id, noun, one.from)
+  elseif not received.ok and after.role:find "candidate$" then
+    return ("%d does not get the %s of %d"):format(after.id, noun,
+      received.from)
   end
-  return ("%d no longer needs the %s of %d"):format(after.id, noun, one.from),
-    after.term == before.term
+  return ("%d no longer needs the %s of %d"):format(after.id, noun,
+    received.from), after.term == before.term
 end
 
 -- ---- followers --------------------------------------------------------------
 
-local function why_rejected(one, asked, before)
-  local own = term_at(before, asked.previous)
-  if one.term < before.term then
-    return ("it is from term %d, and %d is in term %d"):format(one.term,
+local function why_rejected(received, asked, before)
+  local local_term = term_at(before, asked.previous)
+  if received.term < before.term then
+    return ("it is from term %d, and %d is in term %d"):format(received.term,
       before.id, before.term)
   elseif asked.previous > before.last then
     return ("it must follow entry %d, but the log of %d ends at %d"):format(
       asked.previous, before.id, before.last)
-  elseif own and own ~= asked.previous_term then
+  elseif local_term and local_term ~= asked.previous_term then
     return ("its own entry %d is of term %d, the leader's of term %d"):format(
-      asked.previous, own, asked.previous_term)
+      asked.previous, local_term, asked.previous_term)
   end
 end
 
 local function of_append(event, before, after)
-  local one, asked = event.received, event.content
-  if not (one and asked and asked.previous) then
+  local received, asked = event.received, event.content
+  if not (received and asked and asked.previous) then
     return nil
   end
   local removed = member.first_removed(before, after)
-  local why = why_rejected(one, asked, before)
+  local why = why_rejected(received, asked, before)
   if removed then
     return ("%d discards %s: its entry %d is of term %d, but that of leader %d"
       .. " is of term %d"):format(after.id, words.entries(removed, before.last),
-      removed, term_at(before, removed) or 0, one.from,
-      term_at(after, removed) or one.term)
+      removed, term_at(before, removed) or 0, received.from,
+      term_at(after, removed) or received.term)
   elseif after.last > before.last then
     return ("%d appends %s from leader %d: their logs agree up to index %d")
-      :format(after.id, words.entries(before.last + 1, after.last), one.from,
-        before.last)
+      :format(after.id, words.entries(before.last + 1, after.last),
+        received.from, before.last)
   elseif why then
-    return ("%d rejects the %s of %d: %s"):format(after.id, one.kind, one.from,
-      why)
+    return ("%d rejects the %s of %d: %s"):format(after.id, received.kind,
+      received.from, why)
   elseif after.commit > before.commit then
     return ("%d learns from leader %d that the log is committed up to index %d")
-      :format(after.id, one.from, after.commit)
+      :format(after.id, received.from, after.commit)
   elseif after.leader ~= before.leader then
-    return ("%d learns that %d leads term %d"):format(after.id, one.from,
+    return ("%d learns that %d leads term %d"):format(after.id, received.from,
       after.term)
-  elseif one.entries then
-    return ("%d has these entries from %d already"):format(after.id, one.from),
-      after.term == before.term
+  elseif received.entries then
+    return ("%d has these entries from %d already"):format(after.id,
+      received.from), after.term == before.term
   end
   return ("%d hears from leader %d and restarts its election timer"):format(
-    after.id, one.from), true
+    after.id, received.from), true
 end
 
 -- ---- leaders ----------------------------------------------------------------
@@ -211,36 +213,36 @@ local function of_commit(_, before, after)
 end
 
 local function of_append_result(event, before, after)
-  local one = event.received
-  if not (one and one.kind == "append_result") then
+  local received = event.received
+  if not (received and received.kind == "append_result") then
     return nil
-  elseif after.role ~= "leader" or one.term < after.term then
+  elseif after.role ~= "leader" or received.term < after.term then
     return ("%d ignores the answer of %d: it does not lead term %d any more")
-      :format(after.id, one.from, one.term), one.quiet
+      :format(after.id, received.from, received.term), received.quiet
   end
-  local peer = peer_of(after, one.from)
+  local peer = peer_of(after, received.from)
   local index, ids = peer.match, holders(after, peer.match)
-  if not one.ok then
+  if not received.ok then
     return ("%d learns that the log of %d does not match, and goes back to"
-      .. " find where they agree"):format(after.id, one.from)
-  elseif index == peer_of(before, one.from).match
+      .. " find where they agree"):format(after.id, received.from)
+  elseif index == peer_of(before, received.from).match
          or index <= math.max(after.commit, 1) then -- all begin with entry 1
     return ("%d hears that %d has stored the log up to index %d"):format(
-      after.id, one.from, index), true
-  elseif not is_voter(after, one.from) then
+      after.id, received.from, index), true
+  elseif not is_voter(after, received.from) then
     return ("%d hears that %d has stored entry %d, but %d is no voter"):format(
-      after.id, one.from, index, one.from)
+      after.id, received.from, index, received.from)
   elseif #ids * 2 > #after.voters and term_at(after, index) ~= after.term then
     return ("%d does not commit entry %d, although a majority (%s) has stored"
       .. " it: it is of term %d, not of the leader's term %d"):format(after.id,
       index, words.list(ids), term_at(after, index) or 0, after.term)
   elseif term_at(after, index) ~= after.term then
     return ("%d hears that %d has stored entry %d, but it counts copies only"
-      .. " for entries of its own term %d"):format(after.id, one.from, index,
-      after.term)
+      .. " for entries of its own term %d"):format(after.id, received.from,
+      index, after.term)
   end
   return ("%d hears that %d has stored entry %d; it is not committed before a"
-    .. " majority%s has"):format(after.id, one.from, index,
+    .. " majority%s has"):format(after.id, received.from, index,
     #after.outgoing > 0 and " of the old and of the new voters" or "")
 end
 
@@ -298,12 +300,13 @@ local SENDS = {
 
 local function of_sent(event, _, after)
   local first, ids, is_listed = nil, {}, {}
-  for _, one in ipairs(event.frame.sent or {}) do
-    first = (not first or first.quiet and not one.quiet) and one or first
+  for _, sent in ipairs(event.frame.sent or {}) do
+    first = (not first or first.quiet and not sent.quiet) and sent
+      or first
   end
-  for _, one in ipairs(event.frame.sent or {}) do
-    if one.kind == first.kind and not is_listed[one.to] then
-      ids[#ids + 1], is_listed[one.to] = one.to, true
+  for _, sent in ipairs(event.frame.sent or {}) do
+    if sent.kind == first.kind and not is_listed[sent.to] then
+      ids[#ids + 1], is_listed[sent.to] = sent.to, true
     end
   end
   if first and SENDS[first.kind] then

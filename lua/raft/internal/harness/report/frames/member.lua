@@ -25,13 +25,13 @@ function member.new(id)
 end
 
 --- Returns the term of an entry; nil if the log does not hold it.
----@param one FilmMember
+---@param view FilmMember
 ---@param index integer
 ---@return integer?
-function member.term_at(one, index)
-  for i = #one.log, 1, -1 do
-    if one.log[i][1] <= index then
-      return index <= one.last and one.log[i][2] or nil
+function member.term_at(view, index)
+  for i = #view.log, 1, -1 do
+    if view.log[i][1] <= index then
+      return index <= view.last and view.log[i][2] or nil
     end
   end
 end

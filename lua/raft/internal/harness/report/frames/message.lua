@@ -22,61 +22,61 @@ local NOUNS = { pre_vote = "pre-vote request", vote = "vote request",
   append_result = "answer to an append" }
 
 --- Adds the contents of a message of the engine.
----@param made FilmMessage
+---@param view FilmMessage
 ---@param item table of the kind "message"
-function message.fill(made, item)
-  local fields = made.fields
-  made.kind, made.term = KINDS[item.kind] or "other", item.term or made.term
+function message.fill(view, item)
+  local fields = view.fields
+  view.kind, view.term = KINDS[item.kind] or "other", item.term or view.term
   for _, field in ipairs(FIELDS) do
     fields[#fields + 1] = item[field[1]]
       and { field[2], ("%d"):format(item[field[1]]) }
   end
   if item.ok then
-    made.ok = item.ok == 1
-    fields[#fields + 1] = { made.kind == "append_result" and "accepted"
-      or "granted", made.ok and "yes" or "no" }
+    view.ok = item.ok == 1
+    fields[#fields + 1] = { view.kind == "append_result" and "accepted"
+      or "granted", view.ok and "yes" or "no" }
   elseif item.terms and #item.terms == 0 then
-    made.kind = "heartbeat"
+    view.kind = "heartbeat"
   elseif item.terms then
-    made.entries = {}
+    view.entries = {}
     for i, term in ipairs(item.terms) do
-      made.entries[i] = { index = item.previous + i, term = term }
+      view.entries[i] = { index = item.previous + i, term = term }
     end
     fields[#fields + 1] = { "carries",
       words.entries(item.previous + 1, item.previous + #item.terms) }
   end
-  made.quiet = made.kind == "heartbeat" or made.kind == "other" or nil
+  view.quiet = view.kind == "heartbeat" or view.kind == "other" or nil
 end
 
 --- Adds the contents of a program's message.
----@param made FilmMessage
+---@param view FilmMessage
 ---@param label string such as "append commit=3 entries=0"
-function message.fill_from_label(made, label)
+function message.fill_from_label(view, label)
   local kind, rest = label:match "^(%S*)(.*)$"
   local values = {}
   for part in rest:gsub(" ([%w_]+=)", "\n%1"):gmatch "[^\n]+" do
     local name, text = part:match "^([%w_]+)=(.*)$"
-    made.fields[#made.fields + 1] = { name or "text", text or part }
+    view.fields[#view.fields + 1] = { name or "text", text or part }
     values[name or ""] = text
   end
   local verdict = values.granted or values.success
-  made.kind = kind
-  made.term = (values.term or ""):find "^%d%d?%d?%d?%d?%d?$"
-    and tonumber(values.term) or made.term
+  view.kind = kind
+  view.term = (values.term or ""):find "^%d%d?%d?%d?%d?%d?$"
+    and tonumber(values.term) or view.term
   if verdict then
-    made.ok = verdict == "yes"
+    view.ok = verdict == "yes"
   end
   if kind == "append" and values.entries == "0" or kind == "heartbeat" then
-    made.kind, made.quiet = "heartbeat", true
+    view.kind, view.quiet = "heartbeat", true
   end
 end
 
 --- Names a message in a sentence: "vote request from 1 to 2".
----@param one FilmMessage
+---@param view FilmMessage
 ---@return string
-function message.name(one)
-  return ("%s from %d to %d"):format(NOUNS[one.kind] or one.kind, one.from,
-    one.to)
+function message.name(view)
+  return ("%s from %d to %d"):format(NOUNS[view.kind] or view.kind, view.from,
+    view.to)
 end
 
 return message

@@ -156,19 +156,19 @@ local RECORDS = {}
 
 RECORDS["sim.sent"] = function(self, event, record)
   local id, label = record.fields.message, event.records["program.send"]
-  local made = { id = id, from = record.member, to = record.fields.to,
+  local view = { id = id, from = record.member, to = record.fields.to,
     kind = "message", term = event.after[record.member].term, fields = {},
     due = self.flying[id] or record.time }
   if label then
-    message.fill_from_label(made, label.fields.text)
+    message.fill_from_label(view, label.fields.text)
   else
-    message.fill(made, self.contents[id] or {})
+    message.fill(view, self.contents[id] or {})
   end
-  if made.kind == "append_result" and made.ok ~= false then
-    made.quiet = event.received and event.received.quiet
+  if view.kind == "append_result" and view.ok ~= false then
+    view.quiet = event.received and event.received.quiet
   end
-  self.messages[id] = made
-  add(event.frame, "sent", made)
+  self.messages[id] = view
+  add(event.frame, "sent", view)
 end
 
 -- A message that is duplicated ends only once.

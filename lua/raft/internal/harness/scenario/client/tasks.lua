@@ -34,9 +34,9 @@ function REQUESTS.propose(command, timeout, key, lane, ...)
       age = age } }
 end
 
-function REQUESTS.query(question, read, timeout, max_age, index, wait)
+function REQUESTS.query(query, read, timeout, max_age, index, wait)
   return { verb = "query", kind = max_age and "bounded" or calls.READS[read],
-    value = question, timeout = timeout, max_age = max_age, index = index,
+    value = query, timeout = timeout, max_age = max_age, index = index,
     read = read, wait = whole(wait) }
 end
 

@@ -104,9 +104,9 @@ local function send_until_done(self, step, request, o)
   return nil, ("after %g s, %s"):format(o.timeout / 1e6, message)
 end
 
-local function ask(self, request, given)
+local function ask(self, request, opts)
   local step = self.steps.current --[[@as Step]]
-  local o = options.check("cluster:" .. request.verb, given, OPTIONS)
+  local o = options.check("cluster:" .. request.verb, opts, OPTIONS)
   if step.is_at_once then
     return send_once(self, step, request)
   elseif request.is_done() then
@@ -125,10 +125,10 @@ end
 --- Transfers the leadership to 'id', by default to any other member, and waits
 --- until that member leads.
 ---@param id integer?
----@param given RequestOptions?
+---@param opts RequestOptions?
 ---@return true? is_done nil: that has not happened
 ---@return string? message
-function Cluster:transfer(id, given)
+function Cluster:transfer(id, opts)
   local request = { verb = "transfer",
     first = id ~= nil and check_id(self, "cluster:transfer", id) or nil }
   function request.is_done()
@@ -138,7 +138,7 @@ function Cluster:transfer(id, given)
     end
     return request.leader ~= nil and leader ~= nil and leader ~= request.leader
   end
-  return ask(self, request, given)
+  return ask(self, request, opts)
 end
 
 -- Returns the members of a side, and the same ones sorted, each once.
@@ -155,10 +155,10 @@ end
 --- = { spares = 2 }`.
 ---@param voters integer|integer[]
 ---@param learners integer|integer[]|nil
----@param given RequestOptions?
+---@param opts RequestOptions?
 ---@return true? is_done nil: that has not happened
 ---@return string? message
-function Cluster:set_members(voters, learners, given)
+function Cluster:set_members(voters, learners, opts)
   local request = { verb = "set_members" }
   local sorted_voters, votes
   local sorted_learners, learns = {}, {}
@@ -174,7 +174,7 @@ function Cluster:set_members(voters, learners, given)
   function request.is_done()
     return self.handle:has_members(sorted_voters, sorted_learners)
   end
-  return ask(self, request, given)
+  return ask(self, request, opts)
 end
 
 return Cluster

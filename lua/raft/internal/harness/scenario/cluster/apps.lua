@@ -59,38 +59,38 @@ local function is_word(value)
   return type(value) == "string" or type(value) == "number"
 end
 
-local function read_words(where, given)
-  if type(given) ~= "table" or given[1] == nil then
-    error(expected(where, COMMAND, given), 0)
+local function read_words(where, command)
+  if type(command) ~= "table" or command[1] == nil then
+    error(expected(where, COMMAND, command), 0)
   end
   local words = {}
-  for i = 1, messages.length(given) do
-    if not is_word(given[i]) then
-      error(expected(where, COMMAND, given[i]), 0)
+  for i = 1, messages.length(command) do
+    if not is_word(command[i]) then
+      error(expected(where, COMMAND, command[i]), 0)
     end
-    words[i] = tostring(given[i])
+    words[i] = tostring(command[i])
   end
   return words
 end
 
 local WORKER = { count = SCHEMA.count, may_exit = SCHEMA.may_exit }
 
-local function read_worker(where, given, level)
-  local named = tables.copy(given)
+local function read_worker(where, command, level)
+  local named = tables.copy(command)
   named[1] = nil
   local app = options.check(where, named, WORKER, level)
-  app.fn = given[1]
+  app.fn = command[1]
   return app
 end
 
-local function read_app(where, given, level)
-  if type(given) == "function" then
-    return read_worker(where, { given }, level)
-  elseif type(given) == "table" and type(given[1]) == "function" then
-    return read_worker(where, given, level)
+local function read_app(where, command, level)
+  if type(command) == "function" then
+    return read_worker(where, { command }, level)
+  elseif type(command) == "table" and type(command[1]) == "function" then
+    return read_worker(where, command, level)
   end
-  local words, named = read_words(where, given), {}
-  for key, value in pairs(given) do
+  local words, named = read_words(where, command), {}
+  for key, value in pairs(command) do
     if not words[key] then
       named[key] = value
     end
@@ -115,12 +115,12 @@ local function read_app(where, given, level)
 end
 
 --- Checks the option 'apps'. Raises an error if it is invalid.
----@param given table
+---@param commands table
 ---@param level integer stack level at which to report an error
 ---@return App[]? list sorted by name; nil: there is none
-function apps.read(given, level)
+function apps.read(commands, level)
   local where, list = "raft.scenario: option apps", {}
-  for name, command in ordered.pairs(given) do
+  for name, command in ordered.pairs(commands) do
     if type(name) ~= "string" or not name:find "^%a[%w_]*$"
        or IS_RESERVED[name] then
       error(expected(where, "a name of letters, digits and _, other than "
@@ -154,12 +154,12 @@ end
 
 local HTTP = "cluster:http"
 
-local function read_headers(given, is_json)
-  if type(given) ~= "table" then
-    user_line.raise(expected(HTTP .. ": option headers", "a table", given))
+local function read_headers(fields, is_json)
+  if type(fields) ~= "table" then
+    user_line.raise(expected(HTTP .. ": option headers", "a table", fields))
   end
   local headers, has_type = {}, false
-  for name, value in pairs(given) do
+  for name, value in pairs(fields) do
     if type(name) ~= "string" or not is_word(value)
        or (name .. value):find "%c" then
       user_line.raise(expected(HTTP .. ": option headers",
@@ -177,8 +177,8 @@ end
 local REQUEST = { headers = { "any" },
   timeout = { "duration", default = "3s" } }
 
-local function read_request(method, path, body, given)
-  local o = arguments.options(HTTP, given, REQUEST)
+local function read_request(method, path, body, opts)
+  local o = arguments.options(HTTP, opts, REQUEST)
   local headers = read_headers(o.headers or {}, type(body) == "table")
   if type(method) ~= "string" or not method:find "^%u+$" then
     user_line.raise(expected(HTTP, 'a method, such as "GET"', method))
@@ -223,15 +223,15 @@ end
 ---@param method string
 ---@param path string
 ---@param body string|table|nil
----@param given HttpOptions?
+---@param opts HttpOptions?
 ---@return integer? status such as 200, or nil without a response
 ---@return any body decoded if its type is JSON. Without a response, a message
 ---@return any headers with names in lower case, and repeated ones joined by
 --- commas. "set-cookie" begins with the last cookie, and 'cookies' lists all in
 --- order. Without a response, a code: "unreachable" if nothing was sent, and
 --- otherwise "timeout" or "unknown"
-function Cluster:http(name, method, path, body, given)
-  local request = read_request(method, path, body, given)
+function Cluster:http(name, method, path, body, opts)
+  local request = read_request(method, path, body, opts)
   request.ids = arguments.check_processes(self, HTTP, name)
   for _, id in ipairs(request.ids) do
     if self.workers then

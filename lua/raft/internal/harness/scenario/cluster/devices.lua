@@ -60,22 +60,22 @@ end
 
 --- Injects clock faults into a member.
 ---@param id integer
----@param given ClockFaults
-function Cluster:clock(id, given)
+---@param opts ClockFaults
+function Cluster:clock(id, opts)
   local where = "cluster:clock"
-  given = switches.apply(self, "clock", id, given, { "jump", "skew", "drift" })
-  if given.skew ~= nil then
-    local skew = read_offset(where, "skew", given.skew)
+  opts = switches.apply(self, "clock", id, opts, { "jump", "skew", "drift" })
+  if opts.skew ~= nil then
+    local skew = read_offset(where, "skew", opts.skew)
     self.handle:jump(id, skew - (self.skews[id] or 0))
     self.skews[id] = skew
   end
-  if given.drift ~= nil then
+  if opts.drift ~= nil then
     self.has_rare_fault[id] = true
     self.handle:drift(id,
-      given.drift and read_drift(where, given.drift) or 0)
+      opts.drift and read_drift(where, opts.drift) or 0)
   end
-  if given.jump ~= nil then
-    local jump = read_offset(where, "jump", given.jump)
+  if opts.jump ~= nil then
+    local jump = read_offset(where, "jump", opts.jump)
     self.handle:jump(id, jump)
     self.skews[id] = (self.skews[id] or 0) + jump
   end
@@ -109,34 +109,34 @@ end
 
 --- Makes the disk of a member slow, full or faulty.
 ---@param id integer
----@param given DiskFaults
-function Cluster:disk(id, given)
+---@param opts DiskFaults
+function Cluster:disk(id, opts)
   local where = "cluster:disk"
-  given = switches.apply(self, "disk", id, given,
+  opts = switches.apply(self, "disk", id, opts,
     { "slow", "full", "fail", "lies" })
-  if given.slow ~= nil then
-    local slow = given.slow == true and "100ms" or given.slow
+  if opts.slow ~= nil then
+    local slow = opts.slow == true and "100ms" or opts.slow
     self.handle:slow(id, slow and arguments.read_duration(where, "slow",
       slow) or 0)
   end
-  if given.full ~= nil then
+  if opts.full ~= nil then
     local bytes, message
-    if given.full then
-      bytes, message = quantity.size(given.full == true and 0 or given.full)
+    if opts.full then
+      bytes, message = quantity.size(opts.full == true and 0 or opts.full)
       if not bytes then
         user_line.raise(("%s: option full: %s"):format(where, message))
       end
     end
     self.handle:fill(id, bytes)
   end
-  if given.fail ~= nil then
+  if opts.fail ~= nil then
     self.handle:fail(id, "disk",
-      given.fail and read_nth(where, "fail", given.fail) or 0)
-    self.may_fail.disk[id] = given.fail ~= false
+      opts.fail and read_nth(where, "fail", opts.fail) or 0)
+    self.may_fail.disk[id] = opts.fail ~= false
   end
-  if given.lies ~= nil then
+  if opts.lies ~= nil then
     self.has_rare_fault[id] = true
-    self.handle:lie(id, given.lies and "on" or "off")
+    self.handle:lie(id, opts.lies and "on" or "off")
   end
 end
 
@@ -152,12 +152,12 @@ end
 --- Makes the machine of a member fail, stall or be full. Only the simulator can
 --- do that.
 ---@param id integer
----@param given MachineFaults
-function Cluster:machine(id, given)
+---@param opts MachineFaults
+function Cluster:machine(id, opts)
   local where = "cluster:machine"
-  given = switches.apply(self, "machine", id, given, { "fail" })
-  if given.fail ~= nil then
-    self.handle:fail(id, "machine", read_nth(where, "fail", given.fail))
+  opts = switches.apply(self, "machine", id, opts, { "fail" })
+  if opts.fail ~= nil then
+    self.handle:fail(id, "machine", read_nth(where, "fail", opts.fail))
     self.may_fail.machine[id] = true
   end
 end
@@ -229,8 +229,8 @@ end
 local ROT = { files = { "string" }, truncate = { "boolean" } }
 
 -- Returns the options of cluster:rot, or nil if there are none.
-local function read_aim(self, given)
-  local aim = options.check("cluster:rot", given, ROT)
+local function read_aim(self, opts)
+  local aim = options.check("cluster:rot", opts, ROT)
   if not (aim.files or aim.truncate) then
     return nil
   end
@@ -244,13 +244,13 @@ end
 --- Causes a crash, and damages an old segment of the log. With a driver, it
 --- changes a byte of a file, and only then takes options.
 ---@param id integer
----@param given RotOptions?
+---@param opts RotOptions?
 ---@return true? is_done nil: the member may not lose its data, or no segment is
 --- old enough
 ---@return string? message
-function Cluster:rot(id, given)
+function Cluster:rot(id, opts)
   check_id(self, "cluster:rot", id)
-  local aim = read_aim(self, given)
+  local aim = read_aim(self, opts)
   local obstacle = obstacle_of(self, id)
   if obstacle then
     return nil, obstacle

@@ -83,9 +83,9 @@ function Cluster:events(pattern)
 end
 
 -- Finds the first event, starting at number 'at', that matches the pattern. If
--- 'wanted' is given, only that member's events count. Returns the number at
+-- 'only_id' is given, only that member's events count. Returns the number at
 -- which to continue searching and, after a match, the event's line and member.
-local function next_event(self, at, pattern, wanted)
+local function next_event(self, at, pattern, only_id)
   -- The trace keeps only recent events, so event 'at' may have been dropped.
   at = math.max(at, (self.handle:trace_span()))
   while true do
@@ -94,7 +94,7 @@ local function next_event(self, at, pattern, wanted)
       return at
     end
     at = at + 1
-    if (not wanted or member == wanted) and text:find(pattern) then
+    if (not only_id or member == only_id) and text:find(pattern) then
       return at, event_line(text, time, member, term), member
     end
   end
@@ -115,16 +115,16 @@ function Cluster:await(pattern, member, timeout)
     member, timeout = nil, member -- await(pattern, timeout)
   end
   arguments.check_pattern(where, pattern)
-  local wanted = member and arguments.check_process(self, where, member)
+  local only_id = member and arguments.check_process(self, where, member)
   timeout = timeout or "30s"
   arguments.read_duration(where, "timeout", timeout)
   local _, last = self.handle:trace_span()
   local at = last + 1
   local printed = tail.follow(self.handle:process_logs(), function(text, id)
-    return (not wanted or id == wanted) and text:find(pattern)
+    return (not only_id or id == only_id) and text:find(pattern)
   end)
   self:wait_until(function()
-    at, line, member = next_event(self, at, pattern, wanted)
+    at, line, member = next_event(self, at, pattern, only_id)
     if not line then
       local text, id = printed()
       line, member = text and event_line(text, self:now(), id, 0), id

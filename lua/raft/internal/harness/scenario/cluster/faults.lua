@@ -182,10 +182,10 @@ end
 
 --- Changes the fault rates of all links. An option that is not given keeps its
 --- value.
----@param given NetworkFaults
-function Cluster:network(given)
+---@param options NetworkFaults
+function Cluster:network(options)
   local where = "cluster:network"
-  local o = arguments.options(where, given, NETWORK_SCHEMA)
+  local o = arguments.options(where, options, NETWORK_SCHEMA)
   for _, name in ipairs(NETWORK) do
     local value = o[name]
     if name == "bandwidth" and value ~= nil then

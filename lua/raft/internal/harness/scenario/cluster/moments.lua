@@ -113,8 +113,8 @@ local function await_record(cluster, row, member, ends)
   local watchers, process = cluster.watchers, cluster.processes:current(WHERE)
   local at = watchers.found[process] or watchers.seen
   while true do
-    local record = find(cluster, at, member, function(one)
-      return begins(row, one)
+    local record = find(cluster, at, member, function(candidate)
+      return begins(row, candidate)
     end)
     if record or cluster:now() >= ends then
       watchers.found[process] = record and record.number
@@ -131,15 +131,15 @@ end
 -- returns whether that still holds. Real members run on until a fault lands, so
 -- the step is judged again then.
 local function judge(cluster, step, row, record)
-  local own, key = cluster.steps, step.place .. WHERE
+  local script_steps, key = cluster.steps, step.place .. WHERE
   local function has_passed(also)
-    return find(cluster, record.number, record.member, function(one)
-      return one.kind == row.ends or one.kind == also
+    return find(cluster, record.number, record.member, function(candidate)
+      return candidate.kind == row.ends or candidate.kind == also
     end)
   end
-  local had_struck, process = own.struck[key], cluster.processes.active
+  local had_struck, process = script_steps.struck[key], cluster.processes.active
   local function miss()
-    own.struck[key] = had_struck
+    script_steps.struck[key] = had_struck
     steps.miss(cluster, step, "idle_step", ('came too late: "%s" had passed;'
       .. " slow down the links to make it last"):format(row.name))
   end
@@ -149,7 +149,7 @@ local function judge(cluster, step, row, record)
   end
   steps.strike(cluster, step)
   if cluster.handle.kind == "processes" then
-    function own.after_fault()
+    function script_steps.after_fault()
       if cluster.processes.active == process and has_passed(row.also_ends) then
         miss()
       end

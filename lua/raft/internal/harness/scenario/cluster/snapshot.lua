@@ -106,13 +106,13 @@ end
 --- The request waits while the member opens its log, is silent, or lags and has
 --- applied nothing since its last snapshot. After ten seconds it is dropped.
 ---@param id integer
----@param given { wait: boolean? }? `{ wait = false }` returns at once
+---@param opts { wait: boolean? }? `{ wait = false }` returns at once
 ---@return true? ok nil: the member is not running, or has not completed the
 --- snapshot
 ---@return string? message
-function Cluster:snapshot(id, given)
+function Cluster:snapshot(id, opts)
   check_id(self, "cluster:snapshot", id)
-  local waits = options.check("cluster:snapshot", given, SCHEMA).wait
+  local waits = options.check("cluster:snapshot", opts, SCHEMA).wait
   local step = self.steps.current --[[@as Step]]
   if waits == nil then
     waits = not step.is_at_once
@@ -142,10 +142,10 @@ local snapshot = { methods = Cluster }
 --- Lets snapshots shorten the log, since a test seldom writes as many entries
 --- as a member retains. A schedule keeps the limits of its recording.
 ---@param flat table options of the simulator, which this changes
----@param read table the options of the scenario
+---@param settings table the options of the scenario
 ---@return table flat
-function snapshot.with_short_log(flat, read)
-  if not (read.schedule or read.program or read.driver) then
+function snapshot.with_short_log(flat, settings)
+  if not (settings.schedule or settings.program or settings.driver) then
     flat.limits = tables.update({ retained_entries = 1 }, flat.limits)
   end
   return flat

@@ -34,28 +34,28 @@ end
 ---@param cluster Cluster
 ---@param method string such as "disk"
 ---@param id integer
----@param given table? the options
+---@param options table? the options
 ---@param names string[] those that the method handles itself
 ---@return table given
-function switches.apply(cluster, method, id, given, names)
-  local where, own, schema = "cluster:" .. method, {}, {}
+function switches.apply(cluster, method, id, options, names)
+  local where, method_faults, schema = "cluster:" .. method, {}, {}
   for _, name in ipairs(names) do
     schema[name] = { "any" }
   end
   for _, fault in ipairs(SWITCHES) do
     if fault.switch[1] == method then
-      table.insert(own, fault)
+      table.insert(method_faults, fault)
       schema[fault.switch[2]] = { "any" }
     end
   end
   arguments.check_id(cluster, where, id)
-  given = arguments.options(where, given, schema)
-  for _, fault in ipairs(own) do
-    if given[fault.switch[2]] ~= nil then
-      set(cluster, id, fault, given[fault.switch[2]])
+  options = arguments.options(where, options, schema)
+  for _, fault in ipairs(method_faults) do
+    if options[fault.switch[2]] ~= nil then
+      set(cluster, id, fault, options[fault.switch[2]])
     end
   end
-  return given
+  return options
 end
 
 --- Turns off all switches of a member that are on.

@@ -132,20 +132,20 @@ end
 --- See Cluster:upgrade.
 ---@param cluster Cluster
 ---@param name string
----@param given ScenarioUpgrade?
+---@param opts ScenarioUpgrade?
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? code
-function upgrade.run(cluster, name, given)
+function upgrade.run(cluster, name, opts)
   local versions = cluster.versions
-  local o, problem = options.read(given, SCHEMA)
+  local o, problem = options.read(opts, SCHEMA)
   local path, message = subject.find(name, versions.folder)
   if not o or not path then
     user_line.raise(WHERE .. ": " .. (problem or message))
   elseif not versions.machine then
     cluster:not_applicable("only machines in Lua can be upgraded")
   end
-  cluster.handle.journal:note("upgrade", name, given)
+  cluster.handle.journal:note("upgrade", name, opts)
   return attempt(cluster, name, path, o --[[@as table]])
 end
 

@@ -55,26 +55,26 @@ end
 local TRACES = 200000 -- records that are kept to find the faults
 
 --- Returns how many trace records a run must keep.
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param asked integer? how many the caller wants
 ---@return integer?
-function result_calls.traces(read, asked)
-  local own = (read.sim_options or {}).keep_traces
+function result_calls.traces(options, asked)
+  local own = (options.sim_options or {}).keep_traces
   if asked and type(own) == "number" then
     asked = math.max(asked, own)
   end
-  return asked and read.expect and read.expect.recovery
+  return asked and options.expect and options.expect.recovery
     and math.max(asked, TRACES) or asked
 end
 
 -- Lists the faults of a run. Those that no ready-made nemesis has named are
 -- known only from the trace. Returns nil if there are no others, and the
 -- beginning of the trace is lost.
-local function faults_of(cluster, read)
+local function faults_of(cluster, options)
   local bands, handle = nemesis.bands(cluster), cluster.handle
-  local are_all_named = bands[1] and read.nemesis and read.nemesis.lack
+  local are_all_named = bands[1] and options.nemesis and options.nemesis.lack
     and not active_faults.of(cluster).has_unnamed
-  if are_all_named or not (read.expect and read.expect.recovery) then
+  if are_all_named or not (options.expect and options.expect.recovery) then
     return bands
   end
   local records = handle:fault_records()
@@ -96,20 +96,21 @@ local LOST = "recovery could not be measured, because the trace has lost the"
 ---@param run EndedRun
 ---@return Findings
 function result_calls.examine(run)
-  local result, cluster, read = run.result, assert(run.cluster), run.read
+  local result, cluster, options = run.result, assert(run.cluster), run.read
   if not cluster.counted then
     return nil
   end
-  local faults = faults_of(cluster, read)
+  local faults = faults_of(cluster, options)
   result.statistics = statistics.of(cluster.counted, faults or {})
   if result.calls then -- on real processes
     result.longest_us = result.statistics.outage_us or 0
   end
-  if not read.expect or result.violation or result.not_applicable
+  if not options.expect or result.violation or result.not_applicable
      or result.interrupted then
     return nil
   end
-  local missed, unmeasured, time = expect.check(read.expect, result.statistics)
+  local missed, unmeasured, time = expect.check(options.expect,
+    result.statistics)
   if missed then
     return { name = "expectation", text = missed, time = time }
   elseif unmeasured or not faults then

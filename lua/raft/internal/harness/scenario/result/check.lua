@@ -45,9 +45,10 @@ local CHECK = {
 local VARIABLE = "LUARAFT_SEEDS"
 
 ---@return any seeds with the 'first' and the 'last'
-local function seeds_of(scenario, given)
+local function seeds_of(scenario, settings)
   ---@type string, any
-  local where, text = "option seeds", given.seeds or scenario.options.seed or 1
+  local where, text = "option seeds",
+    settings.seeds or scenario.options.seed or 1
   if (os.getenv(VARIABLE) or "") ~= "" then
     where, text = VARIABLE, os.getenv(VARIABLE)
   end
@@ -60,13 +61,13 @@ end
 -- ---- the report of a failure ----------------------------------------------
 
 -- A scenario that has no file of its own is repeated by running the caller.
-local function command_of(scenario, seed, given)
+local function command_of(scenario, seed, settings)
   seed = ("%.0f"):format(seed)
   if scenario.path then
     return shell.line("%s", { "luaraft", "sim", scenario.path, "--seed", seed,
-      given.members and { "--members", tostring(given.members) } or {},
-      given.bug and { "--bug", given.bug } or {},
-      given.strict and { "--strict" } or {},
+      settings.members and { "--members", tostring(settings.members) } or {},
+      settings.bug and { "--bug", settings.bug } or {},
+      settings.strict and { "--strict" } or {},
     }).text
   end
   local arg, at = rawget(_G, "arg") or {}, 0
@@ -102,17 +103,17 @@ local function small_line(subject, result, base)
 end
 
 -- Writes the files of a run that has not passed, and describes it.
-local function explain(subject, result, given, command)
+local function explain(subject, result, settings, command)
   local base = subjects.base_name(subject.label, result.seed)
-  if given.dir then
-    file_tree.make(given.dir) -- writing reports a failure
-    base = given.dir:gsub("/*$", "/", 1) .. base
+  if settings.dir then
+    file_tree.make(settings.dir) -- writing reports a failure
+    base = settings.dir:gsub("/*$", "/", 1) .. base
   end
   local head, rest = tostring(result):match "^([^\n]*)(.*)$"
   local lines = { head, command and "repeat it: " .. command }
   local violation = result.violation
   if not (violation and violation.is_endless) then -- it would hang again
-    lines[#lines + 1] = violation and given.shrink and not given.replay
+    lines[#lines + 1] = violation and settings.shrink and not settings.replay
       and small_line(subject, result, base) or nil
     lines[#lines + 1] = page_line(result, base)
     lines[#lines + 1] = result.unknown and result.history
@@ -142,31 +143,31 @@ end
 
 --- Implements Scenario:check.
 ---@param scenario Scenario
----@param given_options ScenarioCheckOptions?
+---@param opts ScenarioCheckOptions?
 ---@return integer runs
-function check.run(scenario, given_options)
-  local given = options.check("scenario:check", given_options, CHECK, 2)
+function check.run(scenario, opts)
+  local settings = options.check("scenario:check", opts, CHECK, 2)
   local seeds
-  if given.replay and given.seeds then
+  if settings.replay and settings.seeds then
     user_line.raise("scenario:check: expected seeds or replay, got both")
-  elseif given.replay then
-    scenario = load_replay(scenario, given.replay)
+  elseif settings.replay then
+    scenario = load_replay(scenario, settings.replay)
     seeds = { first = scenario.options.seed or 1 }
-    seeds.last, given.members = seeds.first, nil
+    seeds.last, settings.members = seeds.first, nil
   else
-    seeds = seeds_of(scenario, given)
-    scenario:validate(given.members)
+    seeds = seeds_of(scenario, settings)
+    scenario:validate(settings.members)
   end
-  local flags = { members = given.members, bug = given.bug,
-    strict = given.strict }
+  local flags = { members = settings.members, bug = settings.bug,
+    strict = settings.strict }
   local subject = subjects.of(scenario.path or scenario.given.name
     or "scenario", scenario, flags)
   local notes, doubted = {}, nil
   for seed = seeds.first, seeds.last do
     local result = subject.run(seed)
     if not result.ok then
-      user_line.raise(explain(subject, result, given,
-        not given.replay and command_of(scenario, seed, given) or nil))
+      user_line.raise(explain(subject, result, settings,
+        not settings.replay and command_of(scenario, seed, settings) or nil))
     end
     warnings.merge(notes, result.watched)
     doubted = doubts.merge(doubted, result)

@@ -33,19 +33,19 @@ function culprit.pattern(operation)
 end
 
 local function mentions_of(run, operation)
-  local pattern, found = culprit.pattern(operation), {}
+  local pattern, matches = culprit.pattern(operation), {}
   if not pattern then
-    return found
+    return matches
   end
   for _, record in ipairs(run.records) do
     local after = record.time - operation.call_time
     if record.kind == "service.log" and after >= 0
        and after <= culprit.FOLLOWED_US
        and record.fields.text:find(pattern) then
-      table.insert(found, record)
+      table.insert(matches, record)
     end
   end
-  return found
+  return matches
 end
 
 --- Adds the operation to a run, and sets run.focus. The operation gets a lane

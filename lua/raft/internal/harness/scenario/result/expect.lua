@@ -48,88 +48,91 @@ local function read_percent(value)
 end
 
 --- Checks the option, and converts its times to microseconds.
----@param given Expectations
+---@param opts Expectations
 ---@param level integer of errors, as for options.check
 ---@return table read
-function expect.read(given, level)
-  local read, schema = options.check(WHERE, given, SCHEMA, level), {}
+function expect.read(opts, level)
+  local expectations, schema = options.check(WHERE, opts, SCHEMA, level), {}
   for _, row in ipairs(statistics.QUANTILES) do
     schema[row[1]] = { "duration", min = 1 }
   end
-  read.latency = options.check(WHERE .. ": latency", read.latency, schema,
-    level)
-  if read.acknowledged ~= nil then
-    read.acknowledged = read_percent(read.acknowledged)
+  expectations.latency = options.check(WHERE .. ": latency",
+    expectations.latency, schema, level)
+  if expectations.acknowledged ~= nil then
+    expectations.acknowledged = read_percent(expectations.acknowledged)
   end
-  return read
+  return expectations
 end
 
 --- Returns whether the expectations need the statistics of clients' calls.
----@param read table from expect.read
+---@param expectations table from expect.read
 ---@return boolean
-function expect.has_figures(read)
-  return (read.acknowledged or read.rate or read.outage or read.recovery
-    or next(read.latency or {})) ~= nil
+function expect.has_figures(expectations)
+  return (expectations.acknowledged or expectations.rate or expectations.outage
+    or expectations.recovery
+    or next(expectations.latency or {})) ~= nil
 end
 
 -- Collects the texts of the expectations that are 'missed', and of those that
 -- are 'unmeasured'.
-local function note(found, list, format, ...)
-  table.insert(found[list], format:format(...))
+local function note(report, list, format, ...)
+  table.insert(report[list], format:format(...))
 end
 
-local function check_time(found, name, most, us, why)
+local function check_time(report, name, most, us, why)
   if most and not us then
-    note(found, "unmeasured", "%s: %s", name, why)
+    note(report, "unmeasured", "%s: %s", name, why)
   elseif most and us > most then
-    note(found, "missed", "%s: expected at most %s, got %s", name,
+    note(report, "missed", "%s: expected at most %s, got %s", name,
       quantity.duration_text(most), statistics.time_text(us))
     return true
   end
 end
 
-local function check_counts(found, read, measured)
+local function check_counts(report, expectations, measured)
   local writes = measured.writes
   local percent = statistics.percent(writes)
-  if read.acknowledged and not percent then
-    note(found, "unmeasured", "acknowledged: no client wrote")
-  elseif read.acknowledged and percent < read.acknowledged then
-    note(found, "missed", "acknowledged: expected at least %g%% of the writes,"
-      .. " got %.1f%% (%d of %d)", read.acknowledged,
+  if expectations.acknowledged and not percent then
+    note(report, "unmeasured", "acknowledged: no client wrote")
+  elseif expectations.acknowledged and percent < expectations.acknowledged then
+    note(report, "missed", "acknowledged: expected at least %g%% of the writes,"
+      .. " got %.1f%% (%d of %d)", expectations.acknowledged,
       math.floor(percent * 10) / 10, writes.ok,
       writes.ok + writes.fail + writes.unknown)
   end
-  if read.rate and measured.rate < read.rate then
-    note(found, "missed", "rate: expected at least %.0f successful calls per"
-      .. " second, got %.1f", read.rate, math.floor(measured.rate * 10) / 10)
+  if expectations.rate and measured.rate < expectations.rate then
+    note(report, "missed", "rate: expected at least %.0f successful calls per"
+      .. " second, got %.1f", expectations.rate,
+      math.floor(measured.rate * 10) / 10)
   end
 end
 
 --- Compares a run with what its scenario expects.
----@param read table from expect.read
+---@param expectations table from expect.read
 ---@param measured Statistics
 ---@return string? missed the expectations that the run has missed
 ---@return string? unmeasured those that the run could not measure
 ---@return integer? time when the outage or recovery ended that was too long
-function expect.check(read, measured)
-  local found = { missed = {}, unmeasured = {} }
-  check_counts(found, read, measured)
+function expect.check(expectations, measured)
+  local report = { missed = {}, unmeasured = {} }
+  check_counts(report, expectations, measured)
   for _, row in ipairs(statistics.QUANTILES) do
-    check_time(found, "latency " .. row[1], read.latency[row[1]],
+    check_time(report, "latency " .. row[1], expectations.latency[row[1]],
       (measured.latency_us or {})[row[1]], "no call succeeded")
   end
-  local time = check_time(found, "outage", read.outage, measured.outage_us,
-    "no client wrote") and measured.outage_end_us
+  local time = check_time(report, "outage", expectations.outage,
+    measured.outage_us, "no client wrote") and measured.outage_end_us
   local recovery = measured.recovery_us
-  if not measured.has_recovered and (recovery or 0) <= (read.recovery or 0) then
+  if not measured.has_recovered
+     and (recovery or 0) <= (expectations.recovery or 0) then
     recovery = nil -- it may have taken longer than the run has lasted
   end
-  time = check_time(found, "recovery", read.recovery, recovery,
+  time = check_time(report, "recovery", expectations.recovery, recovery,
     "no write succeeded after the end of a fault") and measured.recovery_end_us
     or time
-  return found.missed[1] and table.concat(found.missed, "; "),
-    found.unmeasured[1] and "an expectation could not be measured: "
-      .. table.concat(found.unmeasured, "; "), time
+  return report.missed[1] and table.concat(report.missed, "; "),
+    report.unmeasured[1] and "an expectation could not be measured: "
+      .. table.concat(report.unmeasured, "; "), time
 end
 
 return expect

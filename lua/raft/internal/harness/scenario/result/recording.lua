@@ -21,19 +21,21 @@ end
 
 -- Returns the schedule with the fields that its file needs.
 local function form_of(method, subject, first)
-  local made = shrink.converted(method, subject, first.schedule)
-  made.bug = subject.bug
+  local converted = shrink.converted(method, subject, first.schedule)
+  converted.bug = subject.bug
   if method ~= "simulation" or not subject.is_plain then
-    made.of = subject.label
+    converted.of = subject.label
   elseif subject.is_machine then
     local read = subject.scenario:resolved()
-    made.machine_options, made.sandbox = read.machine_options, read.sandbox
+    converted.machine_options, converted.sandbox = read.machine_options,
+      read.sandbox
   end
-  made.machine = made.machine or "register"
+  converted.machine = converted.machine or "register"
   if first.violation and first.violation.name == "warning" then
-    made.expect = { warnings = subject.most_warnings } -- in place of --strict
+    -- In place of --strict.
+    converted.expect = { warnings = subject.most_warnings }
   end
-  return made
+  return converted
 end
 
 -- No scenario file has the code that drives a machine, so the seed stands in.

@@ -47,26 +47,26 @@ local function try(search, changes)
 end
 
 --- Shortens a failing run of a workload.
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param first Schedule with 'live'
 ---@param run fun(schedule: Schedule): string?, Schedule?, integer as for
 --- shrink.run
 ---@param budget integer simulator events
 ---@return Schedule best
 ---@return integer runs
-function shorten.run(read, first, run, budget)
+function shorten.run(options, first, run, budget)
   local search = { best = first, run = run, runs = 0, events = 0,
                    budget = budget }
-  if read.nemesis then
+  if options.nemesis then
     try(search, { faults = false })
   end
-  local clients = read.workload and read.concurrency or 0
+  local clients = options.workload and options.concurrency or 0
   for count = 1, math.min(clients - 1, 3) do
     if try(search, { concurrency = count }) then
       break
     end
   end
-  local us = read.duration / 2
+  local us = options.duration / 2
   while us >= SHORTEST_US
         and try(search, { duration = ("%.0fms"):format(us / 1000) }) do
     us = us / 2

@@ -21,10 +21,10 @@ local shrink_command = {}
 
 -- ---- methods --------------------------------------------------------------
 
-local function copied(given, change)
-  local copy = tables.copy(given)
+local function copied(recording, change)
+  local copy = tables.copy(recording)
   copy.schedule = {}
-  for _, row in ipairs(given.schedule) do
+  for _, row in ipairs(recording.schedule) do
     copy.schedule[#copy.schedule + 1] = change(row)
   end
   return copy
@@ -34,8 +34,8 @@ local METHODS = {}
 
 -- Replays only the recorded faults and requests. That reproduces a violation of
 -- the simulator's built-in invariants.
-METHODS[1] = { name = "simulation", of = function(_, given)
-  return copied(given, function(row)
+METHODS[1] = { name = "simulation", of = function(_, recording)
+  return copied(recording, function(row)
     local plain = {}
     for key, value in pairs(row) do
       plain[key] = key ~= "op" and value or nil
@@ -48,22 +48,22 @@ end }
 -- history. That reproduces failures such as a non-linearizable read. Calls can
 -- be removed only if the workload is independent: otherwise a later call may
 -- carry an id from a removed one, or the judge may miss its final reads.
-METHODS[2] = { name = "history", of = function(_, given)
-  return copied(given, function(row) return row end)
+METHODS[2] = { name = "history", of = function(_, recording)
+  return copied(recording, function(row) return row end)
 end }
 
 -- Runs the scenario's Lua code with the recorded message losses, delays and
 -- other random decisions. That reproduces an error which the scenario itself
 -- raises.
-METHODS[3] = { name = "story", of = function(subject, given)
-  local made = copied(given, function(row)
+METHODS[3] = { name = "story", of = function(subject, recording)
+  local copy = copied(recording, function(row)
     return row.at == nil and row or nil
   end)
-  local options = tables.copy(given.sim_options)
+  local options = tables.copy(recording.sim_options)
   local own = subject.sim_options or {}
   options.duration_us, options.settle_us = own.duration_us, own.settle_us
-  made.sim_options, made.live, made.starts = options, true, nil
-  return made
+  copy.sim_options, copy.live, copy.starts = options, true, nil
+  return copy
 end }
 
 local PLACE = "^[^\n]-:%d+: " -- "file.lua:12: "
@@ -122,10 +122,10 @@ local function runner(subject, method, first, watch)
     local result = subject.replay(candidate)
     if result.violation and identify(result) == identify(first)
        and (first.has_overlap or not result.has_overlap) then
-      local made = method.of(subject, result.schedule)
-      made.duration, made.concurrency, made.faults
+      local copy = method.of(subject, result.schedule)
+      copy.duration, copy.concurrency, copy.faults
         = candidate.duration, candidate.concurrency, candidate.faults
-      return result.violation.name, made, result.cost or result.events
+      return result.violation.name, copy, result.cost or result.events
     end
     return nil, nil, result.cost or result.events
   end

@@ -16,34 +16,35 @@ subject.START_US = 1000000 -- default clock value at the start of a run
 --- Makes the subject of a scenario.
 ---@param path string the scenario's file, or else its name
 ---@param loaded Scenario
----@param given { members: integer?, bug: string?, view: string?,
+---@param flags { members: integer?, bug: string?, view: string?,
 --- strict: boolean? }
 ---@param counts_lines boolean? the results of run() have line_hits
 ---@return table subject
-function subject.of(path, loaded, given, counts_lines)
-  local own, read = loaded.options, loaded:resolved()
+function subject.of(path, loaded, flags, counts_lines)
+  local declared, options = loaded.options, loaded:resolved()
   return {
-    label = path, words = { path }, seed = own.seed,
-    title = own.name, bug = given.bug or own.bug,
-    start = own.sim_options and own.sim_options.start_us or subject.START_US,
+    label = path, words = { path }, seed = declared.seed,
+    title = declared.name, bug = flags.bug or declared.bug,
+    start = declared.sim_options and declared.sim_options.start_us
+      or subject.START_US,
     is_scenario = true, scenario = loaded, is_plain = loaded:is_plain(),
-    sim_options = own.sim_options,
-    workload = (read.workload or read.has_workers) and read or nil,
-    has_dependent_calls = read.has_workers
-      or read.workload and read.workload.independent ~= true,
-    most_warnings = watched.most(read, given.strict),
+    sim_options = declared.sim_options,
+    workload = (options.workload or options.has_workers) and options or nil,
+    has_dependent_calls = options.has_workers
+      or options.workload and options.workload.independent ~= true,
+    most_warnings = watched.most(options, flags.strict),
     run = function(seed, watch, record)
-      return loaded:run { seed = seed, members = given.members, bug = given.bug,
-                          strict = given.strict,
+      return loaded:run { seed = seed, members = flags.members, bug = flags.bug,
+                          strict = flags.strict,
                           keep_traces = watch and picture.TRACES or nil,
-                          keep_steps = watch and given.view and picture.STEPS
+                          keep_steps = watch and flags.view and picture.STEPS
                             or nil,
                           story = watch ~= nil, watch = watch, record = record,
                           lines = counts_lines, keeps_doubts = true }
     end,
-    replay = function(given_schedule)
-      return loaded:of_schedule(given_schedule):run { record = true,
-        bug = given.bug, strict = given.strict }
+    replay = function(schedule)
+      return loaded:of_schedule(schedule):run { record = true,
+        bug = flags.bug, strict = flags.strict }
     end,
   }
 end

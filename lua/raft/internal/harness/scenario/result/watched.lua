@@ -14,14 +14,14 @@ local DIFFERS = { state_machine_safety = true, states_equal = true,
   restored_state = true, ["state machine safety"] = true }
 
 --- Returns how many warnings a scenario may have.
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param is_strict boolean?
 ---@return integer? most nil: any number
-function watched.most(read, is_strict)
+function watched.most(options, is_strict)
   if is_strict then
     return 0
   end
-  return read.expect and read.expect.warnings
+  return options.expect and options.expect.warnings
 end
 
 -- The first broken invariant has ended the run.

@@ -19,17 +19,18 @@ end
 ---@param cluster Cluster
 ---@param result SimResult
 function effects.conclude(cluster, result)
-  local own = cluster.steps
+  local script_steps = cluster.steps
   steps.check_pending(cluster)
-  for name, case in pairs(own.cases) do
+  for name, case in pairs(script_steps.cases) do
     result.sometimes = result.sometimes or {}
     result.sometimes[name] = case.has_held and 1 or 0
-    own.struck[key_of_case(name)] = case.has_held
+    script_steps.struck[key_of_case(name)] = case.has_held
   end
-  result.struck, result.step_counts = ordered.keys(own.struck), own.counts
+  result.struck, result.step_counts = ordered.keys(script_steps.struck),
+    script_steps.counts
   for _, lasting in pairs(faults.LASTING) do
     if result[lasting.counter] then
-      own.counts[lasting.label] = nil
+      script_steps.counts[lasting.label] = nil
     end
   end
 end
@@ -40,17 +41,19 @@ end
 ---@param has_workload boolean
 ---@return Doubt[]
 function effects.examine(cluster, has_workload)
-  local own, list, is_named = cluster.steps, {}, {}
-  for _, step in ordered.pairs(own.begun) do -- any other outcome prevails
+  local script_steps, list, is_named = cluster.steps, {}, {}
+  for _, step in ordered.pairs(script_steps.begun) do
+    -- Any other outcome prevails.
     steps.miss(cluster, step, step.doubt or "refused_step",
       "has never returned")
   end
-  for _, doubt in ordered.pairs(has_workload and {} or own.refused) do
+  for _, doubt in ordered.pairs(has_workload and {} or script_steps.refused) do
     table.insert(list, doubt)
     is_named[doubt.key] = true
   end
-  for _, doubt in ipairs(own.missed) do
-    if not (own.struck[doubt.key] or is_named[doubt.key .. steps.REFUSED]) then
+  for _, doubt in ipairs(script_steps.missed) do
+    if not (script_steps.struck[doubt.key]
+       or is_named[doubt.key .. steps.REFUSED]) then
       table.insert(list, doubt)
     end
   end
@@ -77,15 +80,15 @@ end
 
 --- Describes the refused steps that may explain why a run has failed.
 ---@param cluster Cluster
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@return string[]? texts nil: there are none
-function effects.refusals(cluster, read)
-  if doubts.is_accepted(read, "refused_step") then
+function effects.refusals(cluster, options)
+  if doubts.is_accepted(options, "refused_step") then
     return nil
   end
-  local own, texts = cluster.steps, {}
-  for _, doubt in pairs(own.refused) do
-    if not (read.workload and own.struck[doubt.line]) then
+  local script_steps, texts = cluster.steps, {}
+  for _, doubt in pairs(script_steps.refused) do
+    if not (options.workload and script_steps.struck[doubt.line]) then
       texts[doubt.text] = true
     end
   end

@@ -65,8 +65,8 @@ local function about(name, text)
 end
 
 -- A saved run has lost parts on purpose, and raft.drive writes its own steps.
-local function is_written_by_user(read)
-  return not (read.schedule or read.is_driven)
+local function is_written_by_user(options)
+  return not (options.schedule or options.is_driven)
 end
 
 local INTERRUPTED = { "interrupted", "inconclusive",

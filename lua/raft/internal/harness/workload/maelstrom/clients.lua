@@ -113,17 +113,17 @@ function Clients:client(cluster, process)
   end
 end
 
-function Clients:generate(draw, run, own)
-  return self.kind.generate(draw, run, self.options, own)
+function Clients:generate(draw, run, client_state)
+  return self.kind.generate(draw, run, self.options, client_state)
 end
 
 -- The time that an operation takes is part of the pause.
-function Clients:pause_us(cluster, run, own)
-  if not own.follow_up then
-    own.due = math.max(cluster:now(), own.due
+function Clients:pause_us(cluster, run, client_state)
+  if not client_state.follow_up then
+    client_state.due = math.max(cluster:now(), client_state.due
       + math.ceil(cluster:random(2000000) * run.clients / self.options.rate))
   end
-  return math.max(1, own.due - cluster:now())
+  return math.max(1, client_state.due - cluster:now())
 end
 
 -- Returns whether an error of the program is a result, as "no such key" is.

@@ -47,41 +47,42 @@ kafka.seen = {
 }
 
 -- New messages move own.positions on, and their commit becomes own.follow_up.
-local function poll(own)
+local function poll(client_state)
   local from, last = {}, {}
-  for key, offset in pairs(own.positions) do
+  for key, offset in pairs(client_state.positions) do
     from[key] = offset
   end
   local function on_ok(lists)
     for key, list in pairs(lists) do
       if list[1] and from[key] and list[#list][1] >= from[key] then
-        last[key], own.positions[key] = list[#list][1], list[#list][1] + 1
+        last[key], client_state.positions[key] = list[#list][1],
+          list[#list][1] + 1
       end
     end
-    own.follow_up = next(last) and { f = "commit_offsets", value = last,
-      command = { type = "commit_offsets", offsets = last } }
+    client_state.follow_up = next(last) and { f = "commit_offsets",
+      value = last, command = { type = "commit_offsets", offsets = last } }
   end
   return { f = "poll", value = from, is_read = true, on_ok = on_ok,
     command = { type = "poll", offsets = from } }
 end
 
-function kafka.generate(draw, run, o, own)
-  local commit = own.follow_up
+function kafka.generate(draw, run, o, client_state)
+  local commit = client_state.follow_up
   if commit then
-    own.follow_up = nil
+    client_state.follow_up = nil
     return commit
-  elseif not own.positions or draw(8) == 1 then
-    local before = own.positions or {}
-    own.positions = {}
+  elseif not client_state.positions or draw(8) == 1 then
+    local before = client_state.positions or {}
+    client_state.positions = {}
     for _ = 1, draw(4) do
       local key = ("%d"):format(run:fresh_key(draw, o) - 1)
-      own.positions[key] = before[key] or 0
+      client_state.positions[key] = before[key] or 0
     end
-    local keys = ordered.keys(own.positions)
+    local keys = ordered.keys(client_state.positions)
     return { f = "list_committed_offsets", value = keys, is_read = true,
       command = { type = "list_committed_offsets", keys = keys } }
   elseif draw(2) == 1 then
-    return poll(own)
+    return poll(client_state)
   end
   local key = ("%d"):format(run:fresh_key(draw, o, true) - 1)
   local value = run:unique()
@@ -98,14 +99,14 @@ function kafka.final(perform, run, share)
   local keys = ordered.keys(run.unread)
   for i = 1, #keys do
     local key = keys[(i + math.floor(share * #keys)) % #keys + 1]
-    local own = { positions = { [key] = 0 } }
+    local client_state = { positions = { [key] = 0 } }
     for _ = 1, run.unread[key] and run.last or 0 do
-      if not perform(poll(own)) then
+      if not perform(poll(client_state)) then
         return
-      elseif own.positions[key] > (run.unread[key] or -1) then
+      elseif client_state.positions[key] > (run.unread[key] or -1) then
         run.unread[key] = nil
         break
-      elseif not own.follow_up then
+      elseif not client_state.follow_up then
         break
       end
     end
