@@ -26,7 +26,7 @@ local user_line = require "raft.internal.support.user_code.user_line"
 ---@field member raft.unit.Member? nil once it is closed
 ---@field ended string? why it is closed
 ---@field broken_state string? the encoded state that has broken an invariant
----@field folder string? of the test's file
+---@field dir string? of the test's file
 ---@field caller string
 ---@field is_quiet boolean?
 ---@field machine table that in force, as scenario/machine.lua describes one
@@ -297,7 +297,7 @@ local UPGRADE = { machine_options = { "any" }, renames = { "renames" },
 ---@param options raft.unit.UpgradeOptions?
 function Unit:upgrade(machine, options)
   local where = "unit:upgrade"
-  local path = arguments.machine(where, machine, self.folder)
+  local path = arguments.machine(where, machine, self.dir)
   local o = arguments.options(where, options, UPGRADE)
   arguments.value(where .. ": option machine_options", o.machine_options)
   local versions = member_of(self, where).cluster.versions
@@ -360,7 +360,7 @@ function unit.open(machine, options)
   local o = arguments.options(where, options, OPEN)
   local time = arguments.time(where, o.time)
   arguments.value(where .. ": option machine_options", o.machine_options)
-  local self = setmetatable({ folder = dir, is_quiet = o.quiet,
+  local self = setmetatable({ dir = dir, is_quiet = o.quiet,
     caller = arguments.caller(where, o.caller) }, Unit)
   self.machine = { machine = path, options = o.machine_options,
     sandbox = o.sandbox, memory = o.memory, instructions = o.instructions }

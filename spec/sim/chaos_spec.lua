@@ -31,7 +31,7 @@ local SEEDS = helper.full and 200 or 2
 local function load(name)
   local scenario = dofile("scripts/chaos/" .. name .. ".lua")
   -- The machine's path is relative to this folder.
-  scenario.folder = "scripts/chaos/"
+  scenario.dir = "scripts/chaos/"
   return scenario
 end
 

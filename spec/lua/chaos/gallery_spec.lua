@@ -46,11 +46,12 @@ describe("the gallery", function()
   for _, name in ipairs(names) do
     it("loads " .. name .. " and its control", function()
       for _, scenario in ipairs { load(name), load(name .. "_control") } do
-        local changed = { scenario.given.driver, binaries = {}, lacks = false }
-        assert.is_function(driver.load(changed, scenario.folder).call)
+        local changed = { scenario.definition.driver, binaries = {},
+          lacks = false }
+        assert.is_function(driver.load(changed, scenario.dir).call)
         changed.binaries = { "no-such-server" }
         assert.matches("got none; .*install",
-          select(2, pcall(driver.load, changed, scenario.folder)))
+          select(2, pcall(driver.load, changed, scenario.dir)))
       end
     end)
   end

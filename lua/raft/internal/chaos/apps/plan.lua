@@ -49,14 +49,14 @@ local function may_break_network(read, member_count)
   return is_found
 end
 
----@param given { read: table, flat: table, folder: string? } the scenario
+---@param given { options: table, flat: table, dir: string? } the scenario
 ---@param asked table the options of chaos.run
 ---@param driver table? of the store, which may forbid namespaces
 ---@return AppPlan
 function plan.new(given, asked, driver)
   local member_count = given.flat.members + (given.flat.spares or 0)
   local names, apps, app_names, id = {}, {}, {}, member_count
-  for i, app in ipairs(given.read.apps) do
+  for i, app in ipairs(given.options.apps) do
     app_names[i] = app.name
     if app.caller and not asked.tls then
       not_applicable(("the option caller of %s needs a luaraft store and --tls")
@@ -78,10 +78,10 @@ function plan.new(given, asked, driver)
     namespaces = asked.namespaces, owns_process = asked.owns_process }
   return { first_id = member_count + 1, last_id = id, names = names,
     apps = apps,
-    app_names = app_names, folder = (given.folder or "") .. ".", needs = needs,
-    env = given.read.env or {},
-    restarts = rawget(given.read.nemesis or {}, "tour_options") ~= nil,
-    wants_namespaces = may_break_network(given.read, member_count)
+    app_names = app_names, folder = (given.dir or "") .. ".", needs = needs,
+    env = given.options.env or {},
+    restarts = rawget(given.options.nemesis or {}, "tour_options") ~= nil,
+    wants_namespaces = may_break_network(given.options, member_count)
       and not needs:network() }
 end
 

@@ -35,7 +35,7 @@ local FAILED_WRITES_MIN = 20 -- in a row, for a warning
 ---@param run EndedRun
 ---@return GapSearch
 local function new_search(run)
-  return { result = run.result, read = run.read, found = {},
+  return { result = run.result, read = run.options, found = {},
     has_failed = (run.result.violation or run.result.not_applicable) ~= nil }
 end
 
@@ -203,7 +203,7 @@ function gaps.examine(run)
   if not service.is_open then
     return nil
   end
-  local self, result, read = new_search(run), run.result, run.read
+  local self, result, read = new_search(run), run.result, run.options
   result.evidence = facts.collect(service.parts, result.history)
   local rows, servers = result.evidence.members, service:servers()
   for _, row in ipairs(rows) do
@@ -287,7 +287,7 @@ end
 ---@return Findings
 function gaps.examine_writes(run)
   local self, cluster = new_search(run), assert(run.cluster)
-  if run.read.workload and run.read.settle
+  if run.options.workload and run.options.settle
      and not cluster.recovery.sender then -- else the workload has tested that
     check_writes(self, run.handle, cluster)
   end

@@ -76,7 +76,7 @@ function abilities.of(subject, given)
   if refusal then
     error(refusal, 0)
   end
-  local cluster, rows = cluster_of(read, source.folder, given), {}
+  local cluster, rows = cluster_of(read, source.dir, given), {}
   for _, fault in ipairs(faults.rows) do
     if fault.nemesis then
       add_rows(rows, cluster, fault.name)

@@ -47,7 +47,7 @@ function file.scenario(plan, original)
   local given = fields_of(plan, original.path or original.name)
   given.nemesis = nemesis.schedule(plan.faults)
   local made = scenario.new(given)
-  made.base, made.folder = original, original.folder
+  made.base, made.dir = original, original.dir
   return made
 end
 

@@ -30,7 +30,7 @@ local CEASED_MIN, CEASED_FACTOR = 50, 10
 
 local function load(self, name)
   local versions = self.cluster.versions
-  local machine = assert(test_subject.find(name, versions.folder))
+  local machine = assert(test_subject.find(name, versions.dir))
   local commands = Commands.new(machine, { seed = 1,
     sandbox = self.read.sandbox, instructions = versions.machine.instructions,
     machine_options = self.read.machine_options })

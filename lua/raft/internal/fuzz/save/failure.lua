@@ -180,7 +180,7 @@ function failure.of_seed(subject, first, watch)
   options.members = first.nodes
   local is_warning = first.violation.name == "warning"
   local runner = Runner.new(
-    assert(test_subject.find(options.machine, subject.scenario.folder)),
+    assert(test_subject.find(options.machine, subject.scenario.dir)),
     { machine = options.machine, machine_options = options.machine_options,
       sandbox = options.sandbox ~= false, seed = 1 },
     { stops_at_errors = is_warning, drains_ticks = is_warning })

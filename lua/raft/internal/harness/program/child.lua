@@ -213,7 +213,7 @@ end
 
 local function command_of(setup)
   local command = { has_pipes = true, environment = environment(),
-    dir = setup.folder ~= "" and setup.folder or nil,
+    dir = setup.dir ~= "" and setup.dir or nil,
     timeout_us = quantity.duration(setup.program.timeout or TIMEOUT) }
   for i, word in ipairs(setup.program) do
     command[i] = word

@@ -22,10 +22,11 @@ local user_line = require "raft.internal.support.user_code.user_line"
 ---@class ProgramSetup
 ---@field program any the scenario's option
 ---@field options table? the scenario's program_options
----@field folder string the scenario's directory with a slash, or ""
+---@field dir string the scenario's directory with a slash, or ""
 ---@field count integer how many members there are
 ---@field is_watched boolean whether somebody will read the trace
----@field environment fun(folder: string, instead: table): table makes globals
+---@field environment fun(directory: string, instead: table): table makes
+--- globals
 ---@field real_time RealTimeOptions? nil: the run takes simulated time
 
 --- Prepares a program for one run. Raises an error if it cannot run.
@@ -35,7 +36,7 @@ local user_line = require "raft.internal.support.user_code.user_line"
 ---@field handle raft.core.Sim
 ---@field turns ProgramTurns
 ---@field flat table options of the simulator
----@field read table options of the scenario
+---@field options table options of the scenario
 ---@field has_failed boolean whether user code has raised an error
 ---@field is_endless boolean? whether that error was an exceeded limit
 ---@field traceback string?
@@ -112,9 +113,9 @@ local function unsettled(self)
       return ("member %d waits for its disk"):format(id), true
     end
   end
-  if self.read.settled then
+  if self.options.settled then
     all_turns.blamed = "settled"
-    local is_settled, reason = self.read.settled(all_turns.states,
+    local is_settled, reason = self.options.settled(all_turns.states,
       all_turns.memory, self.handle:now())
     all_turns.blamed = "program"
     if not is_settled then
@@ -362,7 +363,7 @@ end
 function host.new(handle, flat, options, start, real_time)
   local count = (flat.members or 3) + (flat.spares or 0)
   local all_turns = turns.new(handle, options, count, start)
-  return setmetatable({ handle = handle, flat = flat, read = options,
+  return setmetatable({ handle = handle, flat = flat, options = options,
     turns = all_turns, has_failed = false, real_time = real_time
       and require("raft.internal.harness.program.child.real_time")
         .new(all_turns, real_time,

@@ -310,7 +310,7 @@ local program_node = {}
 function program_node.open(setup)
   local program = setup.program
   local instance = type(program) == "string" and compile(
-    (program:find "^/" and "" or setup.folder) .. program, setup.environment)
+    (program:find "^/" and "" or setup.dir) .. program, setup.environment)
   local _, options = core.encode(setup.options or {})
   return function(process, stored)
     local context = { process = process, setup = setup, handlers = {},

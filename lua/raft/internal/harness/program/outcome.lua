@@ -39,14 +39,14 @@ function outcome.of(host)
   if host.real_time and host.real_time.is_strict then
     result.lag_us = host.real_time.lag_us
   end
-  if type(host.read.program) == "table" then
+  if type(host.options.program) == "table" then
     result.cost = result.events + START_EVENTS * #host.turns.last_states
-    result.names_from = host.read.program.names_from or 1
+    result.names_from = host.options.program.names_from or 1
   end
   result.calls = host.real_time and host.real_time.calls or nil
   result.has_run_on = host.settled_at and result.now > host.settled_at or nil
   result.nodes = #host.turns.last_states
-  result.has_overlap = host.read.exactly_once and host.flat.record == 1
+  result.has_overlap = host.options.exactly_once and host.flat.record == 1
     and has_overlap(host.handle) or nil
   if result.violation then
     result.violation.is_endless = host.is_endless

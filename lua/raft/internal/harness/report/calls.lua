@@ -10,7 +10,7 @@ local tables = require "raft.internal.support.tables"
 
 local report_calls = {}
 
-local CALLS_MIN = 20 -- fewer calls are easier to read in the lanes
+local CALLS_MIN = 20 -- fewer calls are easier to read in the timeline
 local ERRORS_SHOWN = 8
 
 report_calls.style = [==[

@@ -31,8 +31,8 @@ local reader = require "raft.internal.harness.report.frames.reader"
 ---@field member integer? the member that the text is about
 ---@field action true? a fault or a request
 ---@field set table[]? for each changed member, its 'id' and the changed fields
---- of its FilmMember
----@field sent FilmMessage[]?
+--- of its FrameMember
+---@field sent FrameMessage[]?
 ---@field held { id: integer, due: integer }[]? messages that are delayed
 ---@field ended { id: integer, lost: string? }[]? messages that arrive or are
 --- lost
@@ -40,13 +40,13 @@ local reader = require "raft.internal.harness.report.frames.reader"
 --- text: string }[]? new log entries
 ---@field has_cuts true? 'cuts' replaces the earlier list
 ---@field cuts integer[][]? all blocked directions, as { from, to }
----@field calls FilmCall[]? each replaces the call with the same id
+---@field calls FrameCall[]? each replaces the call with the same id
 ---@field note string? from cluster:note
 ---@field is_past_point true? the step of the latest note has ended
 ---@field violation { name: string, text: string, rule: string? }?
 ---@field solved string? how a challenge was met
 
----@class FilmMember
+---@class FrameMember
 ---@field id integer
 ---@field state "up"|"down"|"paused"
 ---@field role string
@@ -67,7 +67,7 @@ local reader = require "raft.internal.harness.report.frames.reader"
 ---@field votes integer[] the votes that a candidate has received
 ---@field shown string[][] { name, text } for other fields of a program's state
 
----@class FilmMessage
+---@class FrameMessage
 ---@field id integer
 ---@field from integer
 ---@field to integer
@@ -79,7 +79,7 @@ local reader = require "raft.internal.harness.report.frames.reader"
 ---@field fields string[][] { name, text }
 ---@field entries { index: integer, term: integer }[]?
 
----@class FilmCall
+---@class FrameCall
 ---@field id integer
 ---@field member integer the only member that the client asks; 0: any
 ---@field kind string "write", "read", "stale" and so on

@@ -3,7 +3,7 @@
 -- html.lua - renders a run as one HTML file that works without a network.
 --
 -- A simulated run begins with the stage (report/cluster_view.lua). Below it,
--- the scripts of report/timeline draw the run as lanes, from JSON that
+-- the scripts of report/timeline draw the run as a timeline, from JSON that
 -- timeline/data.js reads. All text of a run is escaped, so that it cannot
 -- become markup or code.
 

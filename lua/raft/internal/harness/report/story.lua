@@ -107,7 +107,7 @@ report_story.style = [==[
 #raft > summary { margin: 0 20px 12px; cursor: pointer; font-weight: 600; }
 ]==]
 
--- The lanes measure their width, which they lack while they are folded.
+-- The timeline measures its width, which it lacks while it is folded.
 local PAGE = [==[
 <section class="box" id="told"><h1>$title</h1>
 <p class="failure">$failure</p>

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- style.lua - the style sheet of the lanes and lists of the HTML page. The
+-- style.lua - the style sheet of the timeline and lists of the HTML page. The
 -- colours are in cluster_view/theme.css.
 
 return [==[

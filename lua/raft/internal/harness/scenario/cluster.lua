@@ -381,7 +381,7 @@ function scenario_cluster.new(parts)
     keep_traces = parts.keep_traces, ties = parts.ties or false,
     versions = parts.versions, tour = false, workers = false,
     client_timeout_us = parts.client_timeout_us or false,
-    watchers = { seen = 0, waiting = {}, found = {}, at_start = 0 },
+    watchers = { seen = 0, waiting = {}, returned = {}, at_start = 0 },
     retained = parts.limits and parts.limits.retained_entries or math.huge,
     takes_snapshots = parts.takes_snapshots or function()
       return true

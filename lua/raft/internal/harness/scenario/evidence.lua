@@ -189,7 +189,7 @@ end
 ---@param run EndedRun
 ---@return Doubt?
 function evidence.examine(run)
-  local cluster, options, result = assert(run.cluster), run.read, run.result
+  local cluster, options, result = assert(run.cluster), run.options, run.result
   local doubt
   if not options.workload or result.interrupted then
     return nil

@@ -248,8 +248,8 @@ local function evaluate(path, source)
     return nil, value:find "^[^\n]-:%d+: " and value or path .. ": " .. value,
       needs_machine[env]
   elseif scenario.is(value) then
-    value.folder, value.path = dir, path
-    value.name = value.given.name or path
+    value.dir, value.path = dir, path
+    value.name = value.definition.name or path
     if not (value.options.schedule or value.driven) then -- it has code to run
       function value.reload() -- the user may be editing the file meanwhile
         return assert(evaluate(path, source))

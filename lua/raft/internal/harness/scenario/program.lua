@@ -25,7 +25,7 @@ function scenario_program.prepare(source, setup)
   if is_go(setup.program) then
     built[source] = built[source]
       or require("raft.internal.harness.program.go")
-        .command(setup.folder, setup.program)
+        .command(setup.dir, setup.program)
     setup.program = built[source]
   end
   return require("raft.internal.harness.program.host").prepare(setup)

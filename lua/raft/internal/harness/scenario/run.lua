@@ -75,7 +75,7 @@ end
 function run.program_of(source, options, flat, is_watched, real_time)
   local ok, start = pcall(scenario_program.prepare, source, {
     program = options.program, options = options.program_options,
-    folder = (source.folder or ""):gsub("^%./", ""), count = run.count_of(flat),
+    dir = (source.dir or ""):gsub("^%./", ""), count = run.count_of(flat),
     is_watched = is_watched or false, real_time = real_time,
     environment = require("raft.internal.harness.scenario.file").environment })
   return ok and start or error(source.place .. tostring(start), 0)
@@ -107,13 +107,13 @@ end
 function run.new_runtime(source, options, flat, make, is_watched, counts_lines)
   local runtime = { flat = flat,
     counts_calls = options.expect ~= nil or make ~= nil or is_watched,
-    machine = scenario_machine.of(options, source.folder, source.place) }
+    machine = scenario_machine.of(options, source.dir, source.place) }
   local machine = runtime.machine
   if machine and not make then
     machine.lines = counts_lines
     machine.paced = true
   end
-  runtime.versions = { machine = machine, folder = source.folder, codes = {},
+  runtime.versions = { machine = machine, dir = source.dir, codes = {},
     records = {} }
   local function simulate(real_time)
     return open_simulation(source, options, runtime, is_watched, real_time),
@@ -122,7 +122,7 @@ function run.new_runtime(source, options, flat, make, is_watched, counts_lines)
   if make then
     flat.members = flat.members or 3
     runtime.handle, runtime.initial, runtime.checks = make { flat = flat,
-      machine = machine, read = options, folder = source.folder,
+      machine = machine, options = options, dir = source.dir,
       simulate = simulate }
   else
     runtime.handle, runtime.initial = simulate()
@@ -336,7 +336,7 @@ function run.play(self, options, runtime, is_strict)
     result = result_of(cluster)
   end
   result.nodes = run.count_of(runtime.flat)
-  verdict.of_run { result = result, read = options, flat = runtime.flat,
+  verdict.of_run { result = result, options = options, flat = runtime.flat,
     place = self.place, handle = runtime.handle, cluster = cluster,
     is_strict = is_strict, checks = runtime.checks or {} }
   if cluster and result.violation then

@@ -57,7 +57,7 @@ local function examine(list, run)
     local found = check and is_due(stage, run) and check(run) or {}
     for _, finding in ipairs(found.name and { found } or found) do
       local kind = stages.kind_of(stage, finding.name)
-      if not (kind == "doubt" and doubts.is_accepted(run.read, finding.name))
+      if not (kind == "doubt" and doubts.is_accepted(run.options, finding.name))
       then
         decide(run.result, finding, kind, stage.overrides)
       end

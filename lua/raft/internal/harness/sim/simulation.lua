@@ -20,7 +20,7 @@ local sim_options = require "raft.internal.harness.sim.options"
 ---@class Simulation
 ---@field handle raft.core.Sim
 ---@field members integer how many members start at the beginning
----@field read table? the options that the simulation was created with
+---@field options table? the options that the simulation was created with
 local Simulation = {}
 Simulation.__index = Simulation
 
@@ -28,7 +28,7 @@ Simulation.__index = Simulation
 ---@param options table? options as sim_options.read returns them
 ---@return Simulation
 function Simulation.of(handle, members, options)
-  return setmetatable({ handle = handle, members = members, read = options },
+  return setmetatable({ handle = handle, members = members, options = options },
     Simulation)
 end
 
@@ -386,7 +386,7 @@ end
 --- option `record = 1`.
 ---@return Schedule
 function Simulation:schedule()
-  return schedule.of(self.handle, self.read)
+  return schedule.of(self.handle, self.options)
 end
 
 --- Returns the trace as a list of [records](docs/reference/traces.md), from the

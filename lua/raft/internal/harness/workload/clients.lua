@@ -70,7 +70,7 @@ local CLOCK_FACTOR, CLOCK_MARGIN_US = 17 / 16, 1000
 -- Returns the maximum age of the data that a read may see, or nil if no such
 -- bound applies.
 local function max_age_of(self, process, operation)
-  return operation.question and process ~= judges.FINAL
+  return operation.query and process ~= judges.FINAL
     and self.options.max_age or nil
 end
 
@@ -97,13 +97,13 @@ function Workload:call(client, process, operation, as)
     return optimistic.run(client, operation.command[2],
       read_options(self, process))
   end
-  local verb = operation.question and "query" or "propose"
-  local value = operation.question or operation.command
+  local verb = operation.query and "query" or "propose"
+  local value = operation.query or operation.command
   if as and as.sub_machine then
     value = { as.sub_machine, value }
   end
   return client:try(verb, value,
-    operation.question and read_options(self, process) or nil)
+    operation.query and read_options(self, process) or nil)
 end
 
 local function raised(self, operation, message)
@@ -155,7 +155,7 @@ function Workload:perform(cluster, client, process, operation, as)
     return true, seen
   elseif code == "apply_failed" then
     raised(self, operation, result)
-  elseif operation.question or operation.is_read or is_refused
+  elseif operation.query or operation.is_read or is_refused
          or refusal.is_certain(code) then
     record:fail(number, cluster:now(), code)
     if is_refused then

@@ -142,7 +142,7 @@ local function operation_of(o, f, key, run, draw)
     run.may_write[f] = true
   end
   return { f = f, key = key, value = call.value, command = call.command,
-    question = call.query, http = call.http }
+    query = call.query, http = call.http }
 end
 
 -- Without the option 'final', each operation that only reads is a final read.

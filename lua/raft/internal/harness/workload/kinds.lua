@@ -11,7 +11,7 @@
 -- that generates such an operation. draw(n) gives a random number from 1 to n,
 -- and 'run' is a WorkloadRun (run.lua). The function returns the fields for
 -- the history, such as { f = "write", key = 1, value = 7 }, plus a 'command' or
--- a query ('question') for the machine. For an operation whose field 'f' is
+-- a 'query' for the machine. For an operation whose field 'f' is
 -- "read", say, the table's function seen.read converts the machine's result to
 -- the value recorded in the history. Without such a function, no value is
 -- recorded. For 'independent', see the class Workload in scenario.lua.
@@ -30,7 +30,7 @@ local function write(f, key, value, command)
 end
 
 local function read(key, query)
-  return { f = "read", key = key, question = query }
+  return { f = "read", key = key, query = query }
 end
 
 local function any_key(draw, run, o)

@@ -66,7 +66,7 @@ function shrink.run(original, given, new, result, path)
   local identity = result.detail and result.detail.identity
   if identity ~= "no-lost-writes broken" and identity ~= "sum" then
     return nil
-  elseif (path:match "^.*/" or "") ~= (original.folder or ""):gsub("^%./", "")
+  elseif (path:match "^.*/" or "") ~= (original.dir or ""):gsub("^%./", "")
   then
     return nil -- the file would not find its program
   end
@@ -77,7 +77,7 @@ function shrink.run(original, given, new, result, path)
     local o, kept = options_of(given, steps, first, last)
     o.seed, o.release = result.seed, core.version
     local candidate = new(o)
-    candidate.folder = original.folder
+    candidate.dir = original.dir
     local again = candidate:run()
     events = events + (again.cost or again.events)
     if o.additions[1] and again.detail and again.detail.identity == identity

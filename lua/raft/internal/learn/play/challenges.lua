@@ -14,7 +14,7 @@ local words = require "raft.internal.harness.report.frames.words"
 ---@field has_operator true? the player may change the members and the leader
 ---@field refuse (fun(kind: string, command: any): string?)? says why a command
 --- is not allowed
----@field judge fun(): fun(event: FilmEvent): string? makes the judge of a run,
+---@field judge fun(): fun(event: FrameEvent): string? makes the judge of a run,
 --- which sees each event, and says how the goal was met
 
 ---@type PlayChallenge[]

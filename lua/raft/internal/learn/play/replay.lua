@@ -25,7 +25,7 @@ local STEPS, RECORDS = 60000, 400000
 ---@field handle raft.core.Sim
 ---@field is_program boolean
 ---@field flat table options of the simulator
----@field reader FilmReader
+---@field reader FrameReader
 ---@field breathe fun(done: number)
 ---@field is_recording boolean whether it still follows the subject's recording
 ---@field from integer when the film begins

@@ -80,7 +80,7 @@ end
 
 local function handlers_of(made)
   local read = made:resolved()
-  local machine = scenario_machine.of(read, made.folder, made.place)
+  local machine = scenario_machine.of(read, made.dir, made.place)
   if machine and machine.machine == "raft.kv" then
     return line.KV
   end
@@ -236,7 +236,7 @@ local function of_scenario(choice, loaded)
     bug = choice.bug, record = true }
   local origin = loaded
   -- A shrunk or saved run is overwritten by the next one.
-  while origin.base and origin.given.schedule do
+  while origin.base and origin.definition.schedule do
     origin = origin.base
   end
   local named = { of = quoted(absolute(origin.path)) }

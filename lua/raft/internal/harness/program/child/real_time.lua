@@ -15,7 +15,7 @@ local pipe = require "raft.internal.harness.program.child.pipe"
 ---@field progress fun()? is called five times a second
 
 ---@class RealTime
----@field given RealTimeOptions
+---@field options RealTimeOptions
 ---@field turns ProgramTurns
 ---@field offset integer? the real clock minus the simulated one
 ---@field shown integer when 'progress' was last called
@@ -46,7 +46,7 @@ local real_time = {}
 ---@param is_strict boolean?
 ---@return RealTime
 function real_time.new(turns, options, is_strict)
-  return setmetatable({ turns = turns, given = options, shown = 0, logs = {},
+  return setmetatable({ turns = turns, options = options, shown = 0, logs = {},
     is_strict = is_strict, lag_us = 0, look_at = 0,
     calls = {}, seen = setmetatable({}, { __mode = "k" }) }, RealTime)
 end
@@ -73,7 +73,7 @@ end
 
 local function append(self, name, text)
   self.logs[name] = self.logs[name]
-    or assert(io.open(("%s/%s.log"):format(self.given.dir, name), "ab"))
+    or assert(io.open(("%s/%s.log"):format(self.options.dir, name), "ab"))
   self.logs[name]:write(text)
   self.logs[name]:flush()
 end
@@ -154,9 +154,9 @@ function RealTime:wait(time)
     error({ of_child = "program", text = "the run was ended early",
       is_timeout = true }, 0)
   end
-  if self.given.progress and core.now() - self.shown >= PROGRESS_US then
+  if self.options.progress and core.now() - self.shown >= PROGRESS_US then
     self.shown = core.now()
-    self.given.progress()
+    self.options.progress()
   end
   return math.max(now, math.min(time, core.now() - self.offset))
 end

@@ -331,9 +331,9 @@ local DESCRIBERS = { of_process, of_vote, of_role, of_append, of_commit,
   of_new_entries, of_vote_result, of_append_result, of_sent, of_progress }
 
 --- Describes what a member did.
----@param event FilmEvent
----@param before FilmMember
----@param after FilmMember
+---@param event FrameEvent
+---@param before FrameMember
+---@param after FrameMember
 ---@return string? sentence
 ---@return boolean? is_quiet
 function engine.describe(event, before, after)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- member.lua - a member as a film shows it (FilmMember). Such a table never
+-- member.lua - a member as a film shows it (FrameMember). Such a table never
 -- changes; each step makes a new one.
 
 local member = {}
@@ -19,13 +19,13 @@ local VOLATILE = { "role", "leader", "timer", "commit", "applied", "peers",
 
 --- Returns a member that has never run.
 ---@param id integer
----@return FilmMember
+---@return FrameMember
 function member.new(id)
   return setmetatable({ id = id }, { __index = FIRST })
 end
 
 --- Returns the term of an entry; nil if the log does not hold it.
----@param view FilmMember
+---@param view FrameMember
 ---@param index integer
 ---@return integer?
 function member.term_at(view, index)
@@ -37,8 +37,8 @@ function member.term_at(view, index)
 end
 
 --- Returns the first index whose entry a member has removed or replaced.
----@param before FilmMember
----@param after FilmMember
+---@param before FrameMember
+---@param after FrameMember
 ---@return integer?
 function member.first_removed(before, after)
   local first
@@ -60,10 +60,10 @@ local function reversed(list)
 end
 
 --- Returns a member after an item of a step.
----@param before FilmMember
+---@param before FrameMember
 ---@param item table of the kind "member" or "program"
 ---@param now integer
----@return FilmMember
+---@return FrameMember
 function member.after(before, item, now)
   local after = { id = before.id } ---@type table<string, any>
   for name in pairs(FIRST) do
@@ -87,9 +87,9 @@ function member.after(before, item, now)
 end
 
 --- Returns a candidate after it has received a vote.
----@param before FilmMember
+---@param before FrameMember
 ---@param voter integer
----@return FilmMember
+---@return FrameMember
 function member.with_vote(before, voter)
   local votes = { voter }
   for _, id in ipairs(before.votes) do
@@ -112,8 +112,8 @@ local function is_equal(a, b)
 end
 
 --- Returns the id and the fields that have changed, or nil if none has.
----@param before FilmMember
----@param after FilmMember
+---@param before FrameMember
+---@param after FrameMember
 ---@return table?
 function member.changes(before, after)
   local changes

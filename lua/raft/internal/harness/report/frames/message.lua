@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- message.lua - a message as a film shows it (FilmMessage).
+-- message.lua - a message as a film shows it (FrameMessage).
 
 local words = require "raft.internal.harness.report.frames.words"
 
@@ -22,7 +22,7 @@ local NOUNS = { pre_vote = "pre-vote request", vote = "vote request",
   append_result = "answer to an append" }
 
 --- Adds the contents of a message of the engine.
----@param view FilmMessage
+---@param view FrameMessage
 ---@param item table of the kind "message"
 function message.fill(view, item)
   local fields = view.fields
@@ -49,7 +49,7 @@ function message.fill(view, item)
 end
 
 --- Adds the contents of a program's message.
----@param view FilmMessage
+---@param view FrameMessage
 ---@param label string such as "append commit=3 entries=0"
 function message.fill_from_label(view, label)
   local kind, rest = label:match "^(%S*)(.*)$"
@@ -72,7 +72,7 @@ function message.fill_from_label(view, label)
 end
 
 --- Names a message in a sentence: "vote request from 1 to 2".
----@param view FilmMessage
+---@param view FrameMessage
 ---@return string
 function message.name(view)
   return ("%s from %d to %d"):format(NOUNS[view.kind] or view.kind, view.from,

@@ -82,9 +82,9 @@ local function losses_of(event)
 end
 
 --- Describes what a member did.
----@param event FilmEvent
----@param before FilmMember
----@param after FilmMember
+---@param event FrameEvent
+---@param before FrameMember
+---@param after FrameMember
 ---@return string sentence
 ---@return boolean? is_quiet
 function program.describe(event, before, after)

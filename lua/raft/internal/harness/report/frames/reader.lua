@@ -11,37 +11,37 @@ local refusal = require "raft.internal.support.refusal"
 local sentence = require "raft.internal.harness.report.frames.sentence"
 local words = require "raft.internal.harness.report.frames.words"
 
----@class FilmEvent what a step did, for sentences and judges
+---@class FrameEvent what a step did, for sentences and judges
 ---@field frame Frame
----@field before FilmMember[] all members before the step
----@field after FilmMember[]
+---@field before FrameMember[] all members before the step
+---@field after FrameMember[]
 ---@field records table<string, table> the last trace record of each kind
----@field messages table<integer, FilmMessage> all so far, by id
+---@field messages table<integer, FrameMessage> all so far, by id
 ---@field action table? the item of that kind
 ---@field cuts table[]? if it is a cut: also the cuts just before it
 ---@field turn table? the item of a program's turn
----@field received FilmMessage?
+---@field received FrameMessage?
 ---@field content table? the item that describes 'received'
----@field lost FilmMessage? a message that was lost on its way
+---@field lost FrameMessage? a message that was lost on its way
 
----@class FilmSource
+---@class FrameSource
 ---@field members integer
 ---@field is_program boolean?
 ---@field operations table[]? those of the Run, by id
 ---@field notes { step: integer, time: integer, text: string,
 --- last_step: integer?, last_record: integer? }[]? see notes.end_step
 ---@field records fun(first: integer, last: integer): table[]
----@field judge (fun(event: FilmEvent): string?)? returns a text if a challenge
+---@field judge (fun(event: FrameEvent): string?)? returns a text if a challenge
 --- is met
 
----@class FilmReader
----@field source FilmSource
+---@class FrameReader
+---@field source FrameSource
 ---@field frames Frame[]
 ---@field steps integer[] the step of each frame
----@field members FilmMember[]
----@field messages table<integer, FilmMessage>
+---@field members FrameMember[]
+---@field messages table<integer, FrameMessage>
 ---@field flying table<integer, integer> when each message in flight is due
----@field calls table<integer, FilmCall>
+---@field calls table<integer, FrameCall>
 ---@field latest_calls table<integer, integer> the id of each client's last call
 ---@field cuts table<integer, integer[]> whom each member cannot reach
 ---@field notes_read integer
@@ -105,7 +105,7 @@ function ITEMS.entry(_, event, item)
       or words.value(item.command) })
 end
 
----@param self FilmReader
+---@param self FrameReader
 function ITEMS.cuts(self, event, item)
   local frame, ids = event.frame, words.ids(item.to)
   if words.list(ids) ~= words.list(self.cuts[item.from]) then
@@ -306,8 +306,8 @@ end
 
 local reader = {}
 
----@param source FilmSource
----@return FilmReader
+---@param source FrameSource
+---@return FrameReader
 function reader.new(source)
   local self = setmetatable({ source = source, frames = {}, steps = {},
     members = {}, messages = {}, contents = {}, flying = {}, calls = {},

@@ -158,7 +158,7 @@ local function describe(event, is_program)
 end
 
 --- Sets the fields 'text', 'member' and 'quiet' of an event's frame.
----@param event FilmEvent
+---@param event FrameEvent
 ---@param is_program boolean?
 function sentence.add(event, is_program)
   local frame = event.frame

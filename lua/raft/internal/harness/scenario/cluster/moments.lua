@@ -28,7 +28,7 @@ local user_line = require "raft.internal.support.user_code.user_line"
 ---@field seen integer the last record from before the clock last stopped
 ---@field at_start integer the last record from before the script began
 ---@field waiting table<Process, integer> the last record that each has read
----@field found table<Process, integer> the records returned since that stop
+---@field returned table<Process, integer> the records returned since that stop
 
 local NEEDS_SNAPSHOT = "the member must miss two commands, and the leader"
   .. " must then take a snapshot"
@@ -111,13 +111,13 @@ end
 -- request may bring the moment about at once.
 local function await_record(cluster, row, member, ends)
   local watchers, process = cluster.watchers, cluster.processes:current(WHERE)
-  local at = watchers.found[process] or watchers.seen
+  local at = watchers.returned[process] or watchers.seen
   while true do
     local record = find(cluster, at, member, function(candidate)
       return begins(row, candidate)
     end)
     if record or cluster:now() >= ends then
-      watchers.found[process] = record and record.number
+      watchers.returned[process] = record and record.number
       return record
     end
     at = last_record(cluster)
@@ -226,8 +226,8 @@ function moments.end_wait(cluster)
   if next(cluster.steps.pauses) then
     cluster.steps.pauses = {}
   end
-  if next(watchers.found) then
-    watchers.found = {}
+  if next(watchers.returned) then
+    watchers.returned = {}
   end
 end
 

@@ -39,7 +39,7 @@ local SCHEMA = {
 --- The machine versions of a scenario's cluster.
 ---@class ScenarioVersions
 ---@field machine table? as scenario_machine.of returns it
----@field folder string? folder of the scenario's file
+---@field dir string? directory of the scenario's file
 ---@field codes table<string, string> the code of each proposed version, by hash
 ---@field records table<string, UpgradeRecord> by the name of the new machine
 ---@field files raft.coverage.File[]? of those versions, if lines are counted
@@ -139,7 +139,7 @@ end
 function upgrade.run(cluster, name, opts)
   local versions = cluster.versions
   local o, problem = options.read(opts, SCHEMA)
-  local path, message = subject.find(name, versions.folder)
+  local path, message = subject.find(name, versions.dir)
   if not o or not path then
     user_line.raise(WHERE .. ": " .. (problem or message))
   elseif not versions.machine then

@@ -96,7 +96,7 @@ local LOST = "recovery could not be measured, because the trace has lost the"
 ---@param run EndedRun
 ---@return Findings
 function result_calls.examine(run)
-  local result, cluster, options = run.result, assert(run.cluster), run.read
+  local result, cluster, options = run.result, assert(run.cluster), run.options
   if not cluster.counted then
     return nil
   end

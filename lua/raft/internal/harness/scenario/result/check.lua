@@ -160,7 +160,7 @@ function check.run(scenario, opts)
   end
   local flags = { members = settings.members, bug = settings.bug,
     strict = settings.strict }
-  local subject = subjects.of(scenario.path or scenario.given.name
+  local subject = subjects.of(scenario.path or scenario.definition.name
     or "scenario", scenario, flags)
   local notes, doubted = {}, nil
   for seed = seeds.first, seeds.last do

@@ -16,8 +16,9 @@ local SEEDS = 40 -- for one candidate, at most
 local CANDIDATE_SHARE = 1 / 10 -- of the budget
 local SHORTEST_US = 20000
 
--- Runs a candidate with the recorded random decisions, then with other seeds:
--- in turn without any lost or late message, and with new ones.
+-- Runs a candidate with the recorded random decisions, and then with other
+-- seeds. Those runs drop the recorded decisions: with an odd seed no message is
+-- lost or delayed, and an even seed draws new losses and delays.
 local function try(search, changes)
   local candidate = tables.copy(search.best, changes)
   local ends = math.min(search.events + search.budget * CANDIDATE_SHARE,

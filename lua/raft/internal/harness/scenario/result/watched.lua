@@ -64,7 +64,7 @@ end
 ---@param run EndedRun
 ---@return Findings
 function watched.examine(run)
-  local result, most = run.result, watched.most(run.read, run.is_strict)
+  local result, most = run.result, watched.most(run.options, run.is_strict)
   if run.cluster then
     add_notes(result, run.cluster)
   end

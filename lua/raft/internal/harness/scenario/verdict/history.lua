@@ -93,7 +93,7 @@ end
 ---@return StageFinding?
 function history.check(run, workload)
   local alone = processes.new(nil, { limits = run_limits.LIMITS.judge })
-  local result, read, finding = run.result, run.read, nil
+  local result, read, finding = run.result, run.options, nil
   alone:spawn(run.place, function()
     local recorded = run.cluster and run.cluster.recorded
       or recorder.of(read.schedule, run.handle:operations(), read.workload)
@@ -122,7 +122,7 @@ end
 ---@param run EndedRun
 ---@return Findings
 function history.examine(run)
-  local workload = run.read.workload
+  local workload = run.options.workload
   if not run.cluster then
     return workload and history.check(run, workload)
   elseif run.result.interrupted then

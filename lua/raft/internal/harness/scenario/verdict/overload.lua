@@ -42,7 +42,7 @@ function overload.examine(run)
   local wrong = result.violation ---@type StageFinding?
   local symptom = wrong and wrong.text or result.unknown
   if wrong and has_ended_early(result, cluster) then
-    local workload = run.read.workload
+    local workload = run.options.workload
     cluster.recorded.is_cut_short = true
     wrong = history.check(run, traits.of(workload).judges_result and workload)
   end

@@ -21,9 +21,9 @@ local SEEDS, EVENTS = 20, 2000000
 ---@param run EndedRun
 ---@return Findings
 function replay.examine_unchecked(run)
-  return run.read.unchecked and not run.cluster and { name = "unchecked",
+  return run.options.unchecked and not run.cluster and { name = "unchecked",
     text = ("the recorded run did not pass (%s), and a replay cannot check"
-      .. " that: run the original again"):format(run.read.unchecked) } or nil
+      .. " that: run the original again"):format(run.options.unchecked) } or nil
 end
 
 -- Returns the scenario whose seeds have found the failure, if it is known.

@@ -31,7 +31,7 @@ local stages = {}
 
 ---@class EndedRun
 ---@field result SimResult with the verdict so far; checks may add their data
----@field read table the options of the scenario
+---@field options table the options of the scenario
 ---@field flat table the options of the simulator
 ---@field place string "file.lua:12: ", where the scenario is defined
 ---@field handle Backend not closed yet
@@ -122,7 +122,8 @@ stages.OF_RUN = {
 
   { title = "triggers", needs_code = true, overrides = true,
     check = function(run)
-      return about("no_strike", trigger.problem(run.cluster, run.read.strikes))
+      return about("no_strike", trigger.problem(run.cluster,
+        run.options.strikes))
     end,
     codes = { { "no_strike", "inconclusive", "A fault that [waits for a"
       .. " line](#faults-that-wait-for-a-line) did not strike." } } },
@@ -145,7 +146,7 @@ stages.OF_RUN = {
 
   { title = "started calls", when = "passing", needs_code = true,
     check = function(run)
-      return is_written_by_user(run.read) and not run.read.inherited
+      return is_written_by_user(run.options) and not run.options.inherited
         and script.examine_calls(run)
     end,
     codes = { { "unread_error", "doubt", "A call of `client:start` raised an"
@@ -153,8 +154,8 @@ stages.OF_RUN = {
 
   { title = "workload", when = "passing", needs_code = true,
     check = function(run)
-      return is_written_by_user(run.read) and run.read.workload
-        and vacuous_checks.examine(run.cluster, run.read)
+      return is_written_by_user(run.options) and run.options.workload
+        and vacuous_checks.examine(run.cluster, run.options)
     end,
     codes = {
       { "judge_result", "doubt",
@@ -167,8 +168,8 @@ stages.OF_RUN = {
 
   { title = "steps", when = "passing", needs_code = true,
     check = function(run)
-      return is_written_by_user(run.read) and not run.read.inherited
-        and effects.examine(run.cluster, run.read.workload ~= nil)
+      return is_written_by_user(run.options) and not run.options.inherited
+        and effects.examine(run.cluster, run.options.workload ~= nil)
     end,
     codes = {
       { "refused_step", "doubt", "[A step of your"
@@ -179,7 +180,7 @@ stages.OF_RUN = {
 
   { title = "cases", when = "passing", needs_code = true,
     check = function(run)
-      return is_written_by_user(run.read) and not run.read.inherited
+      return is_written_by_user(run.options) and not run.options.inherited
         and effects.examine_cases(run.cluster)
     end,
     codes = { { "never_held", "doubt", "The condition of a [`cluster:sometimes`"
@@ -187,7 +188,7 @@ stages.OF_RUN = {
 
   { title = "workers", when = "passing", needs_code = true,
     check = function(run)
-      return is_written_by_user(run.read) and run.cluster.workers
+      return is_written_by_user(run.options) and run.cluster.workers
         and run.cluster.workers:examine(run.place)
     end,
     codes = { { "idle_worker", "doubt", "No request of an app's"
@@ -195,8 +196,8 @@ stages.OF_RUN = {
 
   { title = "nemesis", when = "passing", needs_code = true,
     check = function(run)
-      return is_written_by_user(run.read)
-        and idle.examine(run.cluster, run.read)
+      return is_written_by_user(run.options)
+        and idle.examine(run.cluster, run.options)
     end,
     codes = {
       { "failed_act", "doubt",
@@ -218,7 +219,8 @@ stages.OF_RUN = {
 
   { title = "machine", when = "always", needs_code = true,
     check = function(run)
-      return run.read.examine and run.read.examine(run.result) -- of raft.drive
+      local examine = run.options.examine -- of raft.drive
+      return examine and examine(run.result)
     end,
     codes = {
       { "outdated_calls", "inconclusive",
@@ -229,7 +231,7 @@ stages.OF_RUN = {
 
   { title = "observer",
     check = function(run)
-      return run.read.observer and run.handle:conclude()
+      return run.options.observer and run.handle:conclude()
     end,
     codes = { { ANY, "failed", "A program's [observer](programs.md#checks)"
       .. " objects at the end." } } },
@@ -297,7 +299,8 @@ stages.OF_RUN = {
 
   { title = "invariants", when = "passing", needs_code = true,
     check = function(run)
-      local read = run.read -- 'is_whole': raft.drive's random run of a version
+      -- 'is_whole' marks raft.drive's random run of a version.
+      local read = run.options
       return (read.is_whole or is_written_by_user(read) and not read.inherited)
         and invariants.examine(run.result)
     end,
