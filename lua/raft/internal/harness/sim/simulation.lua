@@ -154,17 +154,17 @@ function Simulation:mend(from, to)
 end
 
 --- As cluster:partition, for two groups.
----@param side Side
+---@param one Side
 ---@param other Side
-function Simulation:partition(side, other)
-  return self.handle:partition(side, other)
+function Simulation:partition(one, other)
+  return self.handle:partition(one, other)
 end
 
 --- As cluster:join, for two groups.
----@param side Side
+---@param one Side
 ---@param other Side
-function Simulation:join(side, other)
-  return self.handle:join(side, other)
+function Simulation:join(one, other)
+  return self.handle:join(one, other)
 end
 
 --- As cluster:heal.
