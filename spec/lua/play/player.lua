@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- player.lua - plays as the page of luaraft play does: it sends requests, and
--- keeps its own copy of the film.
+-- keeps its own copy of the playback.
 
 local json = require "raft.internal.support.json"
 local requests = require "raft.internal.learn.play.requests"
@@ -111,7 +111,8 @@ function Player:find(wanted)
 end
 
 --- Saves the play and runs the file. Asserts that both have the same hash, and
---- that the page has the film of the server. Returns the result and the text.
+--- that the page has the playback of the server. Returns the result and the
+--- text.
 function Player:replay()
   local text, path = assert(self.play:save()), os.tmpname()
   local file = assert(io.open(path, "wb"))
@@ -122,11 +123,11 @@ function Player:replay()
   local result = assert(loaded, message):run()
   assert(result.trace_hash == text:match "its trace is (%x+)", "another hash")
   self:act "look"
-  local own = self.play:film().frames
-  assert(#own == #self.frames, "another film")
+  local own = self.play:playback().frames
+  assert(#own == #self.frames, "another playback")
   for i, frame in ipairs(own) do
     assert(frame == self.frames[i] or json.encode(frame.set)
-      == json.encode(self.frames[i].set), "another film")
+      == json.encode(self.frames[i].set), "another playback")
   end
   return result, text
 end

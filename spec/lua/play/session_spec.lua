@@ -179,7 +179,7 @@ describe("a play", function()
     end
     assert.matches("another window",
       player.play:answer { ["do"] = "heal", take = 0 }.error)
-    assert.equal(count, #player.play:film().frames)
+    assert.equal(count, #player.play:playback().frames)
   end)
 
   it("uses clients again, so that commands have no limit #once", function()

@@ -34,7 +34,7 @@ local function notes_of(frames)
 end
 
 describe("a story #once", function()
-  -- Returns the film that --view draws, and the result.
+  -- Returns the playback that --view draws, and the result.
   local function viewed(name)
     local made
     local result = scenario_file.load(stories.path(name)):run {
@@ -152,7 +152,7 @@ describe("a story #once", function()
     assert.is_nil(player:find "loses power")
     assert.truthy(player:find "“set y 1” succeeds")
     assert.equal(first, player:act("crash", 1).left)
-    assert.equal(first, player.play:film().left)
+    assert.equal(first, player.play:playback().left)
     player:replay()
   end)
 
@@ -311,10 +311,10 @@ describe("a failed run", function()
   end)
 
   it("shows only its end if it is long #full", function()
-    -- An idle leader would send too few heartbeats to fill the film.
+    -- An idle leader would send too few heartbeats to fill the playback.
     local player = open { file = file((FAILING:format "590s"
       :gsub("run =", "sim_options = { idle_after = 0 }, %0"))) }
-    assert.is_true(player.play:film().cut)
+    assert.is_true(player.play:playback().cut)
     assert.equal("up", player:member(1, 1).state)
     assert.truthy(player.frames[#player.frames].violation)
     player:act("crash", { member = 1, frame = player.go.frame })

@@ -40,7 +40,8 @@ UNTIL = """(async pattern => {
   for (let i = 0; i < 500 && !found; i++) {
     document.querySelector("[data-key=ArrowRight]").click();
     await %s;
-    const { text, solved } = stage.player.film.frames[stage.player.count - 1];
+    const { text, solved } =
+      stage.player.playback.frames[stage.player.count - 1];
     found = `${solved ? "Solved " : ""}${text}`.match(pattern);
   }
   delete stage.draw;

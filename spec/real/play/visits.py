@@ -162,7 +162,8 @@ def motion(page):
     page.keys("1", "c")
     seen["progress"] = [page.value("sawProgress"), page.all("progress")]
     seen["crashed"] = page.roles()[1]
-    page.value("""stage.player.film.setup = { ...stage.player.film.setup,
+    page.value("""stage.player.playback.setup = {
+      ...stage.player.playback.setup,
       bugs: [{ name: "absent", text: "not in this build" }] }; stage.draw()""")
     page.click("[data-key=u]", "[data-bug=absent]")
     seen["bug"] = page.text(".status")

@@ -134,7 +134,7 @@ local random = require "raft.internal.support.random"
 ---@field entries fun(self): raft.story.Entry[] what its machines have applied
 ---@field notes fun(self, skipped: integer?): table[] what the watchers of a
 --- machine in Lua have noted; the simulator omits the first 'skipped' notes
----@field keep_steps fun(self, capacity: integer) for the film of a report
+---@field keep_steps fun(self, capacity: integer) for the playback of a report
 ---@field take_steps fun(self): string[]?
 ---@field count_steps fun(self): integer?
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- cluster_view.lua - builds HTML pages around the stage, which shows a film
+-- cluster_view.lua - builds HTML pages around the stage, which shows a playback
 -- (frames.lua) as a ring of members with their logs. Reports, luaraft play and
 -- the files that it shares all use it.
 --
@@ -40,7 +40,7 @@ if (matchMedia("(prefers-color-scheme: dark)").matches) {
 $body
 <noscript><p>This page needs JavaScript. To read a run as text, use
 <code>luaraft sim --trace text</code>.</p></noscript>
-<script type="application/json" id="film">$film</script>
+<script type="application/json" id="playback">$playback</script>
 <script>
 "use strict";
 {
@@ -68,7 +68,7 @@ end
 ---@field title string plain text
 ---@field script string? runs last, and alone sees the names of the stage's
 --- scripts. Without it, the page has no stage
----@field film table? becomes the JSON in the element with the id "film"
+---@field playback table? becomes the JSON in the element with the id "playback"
 ---@field body string? HTML; by default only stage.ELEMENT
 ---@field style string? CSS
 ---@field connects boolean? whether the page may send requests to its server
@@ -83,8 +83,8 @@ function cluster_view.page(page)
     style = input.installed(cluster_view.DIRECTORY, STYLES)
       .. (page.style or ""),
     body = page.body or cluster_view.ELEMENT,
-    film = page.film
-      and require("raft.internal.harness.report.frames").json(page.film)
+    playback = page.playback
+      and require("raft.internal.harness.report.frames").json(page.playback)
       or "null",
     script = page.script and input.installed(cluster_view.DIRECTORY, SCRIPTS)
       .. page.script or "",

@@ -2,13 +2,13 @@
 --
 -- frames.lua - a simulated run as a list of frames, which the stage draws.
 --
--- luaraft play, its shared pages and --view all draw a film. A frame is one
+-- luaraft play, its shared pages and --view all draw a playback. A frame is one
 -- event, and has only what that event changed. Times are microseconds.
 
 local json = require "raft.internal.support.json"
 local reader = require "raft.internal.harness.report.frames.reader"
 
----@class Film
+---@class Playback
 ---@field title string
 ---@field members integer how many there are, spares included
 ---@field program boolean whether they run a user's program
@@ -91,9 +91,9 @@ local reader = require "raft.internal.harness.report.frames.reader"
 
 local frames = {}
 
---- Makes the film of a run. If the run is long, the film shows its end.
+--- Makes the playback of a run. If the run is long, the playback shows its end.
 ---@param run Run
----@return Film? film nil: the run has no steps, as with real processes
+---@return Playback? playback nil: the run has no steps, as with real processes
 function frames.of(run)
   if not run.steps then
     return nil
@@ -115,21 +115,22 @@ function frames.of(run)
   if run.violation then
     frame_reader:add_violation(run.violation)
   end
-  local film = frame_reader:film(run.title or "run", run.now)
-  film.names_from = run.names_from
+  local playback = frame_reader:playback(run.title or "run", run.now)
+  playback.names_from = run.names_from
   for _, call in pairs(run.lost_at and run.violation
                        and frame_reader.calls or {}) do
     if call.mark == "wrong" then
-      film.about = ("%s. In the end, %d gives the wrong answer “%s”."):format(
+      playback.about =
+        ("%s. In the end, %d gives the wrong answer “%s”."):format(
         run.violation.text, call.member, call.result)
     end
   end
-  return film
+  return playback
 end
 
---- Encodes a film, or a part of one, as JSON that is safe inside <script>. It
---- is faster than json.encode, because a film repeats its texts and numbers and
---- each of its tables is either a list or has only names as keys.
+--- Encodes a playback, or a part of one, as JSON that is safe inside <script>.
+--- It is faster than json.encode, because a playback repeats its texts and
+--- numbers and each of its tables is either a list or has only names as keys.
 ---@param value table
 ---@return string
 function frames.json(value)

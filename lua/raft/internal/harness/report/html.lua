@@ -217,7 +217,7 @@ end
 ---@return string
 function report_html.page(run)
   local violation, title = run.violation, run.title or "run"
-  local frames = report_frames.of(run) or report_logs.film(run)
+  local frames = report_frames.of(run) or report_logs.playback(run)
   local gaps = gaps_of(run)
   if frames then
     frames.gaps, frames.verdict = gaps, run.verdict and run.verdict.name
@@ -240,7 +240,7 @@ function report_html.page(run)
   if run.story then -- it would fold the anomalies away with the body
     top, values.anomalies = values.anomalies, ""
   end
-  return cluster_view.page { title = title, film = frames,
+  return cluster_view.page { title = title, playback = frames,
     body = top .. report_story.around((BODY:gsub("%$(%l+)", values)), run),
     style = report_anomalies.style .. report_calls.style .. report_output.style
       .. report_source.style .. report_story.style .. report_tour.style

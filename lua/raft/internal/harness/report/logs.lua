@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- logs.lua - a film for a simulated run that has not kept its steps. It has one
--- frame for each note and for the violation, with the logs at that moment.
+-- logs.lua - a playback for a simulated run that has not kept its steps. It has
+-- one frame for each note and for the violation, with the logs at that moment.
 
 local trace = require "raft.trace"
 
@@ -20,10 +20,10 @@ local function members_of(moment)
   return members
 end
 
---- Makes a film of the logs that a run has recorded.
+--- Makes a playback of the logs that a run has recorded.
 ---@param run Run
----@return Film? film nil: the run has no logs, as with real processes
-function logs.film(run)
+---@return Playback? playback nil: the run has no logs, as with real processes
+function logs.playback(run)
   local frames, violation = {}, run.violation
   for _, note in ipairs(run.notes or {}) do
     frames[#frames + 1] = note.logs

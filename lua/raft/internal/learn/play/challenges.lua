@@ -105,7 +105,7 @@ add {
     .. " older value.",
   hint = "A stale read asks one member, which answers from its own state. Keep"
     .. " the write from that member.",
-  -- The judge compares the texts of the film, which are short.
+  -- The judge compares the texts of the playback, which are short.
   refuse = function(kind, command)
     return not words.value(command):find(kind == "write"
       and "^set [%w_]+ [%w_.-]+$" or "^get [%w_]+$")

@@ -18,11 +18,12 @@ function page.live()
       "live.js" }) }
 end
 
---- Makes a page that replays a film, and needs no other file or server.
----@param film table see lua/raft/internal/harness/report/frames.lua
+--- Makes a page that replays a playback, and needs no other file or server.
+---@param playback table see lua/raft/internal/harness/report/frames.lua
 ---@return string html
-function page.share(film)
-  return cluster_view.page { title = film.title or "run", film = film,
+function page.share(playback)
+  return cluster_view.page { title = playback.title or "run",
+    playback = playback,
     script = "window.stage = Stage.ofPage(); window.stage.begin();\n" }
 end
 

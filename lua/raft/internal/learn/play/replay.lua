@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- replay.lua - an open run that follows a schedule, and its film so far.
+-- replay.lua - an open run that follows a schedule, and its playback so far.
 --
 -- Methods that may take long call 'breathe' with the share of their work that
 -- is done, so that the caller can show progress.
@@ -28,10 +28,10 @@ local STEPS, RECORDS = 60000, 400000
 ---@field reader FrameReader
 ---@field breathe fun(done: number)
 ---@field is_recording boolean whether it still follows the subject's recording
----@field from integer when the film begins
----@field rules_from number from when on a broken rule ends the film
+---@field from integer when the playback begins
+---@field rules_from number from when on a broken rule ends the playback
 ---@field violation table? 'is_recorded' if only the recording has found it
----@field ended string? why the film cannot grow
+---@field ended string? why the playback cannot grow
 local Replay = {}
 Replay.__index = Replay
 
@@ -93,7 +93,7 @@ function Replay:collect(done)
   end
 end
 
---- Runs up to a time, unless the film ends first.
+--- Runs up to a time, unless the playback ends first.
 ---@param time integer
 function Replay:advance(time)
   local first = self:now()
@@ -113,7 +113,7 @@ function Replay:advance(time)
 end
 
 --- Runs the next event or action.
----@return boolean has_run false: there is none, or the film has ended
+---@return boolean has_run false: there is none, or the playback has ended
 function Replay:step()
   local count = self.handle:counts()
   if not self.ended then

@@ -2,9 +2,9 @@
 --
 -- requests.lua - answers the requests of the page of luaraft play.
 --
--- The page holds the film (report/frames.lua) and moves through it by itself.
--- It asks only for more future, or to act. A request is a table with its name
--- in 'do', and with 'take' and 'have', which say what the page holds:
+-- The page holds the playback (report/frames.lua) and moves through it by
+-- itself. It asks only for more future, or to act. A request is a table with
+-- its name in 'do', and with 'take' and 'have', which say what the page holds:
 --
 --   look              only fetches
 --   run, next         lets time pass 'until' a time, or to the next loud frame
@@ -32,8 +32,8 @@ local tables = require "raft.internal.support.tables"
 ---@field to integer the present
 ---@field busy number? the share of a replay that is done; 'look' continues it
 ---@field go { frame: integer, t: integer }? the moment that the page must show
----@field ended string? why the film cannot grow
----@field left integer? see Film
+---@field ended string? why the playback cannot grow
+---@field left integer? see Playback
 ---@field error string? why the request was refused
 ---@field setup table? what is being played; only if 'keep' is 0
 
@@ -193,17 +193,18 @@ end
 -- ---- answers ----------------------------------------------------------------
 
 local function setup_of(self)
-  local subject, film = self.session.subject, self:film()
+  local subject, playback = self.session.subject, self:playback()
   local menu, bugs = {}, {}
   for i, one in ipairs(challenges) do
     menu[i] = { name = one.name, title = one.title, goal = one.goal,
       hint = one.hint }
   end
-  for i, bug in ipairs(film.program and {} or core.bugs) do
+  for i, bug in ipairs(playback.program and {} or core.bugs) do
     bugs[i] = { name = bug.name, text = bug.text or bug.name }
   end
-  return { title = film.title, members = film.members, program = film.program,
-    from = film.from, delay = subject.delay_us, about = subject.about,
+  return { title = playback.title, members = playback.members,
+    program = playback.program,
+    from = playback.from, delay = subject.delay_us, about = subject.about,
     can = { members = subject.has_operator, reads = subject.reads },
     example = subject.example, usages = subject.usages,
     stories = stories.list(), story = self.choice.story,
@@ -238,10 +239,10 @@ function Play:answer(request)
   return answer
 end
 
---- Returns the play so far as a film.
----@return Film
-function Play:film()
-  return self.session:film()
+--- Returns the play so far as a playback.
+---@return Playback
+function Play:playback()
+  return self.session:playback()
 end
 
 --- Returns the play so far as a scenario file.

@@ -65,7 +65,7 @@ end
 
 ROUTES["GET /share"] = function(play)
   return respond(200,
-    require("raft.internal.learn.play.page").share(play:film()),
+    require("raft.internal.learn.play.page").share(play:playback()),
     "text/html", "play.html")
 end
 

@@ -26,15 +26,15 @@ function Session:frames()
   return self.run.reader.frames
 end
 
---- Returns the play so far as a film.
----@return Film
-function Session:film()
+--- Returns the play so far as a playback.
+---@return Playback
+function Session:playback()
   local subject = self.subject
-  local film = self.run.reader:film(subject.title, self.run:now())
-  film.about, film.left = subject.about, self.left
-  film.challenge = subject.challenge
+  local playback = self.run.reader:playback(subject.title, self.run:now())
+  playback.about, playback.left = subject.about, self.left
+  playback.challenge = subject.challenge
     and { title = subject.challenge.title, goal = subject.challenge.goal }
-  return film
+  return playback
 end
 
 --- Lets time pass.
@@ -122,7 +122,7 @@ local function replay_to(self, count, time)
   return run
 end
 
--- Returns how many frames two films begin with in common.
+-- Returns how many frames two playbacks begin with in common.
 local function common(one, other)
   local count = 0
   for i, frame in ipairs(one) do

@@ -3,11 +3,11 @@
 // cluster_view.js - the stage: puts the parts together, and handles the
 // keyboard.
 //
-// This class shows a recorded film. The page of luaraft play extends it with
-// actions (play/page/live.js).
+// This class shows a recorded playback. The page of luaraft play extends it
+// with actions (play/page/live.js).
 
 /* global describeChoice, drawCalls, drawEvents, drawLogs, drawRing,
-   drawSentence, drawStates, drawSteps, drawTransport, Film, h, keyButton,
+   drawSentence, drawStates, drawSteps, drawTransport, Playback, h, keyButton,
    LOGS, logsLegend, patch, Player, ringLegend, SPEEDS, textOf */
 /* exported Stage */
 
@@ -24,13 +24,13 @@ const VIEWING_KEYS = [["Space", "play or pause"],
 class Stage {
   /**
    * @param {HTMLElement} root the element to fill
-   * @param {Film} film
+   * @param {Playback} playback
    * @param {{onDraw: function}} [options] a function to call after drawing
    */
-  constructor(root, film, options = {}) {
+  constructor(root, playback, options = {}) {
     this.root = root;
     this.options = options;
-    this.show(film);
+    this.show(playback);
     this.prefix = ""; // the first of two keys
     this.request = this.lastTick = this.shownStep = 0;
     this.legends = { ring: ringLegend(), logs: logsLegend() };
@@ -45,15 +45,17 @@ class Stage {
     }
   }
 
-  /** The stage for the film that ../cluster_view.lua has put into the page. */
+  /** The stage for the playback that ../cluster_view.lua put into the page. */
   static ofPage(options) {
-    const film = JSON.parse(document.getElementById("film").textContent);
-    return new Stage(document.getElementById("stage"), new Film(film), options);
+    const playback =
+      JSON.parse(document.getElementById("playback").textContent);
+    return new Stage(document.getElementById("stage"), new Playback(playback),
+      options);
   }
 
-  show(film) {
+  show(playback) {
     const { speed = 1, showsRoutine = false } = this.player || {};
-    this.player = Object.assign(new Player(film), { speed, showsRoutine });
+    this.player = Object.assign(new Player(playback), { speed, showsRoutine });
     this.chosen = null; // { type: "member", "message", "link" or "entry", … }
     this.anchor = 0; // the first index in the logs; 0: follow their ends
   }
@@ -62,7 +64,7 @@ class Stage {
 
   /** The simulator's clock, as in reports and traces. */
   clock(t) {
-    return (t / 1e6).toFixed(this.player.film.delay < 5000 ? 4 : 3) + " s";
+    return (t / 1e6).toFixed(this.player.playback.delay < 5000 ? 4 : 3) + " s";
   }
 
   // ---- selecting ----
@@ -80,10 +82,10 @@ class Stage {
 
   /** Selects the next member, link or message. */
   chooseNext(type) {
-    const { player } = this, ids = player.film.ids();
+    const { player } = this, ids = player.playback.ids();
     if (type === "message") player.pause();
     const choices = {
-      member: player.film.allIds().map(id => ({ type, id })),
+      member: player.playback.allIds().map(id => ({ type, id })),
       link: ids.flatMap(from => ids.filter(to => to > from)
         .map(to => ({ type, from, to }))),
       message: player.messages().map(({ id }) => ({ type, id })) }[type];
@@ -146,16 +148,16 @@ class Stage {
 
   /** Does what a key without a button stands for. Returns false if nothing. */
   runKey(key) {
-    const { player } = this, { film } = player;
+    const { player } = this, { playback } = player;
     const faster = by => {
       player.speed = SPEEDS[SPEEDS.indexOf(player.speed) + by] || player.speed;
     };
     const skip = by => player.seekTime(
-      Math.round(film.folds.after(player.t,
-        by * film.folds.between(film.from, film.to) / 20)));
-    const action = /^[1-9]$/.test(key) && key <= film.setup.members
+      Math.round(playback.folds.after(player.t,
+        by * playback.folds.between(playback.from, playback.to) / 20)));
+    const action = /^[1-9]$/.test(key) && key <= playback.setup.members
       ? () => this.choose({ type: "member", id: Number(key) })
-      : { Home: () => player.seek(0), End: () => player.seekTime(film.to),
+      : { Home: () => player.seek(0), End: () => player.seekTime(playback.to),
         "+": () => faster(1), "=": () => faster(1), "-": () => faster(-1),
         "<": () => skip(-1), ">": () => skip(1),
         0: () => this.chooseNext("member"), k: () => this.chooseNext("link"),
@@ -244,14 +246,14 @@ class Stage {
 
   /** What a story is about; in a shared page, also a challenge's goal. */
   drawAbout() {
-    const { about, challenge } = this.player.film.setup;
+    const { about, challenge } = this.player.playback.setup;
     const text = textOf(about || challenge && challenge.goal);
     return text && !this.chosen
       && h("section.card.about", h("h2", "About this run"), h("p", text));
   }
 
   drawRecords() {
-    if (!this.player.film.isRaft()) {
+    if (!this.player.playback.isRaft()) {
       return h("section.card.records", h("h2", "States"), drawStates(this));
     }
     const scroll = (label, key, by) =>
@@ -267,7 +269,7 @@ class Stage {
       const { dataset } = document.documentElement;
       dataset.theme = dataset.theme === "dark" ? "light" : "dark";
     };
-    const { title, cut, verdict } = this.player.film.setup;
+    const { title, cut, verdict } = this.player.playback.setup;
     return h("div.top", h("h1", textOf(title)),
       verdict && h("b.verdict", { class: verdict }, verdict),
       cut && h("small", "only the end of this long run"), this.drawTools(),
@@ -281,7 +283,7 @@ class Stage {
     patch(root, [this.drawTop(),
       h("div.scene",
         h("section.card.cluster", drawRing(this),
-          player.film.isRaft() && this.legends.ring),
+          player.playback.isRaft() && this.legends.ring),
         h("div.middle", this.drawRecords(), drawEvents(this)),
         h("div.side", this.drawSide())),
       drawSentence(this), drawSteps(this), drawTransport(this),
@@ -309,11 +311,11 @@ class Stage {
 
   /** Opens a recording at its violation, first step, or first leader. */
   begin() {
-    const { player } = this, { film } = player;
-    const reign = film.reigns.find(({ id }) => id);
-    if (film.violated) player.seek(film.violated);
-    else if (film.notes.length) player.seek(film.stepEnd(0));
-    else player.seekTime(reign ? reign.t : film.from);
+    const { player } = this, { playback } = player;
+    const reign = playback.reigns.find(({ id }) => id);
+    if (playback.violated) player.seek(playback.violated);
+    else if (playback.notes.length) player.seek(playback.stepEnd(0));
+    else player.seekTime(reign ? reign.t : playback.from);
     this.focus();
     this.draw();
   }

@@ -32,7 +32,7 @@ function describeMessage(player, { id }) {
   const m = flying.get(id) || lost.find(other => other.id === id);
   if (!m) return { title: "Message", pairs: [["state", "not in flight now"]] };
   const entries = listOf(m.entries).slice(0, 8).map(({ index, term }) => {
-    const entry = player.film.entry(index, term);
+    const entry = player.playback.entry(index, term);
     return ["entry " + index,
       `term ${term}: ${textOf(entry.text || entry.kind)}`];
   });
@@ -54,8 +54,8 @@ function describeEntry(player, { id, index }) {
   const moment = player.moment(), member = moment.member(id);
   const term = termAt(member, index), title = `Entry ${index} of member ${id}`;
   if (term === undefined) return { title, pairs: [["state", "not there"]] };
-  const entry = player.film.entry(index, term);
-  const holders = player.film.ids()
+  const entry = player.playback.entry(index, term);
+  const holders = player.playback.ids()
     .filter(other => termAt(moment.member(other), index) === term);
   const status = index <= member.applied ? "committed and applied"
     : { committed: "committed", volatile: "in memory only",

@@ -3,11 +3,11 @@
 // frames.js - the frames of a run (see report/frames.lua), and the state of the
 // cluster after any number of them.
 //
-// A position in the film is a count of applied frames. The state is kept at
-// regular counts, so reaching a position costs the same in any length of film.
+// A position in the playback is a count of applied frames. The state is kept at
+// regular counts, so reaching a position costs the same at any length.
 
 /* global Folds */
-/* exported Film, listOf, countWhile, termAt */
+/* exported Playback, listOf, countWhile, termAt */
 
 const KEPT_EVERY = 128; // frames
 const LATEST_CALLS = 6, LATEST_LOSSES = 24;
@@ -106,7 +106,7 @@ class Moment {
   }
 }
 
-class Film {
+class Playback {
   constructor(data) {
     this.setup = data;
     this.from = data.from || 0;

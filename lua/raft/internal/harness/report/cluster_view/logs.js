@@ -57,7 +57,7 @@ function drawProgress(peer, indexes, width) {
 }
 
 function drawLog(stage, member, row, indexes, leader) {
-  const film = stage.player.film, id = member.id;
+  const playback = stage.player.playback, id = member.id;
   const width = (LOGS.width - LOGS.left - 4) / indexes.length;
   const peer = leader && listOf(leader.peers).find(p => p.id === id);
   const leads = member.role === "leader" && member.state !== "down";
@@ -69,7 +69,7 @@ function drawLog(stage, member, row, indexes, leader) {
       + stage.chosenClass(who) },
   h("circle", { cx: 19, cy: 17, r: 15 }), h("text", { x: 19, y: 22.5 }, id)),
   indexes.map((index, i) => {
-    const term = termAt(member, index), entry = film.entry(index, term);
+    const term = termAt(member, index), entry = playback.entry(index, term);
     const choice = { type: "entry", id, index };
     return h("g", { transform: `translate(${LOGS.left + i * width} 0)`,
       "data-index": index, class: stage.chosenClass(choice),
@@ -85,7 +85,7 @@ function drawLog(stage, member, row, indexes, leader) {
 
 function drawLogs(stage) {
   const { player, chosen } = stage, moment = player.moment();
-  const members = player.film.ids().map(id => moment.member(id));
+  const members = player.playback.ids().map(id => moment.member(id));
   const end = Math.max(0, ...members.map(m => m.last));
   const columns = end < LOGS.fewest || stage.anchor ? LOGS.fewest
     : Math.min(LOGS.most, end + 1);
@@ -138,7 +138,7 @@ function logsLegend() {
 /** For a program without logs: the fields of each member's state. */
 function drawStates(stage) {
   const moment = stage.player.moment();
-  const ids = stage.player.film.ids();
+  const ids = stage.player.playback.ids();
   if (!ids.some(id => listOf(moment.member(id).shown).length)) {
     return h("div.states", h("p", "No member shows a state."));
   }

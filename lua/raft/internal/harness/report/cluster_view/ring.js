@@ -107,7 +107,7 @@ function drawMember(stage, layout, id) {
   const place = layout.places.get(id), size = layout.size;
   const leads = member.role === "leader" && member.state !== "down";
   const role = roleName(member, moment), choice = { type: "member", id };
-  const first = stage.player.film.setup.names_from;
+  const first = stage.player.playback.setup.names_from;
   const isAbove = place.y < RING.y;
   return h("g.member", { transform: shiftTo(place), "data-member": id,
     "data-role": role, "data-term": member.term,
@@ -178,7 +178,7 @@ function messagePart(message, player) {
   if (!message.lost) return Moment.progress(message, player.t);
   return message.lostAt > message.sent
     ? Moment.progress(message, message.lostAt)
-    : Math.min(0.35, (player.t - message.sent) / player.film.delay);
+    : Math.min(0.35, (player.t - message.sent) / player.playback.delay);
 }
 
 function drawMessages(stage, layout) {
@@ -217,8 +217,8 @@ function drawMessages(stage, layout) {
 
 /** Members that have never run wait in a corner. */
 function drawSpares(stage) {
-  const film = stage.player.film, ids = film.ids();
-  const spares = film.allIds().filter(id => !ids.includes(id));
+  const playback = stage.player.playback, ids = playback.ids();
+  const spares = playback.allIds().filter(id => !ids.includes(id));
   return h("g.spares", spares.length > 0 && h("text", { x: 8, y: 14 }, "spare"),
     spares.map((id, i) => h("g.member.down", { "data-member": id,
       transform: shiftTo({ x: 21 + 32 * i, y: 36 }),
@@ -229,7 +229,7 @@ function drawSpares(stage) {
 }
 
 function drawRing(stage) {
-  const ids = stage.player.film.ids(), layout = ringLayout(ids);
+  const ids = stage.player.playback.ids(), layout = ringLayout(ids);
   const moment = stage.player.moment();
   return h("svg.ring", { viewBox: `0 0 ${RING.width} ${RING.height}`,
     role: "img", "aria-label": ids.map(id => `member ${id}: `

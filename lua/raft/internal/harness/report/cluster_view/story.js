@@ -21,9 +21,9 @@ function latestEvents(player) {
 }
 
 function drawSentence(stage) {
-  const { player } = stage, { film } = player, step = player.storyStep();
+  const { player } = stage, { playback } = player, step = player.storyStep();
   const frame = player.latest(), { violation, solved } = frame;
-  const isWaiting = player.t === film.from && !player.isPlaying;
+  const isWaiting = player.t === playback.from && !player.isPlaying;
   let above = null, text = isWaiting && !violation ? "" : sentenceOf(frame);
   if (violation) {
     above = [h("b", "Violation: ", textOf(violation.name)), " ",
@@ -31,14 +31,14 @@ function drawSentence(stage) {
   } else if (solved) {
     above = [h("b", "Solved"), " ", textOf(solved)];
     text = textOf(frame.text);
-  } else if (player.count > film.left) {
+  } else if (player.count > playback.left) {
     above = h("b", "You have left the story");
   } else if (step >= 0) {
     // A story that was left has lost its later steps.
-    const total = film.left ? "" : ` of ${film.notes.length}`;
+    const total = playback.left ? "" : ` of ${playback.notes.length}`;
     above = [h("b", `Step ${step + 1}${total}`), " ",
-      textOf(film.frames[film.notes[step] - 1].note),
-      !film.left && player.isStoryOver() && h("b.end", "The end")];
+      textOf(playback.frames[playback.notes[step] - 1].note),
+      !playback.left && player.isStoryOver() && h("b.end", "The end")];
     text = textOf(frame.text);
   }
   return h("div.sentence", { role: "status",
@@ -49,10 +49,10 @@ function drawSentence(stage) {
 }
 
 function drawEvents(stage) {
-  const { player } = stage, { film } = player;
+  const { player } = stage, { playback } = player;
   return h("ol.events", { "aria-label": "latest events" },
     latestEvents(player).map(count => {
-      const frame = film.frames[count - 1];
+      const frame = playback.frames[count - 1];
       return h("li", { onclick: () => player.seek(count),
         class: (frame.violation || frame.action) && "action" },
       h("time", stage.clock(frame.t)), h("span", sentenceOf(frame)));
@@ -62,21 +62,21 @@ function drawEvents(stage) {
 const smallLogs = new WeakMap(); // by the last frame of a step
 
 function drawStep(player, step) {
-  const { film } = player, end = film.stepEnd(step);
-  const last = film.frames[end - 1];
-  const note = textOf(film.frames[film.notes[step] - 1].note);
+  const { playback } = player, end = playback.stepEnd(step);
+  const last = playback.frames[end - 1];
+  const note = textOf(playback.frames[playback.notes[step] - 1].note);
   if (!smallLogs.has(last)) {
-    smallLogs.set(last, drawSmallLogs(film.at(end), film.ids()));
+    smallLogs.set(last, drawSmallLogs(playback.at(end), playback.ids()));
   }
   return h("button.step", { type: "button", title: note,
     "aria-current": step === player.storyStep() && "step",
     onclick: () => player.seek(end) },
-  film.hasLogs && smallLogs.get(last), h("span", note));
+  playback.hasLogs && smallLogs.get(last), h("span", note));
 }
 
 /** A card for each step, with the logs as that step leaves them. */
 function drawSteps(stage) {
-  const { player } = stage, count = player.film.notes.length;
+  const { player } = stage, count = player.playback.notes.length;
   if (!count) return null;
   const first = Math.max(0,
     Math.min(count - MOST_STEPS, player.storyStep() - MOST_STEPS / 2));

@@ -12,7 +12,7 @@ playhead.seek = t => {
 };
 stage.begin();
 if (linkedTime !== null) playhead.seek(linkedTime);
-else if (D.lost_at > stage.player.film.from) playhead.seek(D.lost_at);
+else if (D.lost_at > stage.player.playback.from) playhead.seek(D.lost_at);
 else if (MARKED.length) {
   playhead.seek(Math.max(...MARKED.map(call => call.to || call.from)));
 }

@@ -21,44 +21,46 @@ function thinned(items, slotOf) {
     .values()];
 }
 
-function drawMarks(film, span) {
-  const share = (from, to) => film.folds.between(from, to) / span;
-  const slot = t => share(film.from, t) * SLOTS;
-  const percent = (t, from = film.from) =>
+function drawMarks(playback, span) {
+  const share = (from, to) => playback.folds.between(from, to) / span;
+  const slot = t => share(playback.from, t) * SLOTS;
+  const percent = (t, from = playback.from) =>
     (share(from, t) * 100).toFixed(2) + "%";
   const marks = (sort, counts) => thinned(counts.filter(Boolean)
-    .map(count => film.timeAt(count)), slot)
+    .map(count => playback.timeAt(count)), slot)
     .map(t => h("i", { class: sort, style: "left:" + percent(t) }));
-  const isRequest = count => film.frames[count - 1].calls;
-  const reigns = thinned(film.reigns, reign => slot(reign.t));
+  const isRequest = count => playback.frames[count - 1].calls;
+  const reigns = thinned(playback.reigns, reign => slot(reign.t));
   return h("div.marks", { "aria-hidden": "true" },
-    h("i.known", { style: "width:" + percent(film.to) }),
+    h("i.known", { style: "width:" + percent(playback.to) }),
     reigns.map(({ t, id, term }, i) => {
-      const end = i + 1 < reigns.length ? reigns[i + 1].t : film.to;
+      const end = i + 1 < reigns.length ? reigns[i + 1].t : playback.to;
       return id && h("i.reign", { class: termClass(term),
         style: `left:${percent(t)};width:${percent(end, t)}` },
       share(t, end) > 0.07 && id + " leads");
     }),
-    film.folds.gaps.map(([from, to]) => from >= film.from && h("i.gap",
+    playback.folds.gaps.map(([from, to]) => from >= playback.from && h("i.gap",
       { style: `left:${percent(from)};width:${percent(to, from)}` })),
-    marks("action request", film.actions.filter(isRequest)),
-    marks("action", film.actions.filter(count => !isRequest(count))),
-    marks("note", film.notes),
-    marks("violation", [film.violated]), marks("solved", [film.solved]));
+    marks("action request", playback.actions.filter(isRequest)),
+    marks("action", playback.actions.filter(count => !isRequest(count))),
+    marks("note", playback.notes),
+    marks("violation", [playback.violated]),
+    marks("solved", [playback.solved]));
 }
 
 let drawnMarks = {};
 
 function drawTimeLine(stage) {
-  const { player } = stage, { film } = player;
-  const offset = t => film.folds.between(film.from, t);
-  const length = Math.max(1, offset(film.to));
-  // A growing film gets room ahead, so that its marks mostly stand still.
+  const { player } = stage, { playback } = player;
+  const offset = t => playback.folds.between(playback.from, t);
+  const length = Math.max(1, offset(playback.to));
+  // A growing playback gets room ahead, so that its marks mostly stand still.
   let span = stage.canGrow() ? 1e6 : length;
   while (span < length) span *= 1.5;
-  const version = [film.frames.length, film.to, span].join();
-  if (drawnMarks.frames !== film.frames || drawnMarks.version !== version) {
-    drawnMarks = { frames: film.frames, version, tag: drawMarks(film, span) };
+  const version = [playback.frames.length, playback.to, span].join();
+  if (drawnMarks.frames !== playback.frames || drawnMarks.version !== version) {
+    drawnMarks = { frames: playback.frames, version,
+      tag: drawMarks(playback, span) };
   }
   return h("div.timeline", drawnMarks.tag,
     h("input", { type: "range", "aria-label": "time", min: 0, max: span,
@@ -66,7 +68,8 @@ function drawTimeLine(stage) {
       "aria-valuetext": stage.clock(player.t),
       oninput: ({ target }) => {
         player.seekTime(
-          Math.round(film.folds.after(film.from, Number(target.value))));
+          Math.round(playback.folds.after(playback.from,
+            Number(target.value))));
         target.value = offset(player.t);
       } }));
 }

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- member.lua - a member as a film shows it (FrameMember). Such a table never
--- changes; each step makes a new one.
+-- member.lua - a member as a playback shows it (FrameMember). Such a table
+-- never changes; each step makes a new one.
 
 local member = {}
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- message.lua - a message as a film shows it (FrameMessage).
+-- message.lua - a message as a playback shows it (FrameMessage).
 
 local words = require "raft.internal.harness.report.frames.words"
 

@@ -294,11 +294,11 @@ function Reader:read(text)
   end
 end
 
---- Returns the frames so far as a film.
+--- Returns the frames so far as a playback.
 ---@param title string
 ---@param now integer
----@return Film
-function Reader:film(title, now)
+---@return Playback
+function Reader:playback(title, now)
   return { title = title, members = #self.members, frames = self.frames,
     program = self.source.is_program or false, to = now, cut = self.is_cut,
     from = self.frames[1] and self.frames[1].t or now }

@@ -24,7 +24,7 @@ end
 -- The actions whose sentence is not simply that of backend/faults.lua.
 local ACTIONS = {}
 
-local HELD_US = 600 * 1000000 -- a delay that outlasts any film
+local HELD_US = 600 * 1000000 -- a delay that outlasts any playback
 
 function ACTIONS.drop_message(event)
   return event.lost and ("The %s is dropped"):format(message.name(event.lost))

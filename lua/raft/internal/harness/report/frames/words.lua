@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- words.lua - values, lists and ranges as they appear in the texts of a film.
+-- words.lua - values, lists and ranges as they appear in the texts of a
+-- playback.
 
 local address = require "raft.internal.support.address"
 local core = require "raft.core"

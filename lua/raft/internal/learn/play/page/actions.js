@@ -23,9 +23,9 @@ const actionButton = (stage, label, key, request, props) =>
     { "data-do": request.do, ...props });
 
 function memberActions(stage, { id }) {
-  const { film } = stage.player, moment = stage.player.moment();
+  const { playback } = stage.player, moment = stage.player.moment();
   const { state, role } = moment.member(id), isDown = state === "down";
-  const others = film.ids().filter(other => other !== id);
+  const others = playback.ids().filter(other => other !== id);
   const isCut = other => moment.isCut(id, other) || moment.isCut(other, id);
   const button = (label, key, name, disabled) =>
     actionButton(stage, label, key, { do: name, member: id }, { disabled });
@@ -108,15 +108,15 @@ function drawUsages(usages) {
 }
 
 function drawCommandForm(stage) {
-  const { film } = stage.player;
+  const { playback } = stage.player;
   const option = (value, label) => h("option", { value }, label);
-  return h("form.command", { key: film.setup,
+  return h("form.command", { key: playback.setup,
     onsubmit: event => {
       event.preventDefault();
       sendCommand(stage, event.target);
     } },
   h("input", { type: "text", name: "text", "aria-label": "command",
-    value: textOf(film.setup.example), autocomplete: "off", "data-key": "/",
+    value: textOf(playback.setup.example), autocomplete: "off", "data-key": "/",
     spellcheck: "false", onclick: event => event.target.focus() }),
   keyButton("Send", "a", null, { type: "submit" }),
   h("select", { name: "kind", "aria-label": "kind of call",
@@ -124,17 +124,18 @@ function drawCommandForm(stage) {
   ["write", ...listOf(stage.can().reads)].map(kind =>
     option(kind, /^(write|read)$/.test(kind) ? kind : kind + " read"))),
   h("select", { name: "member", "aria-label": "receiver" },
-    option(0, "to the leader"), film.ids().map(id => option(id, "to " + id))),
-  drawUsages(listOf(film.setup.usages)));
+    option(0, "to the leader"),
+    playback.ids().map(id => option(id, "to " + id))),
+  drawUsages(listOf(playback.setup.usages)));
 }
 
 /** Starts the spare members that are added, and asks for the change. */
 function changeMembers(stage, form) {
-  const { film } = stage.player;
-  const having = part => film.allIds()
+  const { playback } = stage.player;
+  const having = part => playback.allIds()
     .filter(id => form.elements["member" + id].value === part);
   const voters = having("voter"), learners = having("learner");
-  stage.act(...[...voters, ...learners].filter(id => !film.used.has(id))
+  stage.act(...[...voters, ...learners].filter(id => !playback.used.has(id))
     .map(member => ({ do: "start", member })),
   { do: "members", voters, learners });
 }
@@ -145,7 +146,7 @@ function drawMembersForm(stage) {
     : listOf(learners).includes(id) ? "learner" : "not a member";
   return h("form", { method: "dialog", key: [voters, learners].join("/"),
     onsubmit: event => changeMembers(stage, event.target) },
-  stage.player.film.allIds().map(id => h("label", "Member " + id,
+  stage.player.playback.allIds().map(id => h("label", "Member " + id,
     h("select", { name: "member" + id, value: partOf(id) },
       ["voter", "learner", "not a member"].map(part => h("option", part))))),
   h("button.primary", { type: "submit" }, "Ask the leader"));

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: MIT
 //
-// live.js - the stage of luaraft play: its film grows as it plays, and actions
-// at the playhead replace the film's future.
+// live.js - the stage of luaraft play: its playback grows as it plays, and
+// actions at the playhead replace the playback's future.
 
 /* global ACTING_KEYS, drawBugMenu, drawCalls, drawChallenge, drawChoiceActions,
-   drawClusterActions, drawCommandForm, drawLibrary, drawMembersForm, Film, h,
-   keyButton, listOf, prefersStill, Refusal, Server, Stage, textOf */
+   drawClusterActions, drawCommandForm, drawLibrary, drawMembersForm, h,
+   keyButton, listOf, Playback, prefersStill, Refusal, Server, Stage, textOf */
 
-// How far the film is kept ahead of the playhead, in real milliseconds. An
-// action behind the end of the film costs the server a replay.
+// How far the playback is kept ahead of the playhead, in real milliseconds. An
+// action behind the end of the playback costs the server a replay.
 const AHEAD_MS = 150;
 const MOST_WAITING = 4; // a key that is held down queues no more steps
 
 class LiveStage extends Stage {
   constructor(root) {
-    super(root, new Film({ title: "luaraft play" }));
+    super(root, new Playback({ title: "luaraft play" }));
     this.isLive = true;
     this.server = new Server(answer => this.receive(answer));
     this.acting = 0; // actions without an answer; the playhead waits for them
@@ -22,34 +22,36 @@ class LiveStage extends Stage {
     this.notice = null; // { text, isError }
   }
 
-  can() { return this.player.film.setup.can || {}; }
+  can() { return this.player.playback.setup.can || {}; }
 
   canGrow() { return !this.ended; }
 
-  /** Adds an answer of the server to the film. Returns the film's length. */
+  /** Adds an answer of the server to the playback. Returns its length. */
   receive(answer) {
     const { setup, keep, frames, to } = answer;
     if (setup) {
-      this.show(new Film(setup));
+      this.show(new Playback(setup));
       document.title = textOf(setup.title) + " - luaraft play";
     }
-    const { player } = this, { film } = player;
-    film.keep(keep);
-    film.append(listOf(frames));
-    film.to = answer.more ? film.timeAt(film.frames.length) : to;
-    film.left = answer.left;
+    const { player } = this, { playback } = player;
+    playback.keep(keep);
+    playback.append(listOf(frames));
+    playback.to = answer.more ? playback.timeAt(playback.frames.length) : to;
+    playback.left = answer.left;
     this.ended = answer.ended;
     this.progress = answer.busy;
     this.go = answer.go || this.go || setup && { frame: Infinity, t: Infinity };
     const isWhole = !answer.more && answer.busy === undefined;
     const { frame, t } = isWhole && this.go
       || { frame: player.count, t: player.t };
-    if (isWhole && this.go || frame > film.frames.length || t > film.to) {
-      player.place(Math.min(frame, film.frames.length), Math.min(t, film.to));
+    if (isWhole && this.go || frame > playback.frames.length
+        || t > playback.to) {
+      player.place(Math.min(frame, playback.frames.length),
+        Math.min(t, playback.to));
     }
     if (isWhole) this.go = undefined;
     this.draw();
-    return film.frames.length;
+    return playback.frames.length;
   }
 
   /** Queues a job that talks to the server, and shows its failure. */
@@ -85,9 +87,9 @@ class LiveStage extends Stage {
     this.player.pause();
     this.run(async () => {
       await this.server.ask(request);
-      const { player } = this, { film } = player;
-      player.isPlaying = film.to === film.from && this.canGrow()
-        && !film.setup.challenge && !prefersStill();
+      const { player } = this, { playback } = player;
+      player.isPlaying = playback.to === playback.from && this.canGrow()
+        && !playback.setup.challenge && !prefersStill();
     });
   }
 
@@ -115,7 +117,7 @@ class LiveStage extends Stage {
   isNearEnd() {
     const { player } = this;
     return !player.nextStop()
-      && player.film.to - player.t <= 2 * AHEAD_MS * player.rate();
+      && player.playback.to - player.t <= 2 * AHEAD_MS * player.rate();
   }
 
   playOrPause() {
@@ -123,11 +125,11 @@ class LiveStage extends Stage {
     this.notice = null;
     super.playOrPause();
     if (!wasPlaying) return;
-    // Stopping at the film's end lets the next action happen in the present.
+    // Stopping at the last frame lets the next action happen in the present.
     const count = player.count;
     this.run(async () => {
       if (!player.isPlaying && player.count === count && this.isNearEnd()) {
-        player.seekTime(player.film.to);
+        player.seekTime(player.playback.to);
       }
     });
   }
@@ -138,7 +140,7 @@ class LiveStage extends Stage {
     const { player } = this;
     const until = Math.ceil(player.t + AHEAD_MS * player.rate());
     if (player.isPlaying && !player.goal && this.canGrow()
-      && until > player.film.to && !this.server.waiting) {
+      && until > player.playback.to && !this.server.waiting) {
       this.run(() => this.server.ask({ do: "run", until }));
     }
   }
@@ -148,7 +150,7 @@ class LiveStage extends Stage {
   keyLists() { return [...super.keyLists(), ACTING_KEYS]; }
 
   drawTools() {
-    const { bugs, bug, challenge } = this.player.film.setup;
+    const { bugs, bug, challenge } = this.player.playback.setup;
     return [keyButton("Stories and challenges", "o",
       () => this.openDialog("library")),
     listOf(bugs).length > 0 && !challenge && keyButton(
@@ -170,7 +172,7 @@ class LiveStage extends Stage {
   }
 
   drawStatus() {
-    const { player, notice } = this, { film } = player;
+    const { player, notice } = this, { playback } = player;
     if (this.progress !== undefined) {
       return h("label.status", "Replaying up to this moment…",
         h("progress", { value: this.progress }));
@@ -180,12 +182,12 @@ class LiveStage extends Stage {
         onclick: () => { this.notice = null; } }, notice.text);
     }
     if (player.isAtEnd() && this.ended) {
-      return h("p.status", textOf(this.ended), film.violated > 0
+      return h("p.status", textOf(this.ended), playback.violated > 0
         && " Go back to see how it came about, or to act differently.");
     }
-    const isPast = player.count < Math.max(film.violated,
-      ...film.actions.slice(-1), ...film.notes.slice(-1))
-      || film.to - player.t > 1e6;
+    const isPast = player.count < Math.max(playback.violated,
+      ...playback.actions.slice(-1), ...playback.notes.slice(-1))
+      || playback.to - player.t > 1e6;
     return isPast
       && h("p.status", "This is the past. Acting here discards what follows.");
   }
@@ -197,7 +199,7 @@ class LiveStage extends Stage {
   }
 
   drawDialogs() {
-    const { setup } = this.player.film;
+    const { setup } = this.player.playback;
     if (this.menusOf !== setup) {
       this.menusOf = setup;
       this.menus = [this.dialog("library", "What to play", drawLibrary(this)),

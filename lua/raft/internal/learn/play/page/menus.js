@@ -6,7 +6,7 @@
 /* exported drawLibrary, drawBugMenu, drawChallenge */
 
 function drawLibrary(stage) {
-  const { setup } = stage.player.film;
+  const { setup } = stage.player.playback;
   const item = (request, isCurrent, title, text) => h("button.item", {
     type: "button", "data-story": request.story,
     "data-challenge": request.challenge,
@@ -29,7 +29,7 @@ function drawLibrary(stage) {
 
 /** A dialog, because each choice restarts the run. */
 function drawBugMenu(stage) {
-  const { bugs, bug } = stage.player.film.setup;
+  const { bugs, bug } = stage.player.playback.setup;
   return [h("p.soft", "The run starts again, with this mistake in the engine."),
     h("div.columns", [{ name: "", text: "the correct engine" }, ...listOf(bugs)]
       .sort((a, b) => a.name < b.name ? -1 : 1)
@@ -43,19 +43,19 @@ function drawBugMenu(stage) {
 
 /** The goal of the challenge, with its hint. */
 function drawChallenge(stage) {
-  const { film } = stage.player, { setup } = film;
+  const { playback } = stage.player, { setup } = playback;
   const challenges = listOf(setup.challenges);
   const place = challenges.findIndex(({ name }) => name === setup.challenge);
   if (place < 0) return null;
   const { name, goal, hint } = challenges[place], next = challenges[place + 1];
   const begin = challenge => () => stage.open({ do: "open", challenge });
   return h("section.card.challenge",
-    { key: setup, class: film.solved > 0 && "solved" },
-    h("div.head", h("h2", film.solved ? "✓ Solved"
+    { key: setup, class: playback.solved > 0 && "solved" },
+    h("div.head", h("h2", playback.solved ? "✓ Solved"
       : `Challenge ${place + 1} of ${challenges.length}`),
     keyButton("start again", undefined, begin(name), { class: "plain" })),
     h("p", textOf(goal)),
-    film.solved ? next && keyButton("Next challenge", undefined,
+    playback.solved ? next && keyButton("Next challenge", undefined,
       begin(next.name), { class: "primary" })
       : h("details", h("summary", "Hint"), h("p", textOf(hint))));
 }
