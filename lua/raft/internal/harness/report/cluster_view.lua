@@ -69,7 +69,7 @@ end
 ---@field script string? runs last, and alone sees the names of the stage's
 --- scripts. Without it, the page has no stage
 ---@field playback table? becomes the JSON in the element with the id "playback"
----@field body string? HTML; by default only stage.ELEMENT
+---@field body string? HTML; by default only cluster_view.ELEMENT
 ---@field style string? CSS
 ---@field connects boolean? whether the page may send requests to its server
 

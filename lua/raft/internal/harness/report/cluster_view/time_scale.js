@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 //
 // time_scale.js - a time scale on which each gap of a run (see report/html.lua)
-// is short. The stage and the lanes both draw on it, and label with real times.
+// is short. The stage and the timeline draw on it, and label with real times.
 
 /* exported Folds */
 

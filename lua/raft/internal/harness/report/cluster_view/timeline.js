@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 //
-// timeline.js - in a report, joins the stage with the lanes below it. The lanes
-// show the stage's time as a line, and what is picked there moves the stage.
+// timeline.js - in a report, joins the stage with the timeline below it, which
+// shows the stage's time as a line. What is picked there moves the stage.
 
 /* global D, Stage, playhead, MARKED, linkedTime, movePlayhead */
 
