@@ -29,8 +29,11 @@ local function methods(class, heading, text, implied)
 end
 
 local function of_cluster(file, only, without)
-  return { "internal/harness/scenario/" .. file, "Cluster:", as = "cluster:",
-    only = only, without = without }
+  local path = "internal/harness/scenario/cluster"
+  if file ~= "cluster" then
+    path = path .. "/" .. file
+  end
+  return { path, "Cluster:", as = "cluster:", only = only, without = without }
 end
 
 local unit = {
@@ -183,7 +186,8 @@ These test a built-in service, or your own with
     class = "CustomWorkloadOptions", is_options = true },
   object("CombinedWorkload", "Combined workloads",
     "A combined workload finds what each of its parts finds."),
-  { "workload", "workload.all", as = "raft.workload.all", given = "parts" },
+  { "workload", "workload.all", as = "raft.workload.all",
+    renames = { workloads = "parts" } },
   { heading = "Methods of a workload", class = "Workload" },
   { heading = "Machines for tests", text = [[
 The following names are for the option 'machine', not for 'require'.]] },
@@ -242,7 +246,8 @@ local sim = {
   text = "For an introduction, see docs/reference/simulation.md.",
   rows "Functions of raft.sim",
   { "sim", "sim.", as = "raft.sim.", only = "run new mix options" },
-  { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
+  { "sim", "sim.replay", as = "raft.sim.replay",
+    renames = { recording = "schedule" } },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
 'names' lists all but 'slow_leader', 'balancer', 'sessions' and
@@ -258,7 +263,8 @@ As the end of a link, 0 stands for all clients.]]),
   rows "Network",
   of_simulation "partition join cut mend slow_link reset heal",
   rows "Disks, clocks and memory",
-  { "internal/harness/sim/devices", "Simulation:", as = "simulation:" },
+  of_simulation("fail fail_memory short_memory fill_memory stall slow"
+    .. " fill wipe rot lie jump drift"),
   rows "Administration",
   of_simulation "set_members transfer snapshot upgrade",
   rows "Inspect",
@@ -276,7 +282,7 @@ local schedule = {
   { heading = "Fields of a schedule", class = "Schedule",
     only = "members seed sim_options starts schedule redraw fault_rates" },
   { "schedule", "schedule.", as = "raft.schedule.", only = "text table_text",
-    given = "schedule" },
+    renames = { recording = "schedule" } },
   { "shrink", "shrink.", as = "raft.shrink." },
 }
 

@@ -49,14 +49,14 @@ local function may_break_network(options, member_count)
   return is_found
 end
 
----@param setup { read: table, flat: table, folder: string? } the scenario
+---@param setup { options: table, flat: table, dir: string? } the scenario
 ---@param options table the options of chaos.run
 ---@param driver table? of the store, which may forbid namespaces
 ---@return AppPlan
 function plan.new(setup, options, driver)
   local member_count = setup.flat.members + (setup.flat.spares or 0)
   local names, apps, app_names, id = {}, {}, {}, member_count
-  for i, app in ipairs(setup.read.apps) do
+  for i, app in ipairs(setup.options.apps) do
     app_names[i] = app.name
     if app.caller and not options.tls then
       not_applicable(("the option caller of %s needs a luaraft store and --tls")
@@ -78,10 +78,10 @@ function plan.new(setup, options, driver)
     namespaces = options.namespaces, owns_process = options.owns_process }
   return { first_id = member_count + 1, last_id = id, names = names,
     apps = apps,
-    app_names = app_names, app_dir = (setup.folder or "") .. ".", needs = needs,
-    env = setup.read.env or {},
-    restarts = rawget(setup.read.nemesis or {}, "tour_options") ~= nil,
-    wants_namespaces = may_break_network(setup.read, member_count)
+    app_names = app_names, app_dir = (setup.dir or "") .. ".", needs = needs,
+    env = setup.options.env or {},
+    restarts = rawget(setup.options.nemesis or {}, "tour_options") ~= nil,
+    wants_namespaces = may_break_network(setup.options, member_count)
       and not needs:network() }
 end
 

@@ -76,7 +76,7 @@ function abilities.of(subject, options)
   if refusal then
     error(refusal, 0)
   end
-  local cluster, rows = cluster_of(resolved, source.folder, options), {}
+  local cluster, rows = cluster_of(resolved, source.dir, options), {}
   for _, fault in ipairs(faults.rows) do
     if fault.nemesis then
       add_rows(rows, cluster, fault.name)

@@ -47,7 +47,7 @@ function file.scenario(plan, original)
   local values = fields_of(plan, original.path or original.name)
   values.nemesis = nemesis.schedule(plan.faults)
   local replay = scenario.new(values)
-  replay.base, replay.folder = original, original.folder
+  replay.base, replay.dir = original, original.dir
   return replay
 end
 

@@ -34,7 +34,7 @@ local CEASED_MIN, CEASED_FACTOR = 50, 10
 
 local function load(self, name)
   local versions = self.cluster.versions
-  local machine = assert(test_subject.find(name, versions.folder))
+  local machine = assert(test_subject.find(name, versions.dir))
   local commands = Commands.new(machine, { seed = 1,
     sandbox = self.options.sandbox,
     instructions = versions.machine.instructions,

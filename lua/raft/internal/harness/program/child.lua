@@ -52,16 +52,16 @@ local function next_line(self, from, deadline)
 end
 
 -- Quotes two lines from shortly before their first difference.
-local function contrast(one, other)
+local function contrast(left, right)
   local at = 1
-  while one:byte(at) == other:byte(at) do
+  while left:byte(at) == right:byte(at) do
     at = at + 1
     if at % 65536 == 0 then
       core.sim_watch_step()
     end
   end
-  local same = shorten.keep_last(one:sub(1, at - 1), 80)
-  return pipe.quote(same .. one:sub(at)), pipe.quote(same .. other:sub(at))
+  local same = shorten.keep_last(left:sub(1, at - 1), 80)
+  return pipe.quote(same .. left:sub(at)), pipe.quote(same .. right:sub(at))
 end
 
 local function compare(self, line, deadline)
@@ -213,7 +213,7 @@ end
 
 local function command_of(setup)
   local command = { has_pipes = true, environment = environment(),
-    dir = setup.folder ~= "" and setup.folder or nil,
+    dir = setup.dir ~= "" and setup.dir or nil,
     timeout_us = quantity.duration(setup.program.timeout or TIMEOUT) }
   for i, word in ipairs(setup.program) do
     command[i] = word

@@ -2,13 +2,13 @@
 --
 -- frames.lua - a simulated run as a list of frames, which the stage draws.
 --
--- luaraft play, its shared pages and --view all draw a film. A frame is one
+-- luaraft play, its shared pages and --view all draw a playback. A frame is one
 -- event, and has only what that event changed. Times are microseconds.
 
 local json = require "raft.internal.support.json"
 local reader = require "raft.internal.harness.report.frames.reader"
 
----@class Film
+---@class Playback
 ---@field title string
 ---@field members integer how many there are, spares included
 ---@field program boolean whether they run a user's program
@@ -31,8 +31,8 @@ local reader = require "raft.internal.harness.report.frames.reader"
 ---@field member integer? the member that the text is about
 ---@field action true? a fault or a request
 ---@field set table[]? for each changed member, its 'id' and the changed fields
---- of its FilmMember
----@field sent FilmMessage[]?
+--- of its FrameMember
+---@field sent FrameMessage[]?
 ---@field held { id: integer, due: integer }[]? messages that are delayed
 ---@field ended { id: integer, lost: string? }[]? messages that arrive or are
 --- lost
@@ -40,13 +40,13 @@ local reader = require "raft.internal.harness.report.frames.reader"
 --- text: string }[]? new log entries
 ---@field has_cuts true? 'cuts' replaces the earlier list
 ---@field cuts integer[][]? all blocked directions, as { from, to }
----@field calls FilmCall[]? each replaces the call with the same id
+---@field calls FrameCall[]? each replaces the call with the same id
 ---@field note string? from cluster:note
 ---@field is_past_point true? the step of the latest note has ended
 ---@field violation { name: string, text: string, rule: string? }?
 ---@field solved string? how a challenge was met
 
----@class FilmMember
+---@class FrameMember
 ---@field id integer
 ---@field state "up"|"down"|"paused"
 ---@field role string
@@ -67,7 +67,7 @@ local reader = require "raft.internal.harness.report.frames.reader"
 ---@field votes integer[] the votes that a candidate has received
 ---@field shown string[][] { name, text } for other fields of a program's state
 
----@class FilmMessage
+---@class FrameMessage
 ---@field id integer
 ---@field from integer
 ---@field to integer
@@ -79,7 +79,7 @@ local reader = require "raft.internal.harness.report.frames.reader"
 ---@field fields string[][] { name, text }
 ---@field entries { index: integer, term: integer }[]?
 
----@class FilmCall
+---@class FrameCall
 ---@field id integer
 ---@field member integer the only member that the client asks; 0: any
 ---@field kind string "write", "read", "stale" and so on
@@ -91,15 +91,15 @@ local reader = require "raft.internal.harness.report.frames.reader"
 
 local frames = {}
 
---- Makes the film of a run. If the run is long, the film shows its end.
+--- Makes the playback of a run. If the run is long, the playback shows its end.
 ---@param run Run
----@return Film? film nil: the run has no steps, as with real processes
+---@return Playback? playback nil: the run has no steps, as with real processes
 function frames.of(run)
   if not run.steps then
     return nil
   end
   local offset = run.records[1] and run.records[1].number - 1 or 0
-  local own = reader.new { members = run.nodes, notes = run.notes,
+  local frame_reader = reader.new { members = run.nodes, notes = run.notes,
     operations = run.operations,
     is_program = run.is_program, records = function(first, last)
       local list = {}
@@ -109,33 +109,35 @@ function frames.of(run)
       return list
     end }
   for _, step in ipairs(run.steps) do
-    own:read(step)
+    frame_reader:read(step)
   end
-  own:add_notes(math.huge, run.now)
+  frame_reader:add_notes(math.huge, run.now)
   if run.violation then
-    own:add_violation(run.violation)
+    frame_reader:add_violation(run.violation)
   end
-  local made = own:film(run.title or "run", run.now)
-  made.names_from = run.names_from
-  for _, call in pairs(run.lost_at and run.violation and own.calls or {}) do
+  local playback = frame_reader:playback(run.title or "run", run.now)
+  playback.names_from = run.names_from
+  for _, call in pairs(run.lost_at and run.violation
+                       and frame_reader.calls or {}) do
     if call.mark == "wrong" then
-      made.about = ("%s. In the end, %d gives the wrong answer “%s”."):format(
+      playback.about =
+        ("%s. In the end, %d gives the wrong answer “%s”."):format(
         run.violation.text, call.member, call.result)
     end
   end
-  return made
+  return playback
 end
 
---- Encodes a film, or a part of one, as JSON that is safe inside <script>. It
---- is faster than json.encode, because a film repeats its texts and numbers and
---- each of its tables is either a list or has only names as keys.
+--- Encodes a playback, or a part of one, as JSON that is safe inside <script>.
+--- It is faster than json.encode, because a playback repeats its texts and
+--- numbers and each of its tables is either a list or has only names as keys.
 ---@param value table
 ---@return string
 function frames.json(value)
   local parts, count = {}, 0
-  local known = setmetatable({}, { __index = function(own, plain)
-    own[plain] = json.encode(plain):gsub("<", "\\u003c")
-    return own[plain]
+  local known = setmetatable({}, { __index = function(cache, plain)
+    cache[plain] = json.encode(plain):gsub("<", "\\u003c")
+    return cache[plain]
   end })
   local function put(before, item)
     count = count + 2

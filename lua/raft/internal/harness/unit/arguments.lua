@@ -7,7 +7,7 @@
 local core = require "raft.core"
 local date = require "raft.internal.harness.unit.date"
 local messages = require "raft.internal.support.messages"
-local options = require "raft.internal.support.options"
+local scenario_arguments = require "raft.internal.harness.scenario.arguments"
 local subject = require "raft.machine.subject"
 local user_line = require "raft.internal.support.user_code.user_line"
 
@@ -20,17 +20,7 @@ local function refuse(where, expected, value)
     .. select(2, messages.expected(expected, value)))
 end
 
----@param where string
----@param given any
----@param schema table as for options.check
----@return table
-function arguments.options(where, given, schema)
-  local o, message = options.read(given, schema)
-  if not o then
-    user_line.raise(where .. ": " .. message)
-  end
-  return o --[[@as table]]
-end
+arguments.options = scenario_arguments.options
 
 ---@param where string
 ---@param name string
@@ -66,13 +56,13 @@ end
 
 ---@param where string
 ---@param name any
----@param folder string? is searched first
+---@param dir string? is searched first
 ---@return string path or the name of one of luaraft's modules
-function arguments.machine(where, name, folder)
+function arguments.machine(where, name, dir)
   if type(name) ~= "string" then
     refuse(where, "a Lua file or the name of a module", name)
   end
-  local path, message = subject.find(name, folder)
+  local path, message = subject.find(name, dir)
   if not path then
     user_line.raise(where .. ": " .. message)
   end

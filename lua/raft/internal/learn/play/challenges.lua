@@ -14,7 +14,7 @@ local words = require "raft.internal.harness.report.frames.words"
 ---@field has_operator true? the player may change the members and the leader
 ---@field refuse (fun(kind: string, command: any): string?)? says why a command
 --- is not allowed
----@field judge fun(): fun(event: FilmEvent): string? makes the judge of a run,
+---@field judge fun(): fun(event: FrameEvent): string? makes the judge of a run,
 --- which sees each event, and says how the goal was met
 
 ---@type PlayChallenge[]
@@ -105,7 +105,7 @@ add {
     .. " older value.",
   hint = "A stale read asks one member, which answers from its own state. Keep"
     .. " the write from that member.",
-  -- The judge compares the texts of the film, which are short.
+  -- The judge compares the texts of the playback, which are short.
   refuse = function(kind, command)
     return not words.value(command):find(kind == "write"
       and "^set [%w_]+ [%w_.-]+$" or "^get [%w_]+$")

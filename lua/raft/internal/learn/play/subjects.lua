@@ -80,7 +80,7 @@ end
 
 local function handlers_of(test_case)
   local options = test_case:resolved()
-  local machine = scenario_machine.of(options, test_case.folder,
+  local machine = scenario_machine.of(options, test_case.dir,
     test_case.place)
   if machine and machine.machine == "raft.kv" then
     return line.KV
@@ -237,7 +237,7 @@ local function of_scenario(choice, loaded)
     bug = choice.bug, record = true }
   local origin = loaded
   -- A shrunk or saved run is overwritten by the next one.
-  while origin.base and origin.given.schedule do
+  while origin.base and origin.definition.schedule do
     origin = origin.base
   end
   local named = { of = quoted(absolute(origin.path)) }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 //
-// timeline.js - in a report, joins the stage with the lanes below it. The lanes
-// show the stage's time as a line, and what is picked there moves the stage.
+// timeline.js - in a report, joins the stage with the timeline below it, which
+// shows the stage's time as a line. What is picked there moves the stage.
 
 /* global D, Stage, playhead, MARKED, linkedTime, movePlayhead */
 
@@ -12,7 +12,7 @@ playhead.seek = t => {
 };
 stage.begin();
 if (linkedTime !== null) playhead.seek(linkedTime);
-else if (D.lost_at > stage.player.film.from) playhead.seek(D.lost_at);
+else if (D.lost_at > stage.player.playback.from) playhead.seek(D.lost_at);
 else if (MARKED.length) {
   playhead.seek(Math.max(...MARKED.map(call => call.to || call.from)));
 }

@@ -6,7 +6,6 @@
 -- Each such change alters all that the clients do afterwards. So a candidate
 -- that passes is tried again with other seeds.
 
-local chance = require "raft.internal.harness.shrink.chance"
 local cut = require "raft.internal.harness.shrink.cut"
 local rows = require "raft.internal.harness.shrink.rows"
 local tables = require "raft.internal.support.tables"
@@ -17,8 +16,9 @@ local SEEDS = 40 -- for one candidate, at most
 local CANDIDATE_SHARE = 1 / 10 -- of the budget
 local SHORTEST_US = 20000
 
--- Runs a candidate with the recorded random decisions, then with other seeds:
--- in turn without any lost or late message, and with new ones.
+-- Runs a candidate with the recorded random decisions, and then with other
+-- seeds. Those runs drop the recorded decisions: with an odd seed no message is
+-- lost or delayed, and an even seed draws new losses and delays.
 local function try(search, changes)
   local candidate = tables.copy(search.best, changes)
   local ends = math.min(search.events + search.budget * CANDIDATE_SHARE,
@@ -31,7 +31,7 @@ local function try(search, changes)
     if seed > 0 then
       attempt = cut.without(candidate, rows.is_decision)
       if seed % 2 == 0 then
-        attempt = chance.drawn(attempt)
+        attempt = cut.redrawn(attempt)
       end
       attempt.seed = seed
     end
@@ -48,26 +48,26 @@ local function try(search, changes)
 end
 
 --- Shortens a failing run of a workload.
----@param read table the options of the scenario
+---@param options table the options of the scenario
 ---@param first Schedule with 'live'
 ---@param run fun(schedule: Schedule): string?, Schedule?, integer as for
 --- shrink.run
 ---@param budget integer simulator events
 ---@return Schedule best
 ---@return integer runs
-function shorten.run(read, first, run, budget)
+function shorten.run(options, first, run, budget)
   local search = { best = first, run = run, runs = 0, events = 0,
                    budget = budget }
-  if read.nemesis then
+  if options.nemesis then
     try(search, { faults = false })
   end
-  local clients = read.workload and read.concurrency or 0
+  local clients = options.workload and options.concurrency or 0
   for count = 1, math.min(clients - 1, 3) do
     if try(search, { concurrency = count }) then
       break
     end
   end
-  local us = read.duration / 2
+  local us = options.duration / 2
   while us >= SHORTEST_US
         and try(search, { duration = ("%.0fms"):format(us / 1000) }) do
     us = us / 2

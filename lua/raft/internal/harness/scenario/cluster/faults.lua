@@ -3,8 +3,8 @@
 -- faults.lua - the methods of a scenario's cluster that break the network and
 -- processes, such as cluster:crash(1).
 --
--- Faults of disks, clocks and machines are in harness/scenario/devices.lua;
--- lua/raft/internal/harness/scenario/verbs.lua puts all methods together.
+-- Faults of disks, clocks and machines are in devices.lua; verbs.lua puts all
+-- methods together.
 
 local arguments = require "raft.internal.harness.scenario.arguments"
 local messages = require "raft.internal.support.messages"
@@ -174,14 +174,20 @@ end
 --- direction, such as "64KiB". It works only [in
 --- namespaces](docs/reference/injection.md#networks).
 
+-- Every option may be false, so Cluster:network checks the values.
+local NETWORK_SCHEMA = {}
+for _, name in ipairs(NETWORK) do
+  NETWORK_SCHEMA[name] = { "any" }
+end
+
 --- Changes the fault rates of all links. An option that is not given keeps its
 --- value.
----@param given NetworkFaults
-function Cluster:network(given)
+---@param options NetworkFaults
+function Cluster:network(options)
   local where = "cluster:network"
-  arguments.check_keys(where, given, NETWORK)
+  local o = arguments.options(where, options, NETWORK_SCHEMA)
   for _, name in ipairs(NETWORK) do
-    local value = given and given[name]
+    local value = o[name]
     if name == "bandwidth" and value ~= nil then
       set_bandwidth(self, value)
     elseif value == false then
