@@ -17,7 +17,9 @@
 -- from that state only has to draw refund.
 --
 -- This file decides when a search ends. No budget affects the choice of steps,
--- so a seed and a count of steps repeat a search.
+-- so a seed and a count of steps repeat a search. If a restart may lose some of
+-- the machine's state, the rounds that first reached a handler or a line
+-- finally get the comparisons of compare.lua.
 
 local Commands = require "raft.internal.fuzz.generate.commands"
 local Guided = require "raft.internal.fuzz.search.guided"

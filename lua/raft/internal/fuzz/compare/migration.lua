@@ -10,7 +10,8 @@ local private = require "raft.machine.private"
 
 local migration = {}
 
--- The number of the old version, which no migrate means to convert.
+-- The number of the old version. It is so high that no migrate has a
+-- conversion for it.
 local NUMBER = 1000
 migration.NUMBER = NUMBER
 

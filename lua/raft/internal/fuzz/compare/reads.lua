@@ -3,7 +3,10 @@
 -- reads.lua - runs a runner's queries, and checks them.
 --
 -- A query that waits is kept, and runs again after each entry. If it no longer
--- waits although its topic was not woken, its client would get no answer.
+-- waits although its topic was not woken, its client would get no answer. Only
+-- the latest few such queries are kept, since each slows every entry.
+--
+-- A thorough sequence (run/runner.lua) also fails if queries change the state.
 
 local core = require "raft.core"
 local explain = require "raft.internal.fuzz.compare.explain"
@@ -88,7 +91,8 @@ function Reads:check_wakes(entry, woken)
     if status ~= "ok" then
       self.runner:check_query(waiter.step, status, message)
     end
-    -- A query that has lost its right names a topic, and needs no wake.
+    -- An error with a topic means that the caller has lost the right to this
+    -- query, which needs no wake.
     if topic and status == "ok" then
       waiter.topic = topic
     elseif topic or is_woken(woken, waiter.topic) then

@@ -5,9 +5,9 @@
 -- If a snapshot omits something, a restored member differs from the others,
 -- often only much later. So the snapshot of the middle of the log is restored
 -- into a new instance and into a used one, and both must apply the rest with
--- the original's results and states. Queries must keep their answers too. A
--- command that takes another number of steps after a restore reveals a cache,
--- which is only a warning.
+-- the original's results and states. Queries must keep their answers too. If a
+-- command costs another number of the sandbox's steps after a restore, that
+-- reveals a cache, which is only a warning.
 --
 -- A difference is raised as in compare/replicas.lua.
 

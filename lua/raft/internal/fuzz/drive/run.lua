@@ -7,9 +7,10 @@
 -- them. The run is a list of steps (steps.lua), so that a failure can be shrunk
 -- and saved.
 --
--- Random calls and faults run in the background, so they overlap. A call waits
--- only for a free client, whereas a sleep waits for the end of all calls and
--- faults.
+-- Random calls and faults run in the background, so they overlap: a call starts
+-- after a short random delay, as soon as a client is free. A saved call or
+-- fault ends before the next step begins, unless it has 'background'. A sleep
+-- first waits for the end of all calls and faults.
 
 local Script = require "raft.internal.fuzz.save.script"
 local Subject = require "raft.internal.fuzz.drive.subject"
@@ -44,7 +45,7 @@ local warnings = require "raft.internal.member.watcher.warnings"
 --- occupy a client of 'free' too, which limits how many calls overlap
 ---@field busy integer how many calls and faults have not ended
 ---@field waiting Process? it waits for one of them to end
----@field notes_read integer so many notes of the watchers show no runaway
+---@field notes_read integer how many notes check_runaway has already read
 ---@field report DriveReport
 ---@field script raft.fuzz.Script of the real calls among the steps
 ---@field is_saved boolean? there is such a call
@@ -88,7 +89,8 @@ local function pick(generator, list)
   return list[generator:number(#list)]
 end
 
--- Each member would spend the whole limit of steps on each further such call.
+-- Ends the run if a call has hit the sandbox's limit of steps. Each member
+-- would spend the whole limit on each further such call.
 function Run:check_runaway()
   local notes = self.cluster.handle:notes(self.notes_read)
   local text = warnings.runaway(notes)

@@ -4,9 +4,12 @@
 --
 -- A machine's timers may be hours away, and simulating each heartbeat until
 -- then would take most of a run. So a sleep proceeds in slices, and asks the
--- leader after each when the next timer is due. It may skip the time until
--- shortly before that, by a "leap" or a "jump" (steps.lua). A sleep ends early
--- if a repeating timer causes too many ticks.
+-- leader after each when the next timer is due. With "leap", the simulator
+-- skips the time until shortly before that. With "jump", the wall clocks skip
+-- the rest of the sleep, but only once no timer is set.
+--
+-- A sleep ends early if a repeating timer causes too many ticks, or after 65
+-- minutes if no timer is set and the rest cannot be skipped.
 
 local timers = require "raft.internal.fuzz.save.timers"
 

@@ -3,10 +3,11 @@
 -- steps.lua - the steps of a driven run (run.lua), and how often each is
 -- chosen.
 --
--- All steps are drawn before the run, each call and fault with a seed of its
--- own, so that dropping one step leaves the random numbers of the others as
--- they were. They come in rounds of mostly calls, and each round ends with a
--- long sleep in which timers fire. A saved failure lists real calls in place of
+-- A simulated run draws all its steps beforehand, each call and fault with a
+-- seed of its own, so that dropping one step leaves the random numbers of the
+-- others as they were. A run on real members draws such lists until its time is
+-- up. The steps come in rounds of mostly calls, and each round ends with a long
+-- sleep in which timers fire. A saved failure lists real calls in place of
 -- seeds, and this file checks such lists too.
 
 local Script = require "raft.internal.fuzz.save.script"

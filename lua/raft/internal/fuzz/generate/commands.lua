@@ -119,8 +119,8 @@ local function new_guessing(name, options)
   return self
 end
 
---- Makes a generator of commands. A guess that the machine always refuses
---- changes its type.
+--- Makes a generator of commands. Guessed arguments that the machine always
+--- refuses get other types (retype.lua).
 ---@param name string a module name, or the path of the machine's file
 ---@param options table 'seed', 'sandbox', 'instructions' and 'machine_options'
 ---@return raft.fuzz.Commands

@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- handlers.lua - guesses the commands and queries of a service from the names
--- of its handlers' parameters, and from the commands that have succeeded.
--- retype.lua corrects those guesses. Declared arguments need none: samples.lua.
+-- handlers.lua - makes random calls of the handlers of a service.
+--
+-- If a handler declares its arguments, samples.lua makes the call. Otherwise
+-- each argument is guessed from its parameter's name: 'ttl' gets a duration,
+-- and 'token' a number from a recent answer. A query reuses the arguments of
+-- commands that have succeeded. retype.lua corrects guesses of the wrong type.
 
 local Samples = require "raft.internal.fuzz.generate.samples"
 local leases = require "raft.internal.fuzz.generate.leases"
@@ -17,7 +20,8 @@ local tables = require "raft.internal.support.tables"
 ---@field leases string[]? the ids of the latest leases
 ---@field used table<string, any[]> the latest arguments, by parameter name
 ---@field samples raft.fuzz.Samples? if any handler has declared its arguments
----@field is_declared boolean so has each command that takes arguments
+---@field is_declared boolean there are samples, and each command that takes
+--- arguments has declared them
 ---@field origins table<string, true>? see save/origins.lua
 local Handlers = {}
 Handlers.__index = Handlers
@@ -43,7 +47,8 @@ local TYPES = { { "a", "b", "c" }, { "20ms", "100ms", "1s" }, { 1, 2, 3 },
   false, { true, false }, { {} } }
 --- Positions in TYPES, each as often as it is likely.
 Handlers.LIKELY_TYPES = { 1, 1, 1, 2, 3, 3, 3, 4, 5, 6 }
-local FIRST_GUESS_ODDS = 4 -- where it may succeed in a rare state
+-- One call in so many keeps a replaced guess that may succeed in a rare state.
+local FIRST_GUESS_ODDS = 4
 
 ---@param description raft.machine.Description|raft.fuzz.Handlers|nil nil: the
 --- machine does not load

@@ -2,9 +2,11 @@
 --
 -- leases.lua - lets generated calls carry the ids of leases.
 --
--- An argument takes a lease if it is named 'lease', or is declared as a string
--- from "lease.grant". If a service's own handler has one, the commands of
--- leases are as much part of its behaviour as its own, so they get types too.
+-- A random string is hardly ever the id of a lease, so such an argument must
+-- come from an answer of lease.grant. An argument takes a lease if it is named
+-- 'lease' or 'lease_id', or is declared with from = "lease.grant". If a
+-- service's own handler has one, this file declares the arguments of the
+-- built-in lease handlers, which are then tested like the service's own.
 
 local tables = require "raft.internal.support.tables"
 

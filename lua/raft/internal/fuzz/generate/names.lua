@@ -2,8 +2,10 @@
 --
 -- names.lua - chooses who makes a test call to a service with callers.allow.
 --
--- A rule that is a function depends on the state. So this file remembers which
--- callers each function has let pass, and prefers them.
+-- A random caller would mostly be denied, so most calls come from a name that
+-- the handler's rule lists. A rule that is a function lists none, and may
+-- depend on the state. So this file remembers whose commands have recently
+-- passed each function, and prefers those callers.
 
 local tables = require "raft.internal.support.tables"
 

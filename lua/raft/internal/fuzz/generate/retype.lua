@@ -109,8 +109,9 @@ local function try(commands, runner, suspect, types, by_name)
   return false
 end
 
--- Many handlers soon use up the few names, and then only other types are still
--- free. So each begins with a call on a new state.
+-- Returns the suspects that refuse a call on a new state. In a used state, the
+-- few guessed names may all be taken, so that a value of another type would
+-- succeed only because it is still free.
 local function refusing_at_once(commands, runner)
   local suspects = {}
   for _, suspect in ipairs(suspects_of(commands)) do

@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- remarks.lua - collects remarks, which do not fail the lint. They cover tests
--- that could not run, and functions that may behave differently on each member.
+-- remarks.lua - collects remarks, which do not fail the lint.
+--
+-- A remark says either that something was not tested, for example because most
+-- commands were refused, or that the machine has a likely mistake, such as a
+-- call of os.time without a sandbox, or built-in handlers that anyone may call.
 
 local lint_source = require "raft.internal.fuzz.static.source"
 local printable = require "raft.internal.support.printable"

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- strategies.lua - chooses the steps of lint's usual tests. Each strategy plays
--- one sequence on a new machine. The runner has the checks, and the failure.
+-- strategies.lua - chooses the steps of lint's three sequences.
+--
+-- 'even' plays random commands and queries without a pause. 'timed' adds pauses
+-- and queries that wait, to test timers and wakes. 'repeats' sends the same
+-- command many times, to see whether the state grows. Each starts on a new
+-- machine. The runner checks the steps, and keeps a failure in runner.failure.
 
 local core = require "raft.core"
 local refusal = require "raft.internal.support.refusal"

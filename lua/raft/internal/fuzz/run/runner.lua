@@ -4,12 +4,15 @@
 -- A strategy (lint/strategies.lua, search.lua) only chooses the steps.
 --
 -- Each entry gets the index, time and random number that raft.unit would give
--- it, and ticks come as they do there (core/replica/requests/ticks.c). So the
--- same steps fail in the same way in a spec.
+-- it, and ticks come as they do there (core/replica/requests/ticks.c). So most
+-- failures can be saved as a spec that uses raft.unit (save/spec.lua).
 --
 -- Failures and lost wakes are looked for after each entry. A thorough sequence
--- also has all warnings, and its log is compared on other instances (compare/).
--- That is slow, so it is done for the sequences that reach something new.
+-- runs on a newly loaded machine, and also collects all warnings. Lint's
+-- sequences are thorough, and the rounds of the search are not. Runner:finish
+-- compares the log on other instances (compare.lua). That is slow, so unless
+-- the caller insists, it does so only if the sequence has reached something
+-- new.
 
 local Reads = require "raft.internal.fuzz.compare.reads"
 local bare = require "raft.machine.bare"
@@ -51,7 +54,8 @@ local work = require "raft.internal.fuzz.run.work"
 ---@field reached table<any, true> lines, and what strategies add
 ---@field is_new boolean? this sequence has added to 'reached'
 ---@field has_succeeded boolean? any command of any sequence
----@field has_memory boolean? its generator has, see generate/memory.lua
+---@field has_memory boolean? its generator keeps variables, see
+--- generate/memory.lua
 ---@field has_ticks boolean?
 ---@field has_signals boolean? its queries may wait; nil: not looked up yet
 ---@field is_busy boolean? it has wanted more ticks at once than it got
@@ -74,7 +78,7 @@ local work = require "raft.internal.fuzz.run.work"
 ---@field counted integer the time that the next tick will report
 ---@field tick_at integer? the count at which the machine wants that tick
 ---@field seed integer of the current step
----@field seeded integer the last index before that step
+---@field seeded integer the index of the last entry before that step
 ---@field work number see run/work.lua
 local Runner = {}
 Runner.__index = Runner

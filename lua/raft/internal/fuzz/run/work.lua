@@ -3,9 +3,9 @@
 -- work.lua - counts a runner's work.
 --
 -- A budget in seconds would end a search at another step on each host, so its
--- result would not repeat. Budgets are therefore in units of work, which are
--- estimated from the steps, the instructions and the sizes of values. A million
--- units take about a second.
+-- result would not repeat. The search's default budget and the shrinker's
+-- budgets therefore count work, which is estimated from the steps, the
+-- instructions and the sizes of values. A million units take about a second.
 
 local work = { STEP = 100, ENTRY = 100, LOAD = 50000 }
 

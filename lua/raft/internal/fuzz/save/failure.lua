@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- failure.lua - turns the failure of a seed or of the search into a scenario
--- with real calls. No scenario is saved before it has failed in the same way.
+-- failure.lua - turns the failure of a driven run or of the search into a
+-- scenario with real calls.
+--
+-- The steps are shrunk on a bare machine where possible, since that is far
+-- cheaper than a cluster. A scenario is saved only after it has failed in the
+-- same way on a simulated cluster. If a failure of the search does not repeat
+-- there, it is saved as a spec (spec.lua) instead.
 
 local core = require "raft.core"
 local Runner = require "raft.internal.fuzz.run.runner"

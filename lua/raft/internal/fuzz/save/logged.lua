@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- logged.lua - turns the log of a driven run into steps for a bare machine.
+-- logged.lua - turns the log of a driven run into steps for a bare machine, on
+-- which a failure is cheaper to shrink.
+--
 -- Calls overlap and get lost, so only the log has their order and their time.
+-- This file also checks that the machine's generator could have made the steps
+-- that remain after shrinking.
 
 local Commands = require "raft.internal.fuzz.generate.commands"
 local core = require "raft.core"

@@ -1,8 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- origins.lua - finds out which arguments a generator takes from 'earlier'. A
--- spare generator gets answers whose numbers are marks, and its calls show
--- where those go. Equal values alone would not tell, as small ids are common.
+-- origins.lua - finds out which arguments a machine's generator,
+-- commands(random, earlier), takes from earlier answers.
+--
+-- Equal values alone would not tell, as small ids are common. So a spare copy
+-- of the generator gets answers in which each number is replaced by a unique
+-- mark. An argument that then holds a mark has come from that field of that
+-- answer.
 
 local Commands = require "raft.internal.fuzz.generate.commands"
 local call_arguments = require "raft.internal.fuzz.generate.arguments"

@@ -2,11 +2,12 @@
 --
 -- outdated.lua - judges saved calls that have caused no failure.
 --
--- Either the bug is fixed, or an edit keeps the calls from reaching it, and
--- only the first may pass. The script (script.lua) decides most cases, but not
--- a refusal of the very first call. Then the same handler is tried with other
--- arguments: a fix refuses only some of them, whereas an edit that requires an
--- earlier call, such as a login, refuses all.
+-- Either the bug is fixed, or an edit keeps the calls from reaching it, in
+-- which case the test must not pass. The script (script.lua) detects most such
+-- edits. A refusal that it tolerates passes with a remark, unless it hits the
+-- first of several calls. Then the same handler is tried with other arguments:
+-- a fix refuses only some of them, whereas an edit that requires an earlier
+-- call, such as a login, refuses all.
 
 local Commands = require "raft.internal.fuzz.generate.commands"
 local Runner = require "raft.internal.fuzz.run.runner"

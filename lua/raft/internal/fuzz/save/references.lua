@@ -4,8 +4,11 @@
 -- the state, such as ids. They must follow their origin when steps are dropped
 -- or the machine changes.
 --
--- Small values are often equal by chance, so their names must agree too. Any
--- other value belongs to the machine, unless a client has sent it first.
+-- An argument is matched by its value. A token, which is a large number or a
+-- string that is long or has a digit, is rarely equal by chance, so it matches
+-- wherever it occurs, unless a client has sent it first. Any other value needs
+-- more evidence, such as names that agree, or a declaration with 'from'. If it
+-- only equals the id in an answer, the reference is marked as a guess.
 
 local Script = require "raft.internal.fuzz.save.script"
 local call_arguments = require "raft.internal.fuzz.generate.arguments"

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- spec.lua - writes failing steps as a busted spec, and runs it. The spec uses
--- raft.unit, or lint's option 'steps' if only the runner sees the failure.
+-- spec.lua - writes failing steps as a busted spec.
+--
+-- A spec with calls of raft.unit is the easiest to read, but raft.unit lacks
+-- some of the runner's checks. So those calls are run first, and are used only
+-- if they fail too. Otherwise the spec passes the steps to lint's option
+-- 'steps'.
 
 local checked = require "raft.internal.fuzz.save.checked"
 local quantity = require "raft.internal.support.quantity"

@@ -4,7 +4,13 @@
 --
 -- Most rounds are short. They restore a rare state from the corpus, and go on
 -- with calls that suit that state (guide.lua). Some are random rounds
--- (random.lua), whose long sequences reach large states.
+-- (random.lua), whose long sequences reach large states. If the machine's
+-- generator keeps variables (generate/memory.lua), all rounds are random.
+--
+-- A search is stale when it has long found no new feature. Then, or near the
+-- end of its default budget, it also tries new names as arguments, edges
+-- (edges.lua), and in a large service the commands that have never succeeded. A
+-- stale search may end early only after the edges have had their share of work.
 
 local Edges = require "raft.internal.fuzz.search.edges"
 local Guide = require "raft.internal.fuzz.search.guide"
@@ -85,7 +91,7 @@ local function is_learning(self)
   return unproven_of(self)[1] and next(self.player.succeeded.command) ~= nil
 end
 
--- Returns whether the search is busy with edges, which it then may not end.
+-- Returns whether the search is busy with edges, and so may not end as stale.
 local function note_edges(self, has_news)
   local spent = self.player.runner.work
   if not self.edges and (self.is_stale or spent >= EDGES_WORK) then
@@ -241,8 +247,10 @@ local function is_random_due(self)
     or self.guide.is_too_large and self.features == 0
 end
 
--- A failure counts only if a new generator makes its calls. Drawing each twice
--- shows variables that agree with this round by chance: shrinking must know.
+-- Returns whether a failed round shows that the generator keeps variables. A
+-- new generator must make the same calls from the same bits. It may do so by
+-- chance, and still differ once the shrinker drops steps, so a second pass
+-- draws each call twice.
 local function shows_memory(self)
   local commands, runner = self.player.commands, self.player.runner
   return commands.source and not runner.has_memory

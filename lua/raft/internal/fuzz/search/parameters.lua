@@ -4,9 +4,13 @@
 --
 -- A call such as pay(seat) does something only if that seat exists, which a
 -- random value seldom achieves. So each success is used to learn which columns
--- of the state (rows.lua) held its arguments. If one column nearly always does,
--- the parameter is bound to it: it takes an id, an epoch or a token from there.
--- A field within a handler's parameter counts as a parameter too.
+-- of the state (rows.lua) held its arguments. The more often one column did,
+-- the more often the parameter takes its value from there. If it nearly always
+-- did, the parameter is called bound, as an id or a token is. A declared field
+-- within a parameter counts as a parameter too.
+--
+-- Other declared arguments often get a narrow range, so that the values of
+-- different calls meet.
 
 local Samples = require "raft.internal.fuzz.generate.samples"
 local arguments = require "raft.internal.fuzz.generate.arguments"
@@ -44,10 +48,11 @@ local COUNTED, SAMPLE_ODDS = 200, 12 -- later successes are only sampled
 local SAME_NAME = 12 -- the weight of a column that is named like the parameter
 local NEIGHBOUR = 6 -- and of a column beside that of the previous argument
 local KEY = 16 -- and of keys, for a parameter that has long had no success
-local BOUND = 0.85
+local BOUND = 0.85 -- the share of one column at which a parameter is bound
 -- The weight of a success with a random value. A borrowed one proves less,
 -- since it is always found in its column.
 local RANDOM_SUCCESS = 8
+-- The sizes of the ranges from which narrow() draws a value.
 local BOUNDS = { 4, 8, 5000, 1000000, 0 } -- 0: the sample stays as it is
 -- Several numbers of a call have to meet others, as prices and quantities do.
 -- A single one is mostly an amount, which has to cover a price or pass a limit.

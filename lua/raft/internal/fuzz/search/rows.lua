@@ -3,15 +3,18 @@
 -- rows.lua - reads a machine's state as if it were a database.
 --
 -- Each item of a list, a map or a collection is a row, and so is the state
--- itself. The values at one path, such as shards.*.owner, form a column. Some
--- keys are fields, and the others name items. Some strings are words, such as a
--- status, and the others are names. The machine's constants tell them apart. So
--- does the spelling, for strings of a library or those that a handler computes.
--- What a client has sent is neither a field nor a word.
+-- itself. The values at one path, such as shards.*.owner, form a column.
 --
--- A row's facts are hashes of its flags, its words, the signs of its numbers
--- and the sizes of its tables. Its shape is their sum, so that the order of
--- 'next' cannot matter.
+-- A state has no schema, so two things are guessed. A key is either a field,
+-- such as 'owner', or the key of an item. A string value is either a word, such
+-- as the status "held", or a name, whose spelling does not matter. Fields and
+-- words are the machine's constants, and other strings that are spelled like
+-- them, with only letters and underscores. guide.lua excludes those that a
+-- client has chosen.
+--
+-- A row's facts are hashes of its booleans, its words, the signs of its numbers
+-- and the sizes of its tables, up to 3. Its shape is their sum, so that the
+-- order of 'next' cannot matter.
 --
 -- A thousand similar rows that init has made would take long to read after each
 -- step. So each round sees a few of them, in turn, and all that have changed.

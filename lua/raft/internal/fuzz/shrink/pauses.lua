@@ -3,9 +3,9 @@
 -- pauses.lua - how the shrinker changes the steps that let time pass.
 --
 -- Dropping a pause often loses the failure, because a timer needs the total
--- time. So pauses are merged instead, and then rounded to a length that is easy
--- to read. One long pause may also replace several calls, if a timeout does
--- their work.
+-- time. So the pauses that could not be dropped are merged, and then rounded to
+-- a length that is easy to read. One long pause may also replace several calls,
+-- if a timeout does their work.
 
 local tables = require "raft.internal.support.tables"
 

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- literals.lua - the constants in a machine's source that a test should meet.
--- The usual few arguments never equal "express", and never reach a limit of 50.
+-- literals.lua - finds the constants in a machine's source that tests need.
+--
+-- Random arguments are a few letters and mostly small numbers, so they do not
+-- equal "express", and seldom hit a limit of 50. The search therefore also
+-- tries the constants that the source compares with. This file also lists the
+-- codes of refusals, so that a report can name those that no test has caused.
 
 local set_of = require("raft.internal.support.list").set_of
 local tokens = require "raft.machine.tokens"
