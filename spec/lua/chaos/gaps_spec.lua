@@ -42,7 +42,7 @@ local function conclude(given)
         is_lost = asks "is_lost", excuses_exit = asks "has_exited" } } }
   local result = { ok = true, now = 1e6, violation = given.violation,
     history = { operations = operations } }
-  local found = gaps.examine { result = result, handle = service, read = {
+  local found = gaps.examine { result = result, handle = service, options = {
     workload = {}, accept = given.accept, nemesis = given.journal and {} } }
   local verdict = given.violation and "fails" or "passes"
   for _, finding in ipairs(found) do
