@@ -15,8 +15,13 @@ package.loaded["spec.support.workshop"] = {}
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local json = require "raft.internal.support.json"
-local version = require "raft.internal.member.upgrade.version"
+
+-- Before 2.1, the private modules were not below raft.internal.
+local has_internal = pcall(require, "raft.internal.support.json")
+local json = require(has_internal and "raft.internal.support.json"
+  or "raft.support.json")
+local version = require(has_internal and "raft.internal.member.upgrade.version"
+  or "raft.upgrade.version")
 
 local mode, machine, path, seed = arg[1], arg[2], arg[3], tonumber(arg[4])
 local is_idle = arg[5] == "idle"
