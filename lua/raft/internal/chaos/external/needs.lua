@@ -17,8 +17,7 @@ Needs.__index = Needs
 
 local needs = {}
 
----@param options { driver: table, namespaces: boolean?, owns_process: boolean?
---- }
+---@param options { driver: table, namespaces?: boolean, owns_process?: boolean}
 ---@return ExternalNeeds
 function needs.new(options)
   return setmetatable({ options = options }, Needs)

@@ -87,7 +87,7 @@ local function compare(load, code, real)
     number = one.stored.number + 1, index = entry.index, time = entry.time,
     closes_first = true }
   local apart = ok and one.machine:switch()
-    and real.read(one.machine, real.new)
+    and real.reader(one.machine, real.new)
   one.machine:close()
   return differences(real.new,
     log_replay.need(apart, message or "the result cannot be read"))

@@ -73,9 +73,11 @@ end
 ---@field printed string? the lines before that
 ---@field err string? its stderr
 
+---@return raft.cli.sim.Worker
 local function start(words)
   local line = shell.line("%s", { command(), "sim", words, "--lines" })
   local worker = pool.start(shell.line("exec %s", line), true)
+  ---@cast worker raft.cli.sim.Worker
   worker.line = line.text
   return worker
 end
