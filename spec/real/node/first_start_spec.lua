@@ -93,12 +93,12 @@ describe("the first start of a cluster #once", function ()
     assert(client:propose { "set", "a", 1 })
   end)
 
-  it("refuses --format, and says what to do", function ()
+  it("refuses --format", function ()
     create(1)
     for format = 1, 2 do
       local code, _, err = serve("raft.kv --format " .. format)
       assert.equal(2, code)
-      assert.matches("%-%-format.* without it on luaraft 1%.10", err)
+      assert.matches("unknown option '--format'", err, 1, true)
     end
   end)
 
