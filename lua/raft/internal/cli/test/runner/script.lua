@@ -17,7 +17,7 @@ local script = {}
 
 -- These name both the fields of raft, and the modules below it.
 local WITH_IO = set_of("admin backup cert chaos cli client core history init"
-  .. " inspect join lint move node plain recover report state support trace")
+  .. " inspect internal join lint move node plain recover report state trace")
 local FOR_SCENARIOS = set_of "drive lab maelstrom scenario"
 
 -- Returns a stand-in for a value of luaraft, which has its data, but calls
