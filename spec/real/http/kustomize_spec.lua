@@ -137,8 +137,12 @@ describe("the deployment with --peers: #once", function ()
   end)
 
   it("pods take over the volumes of members without --peers #long", function ()
-    local step = web.read "docs/reference/changelog.md"
-      :match "\n#### Kubernetes and Compose\n.-\n```sh\n(.-\n)```"
+    local step = [[
+      hosts=$(printf %s, luaraft{,.default{,.svc{,.cluster.local}}})localhost
+      luaraft cert member 100 --any-id --host $hosts
+      kubectl delete --cascade=foreground statefulset/luaraft secret/luaraft-tls
+      kubectl apply -k .
+    ]]
     -- The third host has once lost its volume, so it has the id 4.
     assert.same({ "1 2 4: 1", "1 2 4: 1", "1 4 5: 1" }, run(WITHOUT_PEERS
       .. "without_peers .luaraft-members.default.svc 1 2 4\n" .. REDIRECT .. [[
