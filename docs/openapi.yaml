@@ -2,7 +2,7 @@
 openapi: 3.0.3
 info:
   title: luaraft
-  version: 2.0.0
+  version: 2.1.0
   description: >-
     The HTTP interface of a member; docs/reference/http.md explains it. With TLS, every
     path but /health needs a client certificate, or the token where it is listed.

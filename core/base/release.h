@@ -6,6 +6,6 @@
 #ifndef RAFT_BASE_RELEASE_H
 #define RAFT_BASE_RELEASE_H
 
-#define RAFT_VERSION "2.0.0"
+#define RAFT_VERSION "2.1.0"
 
 #endif

@@ -12,4 +12,4 @@ from .errors import Error, Failed, Lost, OutcomeUnknown, PositionLost, Refused
 from .streams import Follow, Watch
 from .threads import Cancel
 
-__version__ = "2.0.0"
+__version__ = "2.1.0"
