@@ -224,6 +224,19 @@ describe("with TLS, what a machine writes", function()
     assert.equal("denied", select(3, clients.write:propose { "timers.drop" }))
   end)
 
+  it("is not refused in the machine's name if a key is repeated", function()
+    start(1, SERVICE:format 'S.command["timers.drop"] = function() end')
+    assert(clients.write:propose({ "timers.drop" }, { key = "applied" }))
+    assert(raft.admin(cluster:dir_of(1)):upgrade {
+      machine = web.write(cluster.dir .. "/next.lua", SERVICE:format ""),
+      backup_dir = cluster.dir })
+    local _, message, code, detail =
+      clients.write:propose({ "timers.drop" }, { key = "applied" })
+    assert.equal("denied", code)
+    assert.matches("^expected the role admin", message)
+    assert.is_falsy(detail and detail.refused)
+  end)
+
   it("is listed by a service's own query in the library of 1.10", function()
     local rig = first_library.rig([[
       function S:migrate() end
