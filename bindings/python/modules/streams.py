@@ -10,7 +10,7 @@ from .calls import _Call
 from .constants import _PASSING, _PAUSE, _POLL, _S, _T
 from .errors import Failed, Refused, _has_met_index
 from .members import _Members
-from .threads import Cancel
+from .threads import Cancel, _guard
 from .values import _encode
 
 _POLL_MIN = 1.0  # the shortest such wait of a watch with on_contact
@@ -31,6 +31,7 @@ class _Stream(Generic[_T]):
         self._client = client
         self._on_contact, self._has_contact = on_contact, True
         self._items: collections.deque[_T] = collections.deque()
+        self._answers = 0  # how many were accepted
         self._stop = Cancel(client._members.closed)
 
     def close(self) -> None:
@@ -42,9 +43,11 @@ class _Stream(Generic[_T]):
 
     def __next__(self) -> _T:
         while not self._stop.is_set():
-            if self._items:
-                return self._pop()
-            self._accept(self._fetch(self._stop))
+            with _guard:
+                if self._items:
+                    return self._pop()
+                answers = self._answers
+            self._accept(self._fetch(self._stop), answers)
         raise StopIteration
 
     def _next_call(self) -> _Call:
@@ -78,21 +81,25 @@ class _Stream(Generic[_T]):
                     raise
             stop.wait(_PAUSE)
 
-    def _accept(self, answer: Any) -> object:
-        """Returns the result of on_contact, if it calls that."""
+    def _accept(self, answer: Any, answers: int) -> object:
+        """'answers' is their count before the fetch. If another reader has
+        accepted one since, this answer would repeat its items, and is dropped.
+        Returns the result of on_contact, if it calls that."""
         if self._stop.is_set():
             return None
         result = None
         had_contact, self._has_contact = self._has_contact, answer is not None
         if self._on_contact and self._has_contact != had_contact:
             result = self._on_contact(self._has_contact)
-        if answer is not None:
-            self._advance(answer)
+        with _guard:
+            if answer is not None and answers == self._answers:
+                self._answers += 1
+                self._advance(answer)
         return result
 
 
 class Watch(_Stream[dict[str, Any]]):
-    """Iterates over {position, index, value} of each event, for one thread.
+    """Iterates over {position, index, value} of each event.
 
     A watch that starts after 'position' gets the events that are still to come.
     """
@@ -124,7 +131,7 @@ class Watch(_Stream[dict[str, Any]]):
 
 
 class Follow(_Stream[_T]):
-    """Iterates over the changing answer to a query, for one thread."""
+    """Iterates over the changing answer to a query."""
 
     def __init__(self, client: _Caller, question: Any,
                  on_contact: Callable[[bool], object] | None) -> None:

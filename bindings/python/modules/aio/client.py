@@ -98,15 +98,17 @@ class _AsyncStream(Generic[_T]):
         while not stream._stop.is_set():
             if stream._items:
                 return stream._pop()
-            result = stream._accept(await _run(
-                lambda cancel: stream._fetch(Cancel(cancel, stream._stop))))
+            answers = stream._answers
+            answer: Any = await _run(
+                lambda cancel: stream._fetch(Cancel(cancel, stream._stop)))
+            result = stream._accept(answer, answers)
             if isinstance(result, Coroutine):
                 await result
         raise StopAsyncIteration
 
 
 class AsyncWatch(_AsyncStream[dict[str, Any]]):
-    """A Watch for one task. A cancellation loses no event."""
+    """A Watch for asyncio. A cancellation loses no event."""
 
     _stream: Watch
 
@@ -116,7 +118,7 @@ class AsyncWatch(_AsyncStream[dict[str, Any]]):
 
 
 class AsyncFollow(_AsyncStream[_T]):
-    """A Follow for one task. A cancellation loses no change."""
+    """A Follow for asyncio. A cancellation loses no change."""
 
 
 class AsyncClient:

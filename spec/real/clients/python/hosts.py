@@ -755,6 +755,31 @@ async def cancelled_watch(other):
     assert values == [1, 2]
 
 
+def shared_watch():
+    watch, both = client.watch("changes"), threading.Barrier(2)
+    client.propose(["set", NAME, 1])
+    client.propose(["set", NAME, 2])
+    after_responses(lambda _: both.wait())  # both get the same events
+    readers = [start(next, watch) for _ in range(2)]
+    events = [reader.result() for reader in readers]
+    after_responses(lambda _: None)
+    client.propose(["set", NAME, 3])
+    events.append(next(watch))
+    values = sorted(event["value"]["value"] for event in events)
+    assert values == [1, 2, 3], values
+
+
+async def shared_async_watch(other):
+    watch = await other.watch("changes")
+    await other.propose(["set", NAME, 1])
+    await other.propose(["set", NAME, 2])
+    events = await asyncio.gather(watch.__anext__(), watch.__anext__())
+    await other.propose(["set", NAME, 3])
+    events.append(await watch.__anext__())
+    values = sorted(event["value"]["value"] for event in events)
+    assert values == [1, 2, 3], values
+
+
 async def awaited_contact(other):
     seen = []
 

@@ -52,6 +52,8 @@ local CASES = {
   { "cancelled_block", "ends an asynchronous block like any other" },
   { "cancelled_watch", "loses no event if a watching task is cancelled" },
   { "cancelled_follow", "loses no change if a following task is cancelled" },
+  { "shared_watch", "gives each event once to threads that share a watch" },
+  { "shared_async_watch", "gives each event once to tasks that share a watch" },
   { "awaited_contact", "awaits an on_contact that is a coroutine function" },
   { "prompt_contact", "reports an outage one timeout after the first failure" },
   { "delayed_release", "gives a job back after a delay" },
