@@ -58,6 +58,11 @@ describe("the trial of an upgrade", function()
     ['self:cancel "ring"'] = "loss:timers",
     ["for item in pairs(self.prices) do self.prices[item] = {} end"]
       = "loss:prices",
+    ["local p = self.prices p.tea, p.jam = nil, { p.jam, 1, 2 }"]
+      = "loss:prices",
+    ["local p = self.prices self.t, p.tea, p.jam = p.tea, nil, { p.jam, 1, 2 }"]
+      = "",
+    ["self.prices = { { self.prices, 2 } }"] = "",
     ["self.sold = 0"] = "",
     ["self.teams, self.groups = self.groups, nil"] = "",
     ["if self.groups.a then self.groups.a.size = 0 end"] = "",

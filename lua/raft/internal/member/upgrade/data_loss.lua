@@ -49,6 +49,25 @@ local function count(bytes)
   return scalars, scalars == 0 and encoded.count(encoded.read(bytes)) or 0
 end
 
+-- Returns how many keys a plain table has lost, or 0 if it has a new key. Then
+-- its values may have been regrouped.
+---@param old string?
+---@param new string?
+---@return integer
+local function removed_keys(old, new)
+  local before, after = encoded.read(old), encoded.read(new)
+  local removed = encoded.count(before) - encoded.count(after)
+  if removed <= 0 or type(after) ~= "table" or census.collection_of(new) then
+    return 0
+  end
+  for key in encoded.pairs(after) do
+    if before[key] == nil then
+      return 0
+    end
+  end
+  return removed
+end
+
 -- Returns how many scalars a field gains, which is negative for a loss. A value
 -- that init makes, or that migrate makes of no data, is nobody's data.
 ---@param self raft.upgrade.Balance
@@ -63,6 +82,7 @@ local function gain_of(self, name)
   end
   local before, records_before = count(old)
   local after, records_after = count(new)
+  local removed = after > before and removed_keys(old, new) or 0
   if is_first and not was_first and not self.is_carried then
     return -math.max(before, records_before)
   elseif not new then -- some of its values may be those of init
@@ -72,6 +92,8 @@ local function gain_of(self, name)
     return math.min(after - before, records_after - records_before)
   elseif after < before then
     return after - before
+  elseif removed > 0 then -- what the remaining keys gain must not hide that
+    return -removed
   elseif is_first or new == self.blank[name] or self.skips_restore
      or self.checked[name] == "default" and records_after == records_before then
     return 0
@@ -94,6 +116,10 @@ local function describe(self, name)
   local before, records_before = count(old)
   local after, records_after = count(new)
   local collection = census.collection_of(old)
+  if after > before and removed_keys(old, new) > 0 then
+    records_before = encoded.count(encoded.read(old))
+    records_after = encoded.count(encoded.read(new))
+  end
   local text = ("the values in the field %s would go from %d to %d"):format(
     name, before, after)
   if records_after < records_before then
