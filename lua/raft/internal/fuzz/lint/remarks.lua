@@ -34,8 +34,8 @@ function remarks.of(path, runner, commands, seen)
   end
   local line = lint_source.second_result(commands.text or "")
   if line or seen.has_second_result then
-    remark("a second result is dropped: the client gets the first, even nil, as"
-      .. " a success; return a table, or refuse with error(message, 0)", line)
+    remark("a second result is dropped: the client gets only the first; return"
+      .. " a table, or refuse with error(message, 0)", line)
   end
   for _, text in ipairs(handlers:misordered()) do
     remark(text)
