@@ -79,8 +79,8 @@ findings.REFUSALS = {
     advice = "Let migrate set each variable from the state, unless it is a"
       .. " cache, and then accept this." },
   { kind = "invariant", subject = "NAME", keeps_backup = true,
-    meaning = "The conversion breaks an invariant. One with a new name counts"
-      .. " only if the file has a `migrate`.",
+    meaning = "The conversion breaks an invariant. An invariant that the old"
+      .. " code lacks counts only if the file has a `migrate`.",
     advice = "Fix the new code." },
   { kind = "timer", subject = "KIND",
     meaning = "Only the new `init` sets this timer, so it would never run.",
