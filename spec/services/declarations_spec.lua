@@ -3,7 +3,7 @@
 -- What a dry run says about the handlers of two versions of a service.
 
 local Rig = require "spec.services.rig"
-local declarations = require "raft.internal.member.upgrade.declarations"
+local declarations = require "raft.internal.member.upgrade.checks.declarations"
 local workshop = require "spec.support.workshop"
 
 local function code_of(source)

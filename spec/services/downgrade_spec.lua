@@ -3,7 +3,7 @@
 -- What upgrades say when 'version' goes down, and up again.
 
 local Rig = require "spec.services.rig"
-local notices = require("raft.internal.member.upgrade.findings").notices
+local notices = require("raft.internal.member.upgrade.checks.findings").notices
 local try = require "spec.services.try_upgrade"
 
 local PLAIN = "function S:init() self.map = service.compact { price = 12 } end "

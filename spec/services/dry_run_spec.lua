@@ -3,10 +3,10 @@
 -- What a dry run and an upgrade say about the conversion of a service.
 
 local Rig = require "spec.services.rig"
-local census = require "raft.internal.member.upgrade.census"
+local census = require "raft.internal.member.upgrade.checks.census"
 local first_library = require "spec.services.first_library"
 local log_replay = require "raft.internal.member.log_replay"
-local recent_calls = require "raft.internal.member.upgrade.recent_calls"
+local recent_calls = require "raft.internal.member.upgrade.trial.recent_calls"
 local try = require "spec.services.try_upgrade"
 local version = require "raft.internal.member.upgrade.version"
 

@@ -3,10 +3,10 @@
 -- A dry run reads a large state without decoding it.
 
 local Rig = require "spec.services.rig"
-local census = require "raft.internal.member.upgrade.census"
-local state_diff = require "raft.internal.member.upgrade.state_diff"
+local census = require "raft.internal.member.upgrade.checks.census"
+local state_diff = require "raft.internal.member.upgrade.checks.state_diff"
 local core = require "raft.core"
-local encoded = require "raft.internal.member.upgrade.encoded"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
 local try = require "spec.services.try_upgrade"
 local version = require "raft.internal.member.upgrade.version"
 

@@ -5,7 +5,7 @@
 local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
 local raft = require "raft"
-local reruns = require "raft.internal.member.upgrade.reruns"
+local reruns = require "raft.internal.member.upgrade.checks.reruns"
 local workshop = require "spec.support.workshop"
 
 local S = 1000 * 1000

@@ -4,7 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local try = require "spec.services.try_upgrade"
 local workshop = require "spec.support.workshop"
 

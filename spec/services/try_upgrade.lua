@@ -5,10 +5,10 @@
 
 local Rig = require "spec.services.rig"
 local bare = require "raft.machine.bare"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local log_replay = require "raft.internal.member.log_replay"
-local convert = require "raft.internal.member.upgrade.convert"
-local settings = require "raft.internal.member.upgrade.settings"
+local convert = require "raft.internal.member.upgrade.trial.convert"
+local settings = require "raft.internal.member.upgrade.checks.settings"
 local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 

@@ -9,9 +9,9 @@
 ** rules that all members support, and 'code_max' is the maximum size of the
 ** code in bytes. Up to 'library_max' bytes of luaraft's files do not count.
 **
-** With 'note_file', the member's program (member/upgrade/drift.lua) says that
-** no version up to the given one had its file. The status shows that until the
-** next upgrade. */
+** With 'note_file', the member's program (member/upgrade/file/drift.lua) says
+** that no version up to the given one had its file. The status shows that until
+** the next upgrade. */
 
 #include <string.h>
 

@@ -7,7 +7,7 @@ local Cluster = require "spec.real.cluster"
 local Member = require "spec.real.stored_data.kept_member"
 local Rig = require "spec.services.rig"
 local kept = require "spec.services.kept"
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local raft = require "raft"
 local shell = require "raft.internal.support.shell"
 

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.services.rig"
-local background = require "raft.internal.member.upgrade.background"
+local background = require "raft.internal.member.upgrade.checks.background"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 

@@ -5,7 +5,7 @@
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local null = require("raft").null
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local ordered = require "raft.ordered"
 local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"

@@ -3,7 +3,7 @@
 -- findings.lua - generates docs/reference/findings.md from what the trial of an
 -- upgrade can find.
 
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local input = require "raft.internal.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 

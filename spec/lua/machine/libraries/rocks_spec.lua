@@ -6,7 +6,7 @@ local Project = require "spec.lua.machine.libraries.project"
 local old_version = require "spec.support.old_version"
 local probe = require "raft.probe"
 local rocks = require "raft.machine.rocks"
-local settings = require "raft.internal.member.upgrade.settings"
+local settings = require "raft.internal.member.upgrade.checks.settings"
 local mistakes = require "raft.internal.fuzz.static.mistakes"
 local upgrading = require "raft.internal.cli.change.upgrade.report"
 local version = require "raft.internal.member.upgrade.version"
@@ -137,7 +137,7 @@ describe("lua_modules", function()
     settings.compare_codes(result, given, { old = code, new = code })
     result.trial_warnings
       = select(2,
-        require("raft.internal.member.upgrade.findings").notices(result))
+        require("raft.internal.member.upgrade.checks.findings").notices(result))
     local printed = ""
     local function print(text) printed = printed .. text end
     upgrading.warn({ err = print }, result)

@@ -11,7 +11,7 @@ local lint = require "spec.support.brief_lint"
 local planted = require "spec.lua.member.watcher.planted"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
-local recent_calls = require "raft.internal.member.upgrade.recent_calls"
+local recent_calls = require "raft.internal.member.upgrade.trial.recent_calls"
 local version = require "raft.internal.member.upgrade.version"
 local workshop = require "spec.support.workshop"
 

@@ -4,13 +4,13 @@
 -- It follows the run, to read each entry before a snapshot removes it.
 
 local Queries = require "raft.internal.chaos.audit.queries"
-local state_diff = require "raft.internal.member.upgrade.state_diff"
+local state_diff = require "raft.internal.member.upgrade.checks.state_diff"
 local core = require "raft.core"
 local input = require "raft.internal.support.input"
 local inspect = require "raft.inspect"
 local output = require "raft.internal.support.output"
 local log_replay = require "raft.internal.member.log_replay"
-local remarks = require "raft.internal.member.upgrade.remarks"
+local remarks = require "raft.internal.member.upgrade.trial.remarks"
 local states = require "raft.internal.chaos.audit.states"
 local version = require "raft.internal.member.upgrade.version"
 local warnings = require "raft.internal.member.watcher.warnings"

@@ -6,7 +6,7 @@
 -- snapshot and entries, which are kept in a temporary directory.
 
 local file_tree = require "raft.internal.support.file_tree"
-local upgrade_dry_run = require "raft.internal.member.upgrade.dry_run"
+local upgrade_dry_run = require "raft.internal.member.upgrade.trial.dry_run"
 local remote_log = require "raft.internal.member.admin.remote_log"
 local request = require "raft.internal.member.admin.request"
 local version = require "raft.internal.member.upgrade.version"

@@ -4,7 +4,7 @@
 -- the new code on a copy of the state, and saved that state.
 
 local dry_run = require "raft.internal.member.admin.dry_run"
-local preflight = require "raft.internal.member.upgrade.preflight"
+local preflight = require "raft.internal.member.upgrade.trial.preflight"
 local backup = require "raft.internal.member.upgrade.backup"
 local request = require "raft.internal.member.admin.request"
 local version = require "raft.internal.member.upgrade.version"

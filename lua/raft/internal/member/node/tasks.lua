@@ -33,7 +33,7 @@ function tasks.list(o)
     end
   end
   if o.machine and (o.upgrade or o.is_reported) then
-    list[#list + 1] = require("raft.internal.member.upgrade.drift").new(o)
+    list[#list + 1] = require("raft.internal.member.upgrade.file.drift").new(o)
   end
   return list
 end

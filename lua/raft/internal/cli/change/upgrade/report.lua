@@ -4,8 +4,8 @@
 -- member/upgrade does the work.
 
 local core = require "raft.core"
-local declarations = require "raft.internal.member.upgrade.declarations"
-local findings = require "raft.internal.member.upgrade.findings"
+local declarations = require "raft.internal.member.upgrade.checks.declarations"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local full = require "raft.internal.member.upgrade.full"
 local json = require "raft.internal.support.json"
 local parsers = require "raft.internal.cli.parsers"
@@ -189,7 +189,7 @@ local function summary_text(report, warning_count)
     .. " %.0f ms and needs %.1f MiB%s\n"):format(report.machine, answers,
     report.last, math.ceil(report.pause_us / 1000), report.bytes / 2 ^ 20,
     warning_count > 0 and "; warnings: " .. warning_count or "")
-    .. require("raft.internal.member.upgrade.pause_causes")
+    .. require("raft.internal.member.upgrade.checks.pause_causes")
       .text(report.causes or {})
 end
 
@@ -257,7 +257,7 @@ local function report_text(report)
   end
   if report.counts then
     lines[#lines + 1] =
-      require("raft.internal.member.upgrade.census").text(report.counts)
+      require("raft.internal.member.upgrade.checks.census").text(report.counts)
   end
   lines[#lines + 1] = tasks.text(report)
   lines[#lines + 1] = summary_text(report, #warnings)
@@ -338,7 +338,7 @@ function cli_upgrade.replay(console, args, context)
   wanted.limit_time = quantity.duration(args.limit_time)
   local clear = cli_upgrade.show_progress(wanted, console, "lint")
   local ok, report, code =
-    require("raft.internal.member.upgrade.dry_run").run(args.replay,
+    require("raft.internal.member.upgrade.trial.dry_run").run(args.replay,
     wanted)
   clear()
   if not ok then

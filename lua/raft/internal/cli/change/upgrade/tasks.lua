@@ -2,7 +2,7 @@
 --
 -- tasks.lua - what a dry run prints about tasks and index rebuilds.
 
-local background = require "raft.internal.member.upgrade.background"
+local background = require "raft.internal.member.upgrade.checks.background"
 local printable = require "raft.internal.support.printable"
 
 local tasks = {}

@@ -5,9 +5,9 @@
 
 local cli_upgrade = require "raft.internal.cli.change.upgrade.report"
 local core = require "raft.core"
-local findings = require "raft.internal.member.upgrade.findings"
-local blockers = require "raft.internal.member.upgrade.blockers"
-local dry_run = require "raft.internal.member.upgrade.dry_run"
+local findings = require "raft.internal.member.upgrade.checks.findings"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
+local dry_run = require "raft.internal.member.upgrade.trial.dry_run"
 local request = require "raft.internal.member.admin.request"
 local tables = require "raft.internal.support.tables"
 local version = require "raft.internal.member.upgrade.version"

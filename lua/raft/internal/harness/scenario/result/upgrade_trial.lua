@@ -4,12 +4,12 @@
 -- that a simulated run has made.
 
 local bare = require "raft.machine.bare"
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local log_replay = require "raft.internal.member.log_replay"
-local convert = require "raft.internal.member.upgrade.convert"
-local questions = require "raft.internal.member.upgrade.questions"
-local dry_run = require "raft.internal.member.upgrade.dry_run"
-local remarks = require "raft.internal.member.upgrade.remarks"
+local convert = require "raft.internal.member.upgrade.trial.convert"
+local questions = require "raft.internal.member.upgrade.checks.questions"
+local dry_run = require "raft.internal.member.upgrade.trial.dry_run"
+local remarks = require "raft.internal.member.upgrade.trial.remarks"
 local scenes = require "raft.internal.member.state.story.scenes"
 local version = require "raft.internal.member.upgrade.version"
 

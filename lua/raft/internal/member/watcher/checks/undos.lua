@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- undos.lua - notes the handlers that raft.atomic undoes or cuts off. These
--- notes are no warnings. A dry run lists them (upgrade/undone.lua), and a
--- "runaway" ends lint and a driven run, because each further one takes as long.
+-- notes are no warnings. A dry run lists them (upgrade/checks/undone.lua),
+-- and a "runaway" ends lint and a driven run, because each further one takes as
+-- long.
 --
 -- Unlike other checks, this one runs inside the machine's call: an undo leaves
 -- nothing to look at afterwards. bindings/machine/atomic/transaction.c calls

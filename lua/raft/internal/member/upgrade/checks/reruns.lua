@@ -3,7 +3,7 @@
 -- reruns.lua - finds the failed timers that an upgrade runs again. It reads the
 -- state, since a service may have its own query "timers.failed".
 
-local encoded = require "raft.internal.member.upgrade.encoded"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
 local private = require "raft.machine.private"
 local timers = require "raft.service.timers"
 local version = require "raft.internal.member.upgrade.version"

@@ -10,14 +10,14 @@
 -- the same version twice in a row.
 
 local core = require "raft.core"
-local difference = require "raft.internal.member.upgrade.difference"
+local difference = require "raft.internal.member.upgrade.file.difference"
 local earlier = require "raft.internal.member.upgrade.earlier"
-local preflight = require "raft.internal.member.upgrade.preflight"
+local preflight = require "raft.internal.member.upgrade.trial.preflight"
 local backup = require "raft.internal.member.upgrade.backup"
 local log_record = require "raft.internal.support.member.log_record"
 local outdated = require "raft.internal.member.upgrade.outdated"
-local dry_run = require "raft.internal.member.upgrade.dry_run"
-local served = require "raft.internal.member.upgrade.served"
+local dry_run = require "raft.internal.member.upgrade.trial.dry_run"
+local served = require "raft.internal.member.upgrade.file.served"
 local version = require "raft.internal.member.upgrade.version"
 
 local drift = {}

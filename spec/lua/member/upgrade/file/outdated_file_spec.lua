@@ -4,9 +4,9 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
-local preflight = require "raft.internal.member.upgrade.preflight"
+local preflight = require "raft.internal.member.upgrade.trial.preflight"
 local version = require "raft.internal.member.upgrade.version"
-local drift = require "raft.internal.member.upgrade.drift"
+local drift = require "raft.internal.member.upgrade.file.drift"
 local workshop = require "spec.support.workshop"
 local NEWEST = require("raft.machine.semantics").NEWEST
 

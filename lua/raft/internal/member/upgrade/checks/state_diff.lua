@@ -4,14 +4,14 @@
 -- the harm that the two show.
 
 local bare = require "raft.machine.bare"
-local census = require "raft.internal.member.upgrade.census"
-local findings = require "raft.internal.member.upgrade.findings"
-local data_loss = require "raft.internal.member.upgrade.data_loss"
+local census = require "raft.internal.member.upgrade.checks.census"
+local findings = require "raft.internal.member.upgrade.checks.findings"
+local data_loss = require "raft.internal.member.upgrade.checks.data_loss"
 local ordered = require "raft.ordered"
 local log_replay = require "raft.internal.member.log_replay"
 local private = require "raft.machine.private"
-local repeated = require "raft.internal.member.upgrade.repeated"
-local settings = require "raft.internal.member.upgrade.settings"
+local repeated = require "raft.internal.member.upgrade.checks.repeated"
+local settings = require "raft.internal.member.upgrade.checks.settings"
 local version = require "raft.internal.member.upgrade.version"
 
 local state_diff = {}

@@ -5,11 +5,11 @@
 -- init would have made them differently, and timers that only that init sets.
 
 local bare = require "raft.machine.bare"
-local census = require "raft.internal.member.upgrade.census"
+local census = require "raft.internal.member.upgrade.checks.census"
 local core = require "raft.core"
-local encoded = require "raft.internal.member.upgrade.encoded"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
 local files = require "raft.machine.files"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local private = require "raft.machine.private"
 local rocks = require "raft.machine.rocks"
 local version = require "raft.internal.member.upgrade.version"

@@ -3,7 +3,7 @@
 -- remarks.lua - the findings of a trial, for the upgrades in a test. The
 -- operator may mean to accept them, so they fail no run.
 
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local version = require "raft.internal.member.upgrade.version"
 
 local remarks = {}

@@ -3,7 +3,7 @@
 -- Tests how long serve --upgrade keeps clients waiting.
 
 local core = require "raft.core"
-local drift = require "raft.internal.member.upgrade.drift"
+local drift = require "raft.internal.member.upgrade.file.drift"
 
 describe("a member that awaits its upgrade", function ()
   it("admits clients 10 s after its replay, if no leader comes", function ()

@@ -4,8 +4,8 @@
 -- and so causes the pause of an upgrade. The causes follow from sizes, so every
 -- host finds the same. Only the time tells of a migrate that reads much.
 
-local census = require "raft.internal.member.upgrade.census"
-local encoded = require "raft.internal.member.upgrade.encoded"
+local census = require "raft.internal.member.upgrade.checks.census"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
 local ordered = require "raft.ordered"
 local printable = require "raft.internal.support.printable"
 local private = require "raft.machine.private"

@@ -25,22 +25,22 @@
 -- snapshots, and must reproduce the hash of all command results that is stored
 -- in the second snapshot.
 
-local census = require "raft.internal.member.upgrade.census"
+local census = require "raft.internal.member.upgrade.checks.census"
 local core = require "raft.core"
-local declarations = require "raft.internal.member.upgrade.declarations"
-local findings = require "raft.internal.member.upgrade.findings"
+local declarations = require "raft.internal.member.upgrade.checks.declarations"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local inspect = require "raft.inspect"
 local library = require "raft.internal.member.upgrade.library"
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local log_replay = require "raft.internal.member.log_replay"
-local convert = require "raft.internal.member.upgrade.convert"
-local questions = require "raft.internal.member.upgrade.questions"
-local regressions = require "raft.internal.member.upgrade.regressions"
+local convert = require "raft.internal.member.upgrade.trial.convert"
+local questions = require "raft.internal.member.upgrade.checks.questions"
+local regressions = require "raft.internal.member.upgrade.checks.regressions"
 local refusal = require "raft.internal.support.refusal"
-local settings = require "raft.internal.member.upgrade.settings"
-local recent_calls = require "raft.internal.member.upgrade.recent_calls"
-local undone = require "raft.internal.member.upgrade.undone"
-local unshared = require "raft.internal.member.upgrade.unshared"
+local settings = require "raft.internal.member.upgrade.checks.settings"
+local recent_calls = require "raft.internal.member.upgrade.trial.recent_calls"
+local undone = require "raft.internal.member.upgrade.checks.undone"
+local unshared = require "raft.internal.member.upgrade.checks.unshared"
 local version = require "raft.internal.member.upgrade.version"
 
 local dry_run = {}

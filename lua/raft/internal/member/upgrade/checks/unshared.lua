@@ -8,7 +8,7 @@
 -- only one of its keys. So nothing here fails an upgrade or a strict dry run.
 
 local bare = require "raft.machine.bare"
-local encoded = require "raft.internal.member.upgrade.encoded"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
 local log_replay = require "raft.internal.member.log_replay"
 local private = require "raft.machine.private"
 local semantics = require "raft.machine.semantics"

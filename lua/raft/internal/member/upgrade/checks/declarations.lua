@@ -6,7 +6,7 @@
 -- Calls give their arguments by position, so a renamed parameter breaks none.
 -- A new field in an answer breaks no client either.
 
-local background = require "raft.internal.member.upgrade.background"
+local background = require "raft.internal.member.upgrade.checks.background"
 local bare = require "raft.machine.bare"
 local check = require "raft.arguments.check"
 local json = require "raft.internal.support.json"

@@ -5,7 +5,7 @@
 
 local is_library = require("raft.machine.code").is_library
 local json = require "raft.internal.support.json"
-local settings = require "raft.internal.member.upgrade.settings"
+local settings = require "raft.internal.member.upgrade.checks.settings"
 local shell = require "raft.internal.support.shell"
 local version = require "raft.internal.member.upgrade.version"
 

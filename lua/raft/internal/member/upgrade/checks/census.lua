@@ -3,8 +3,8 @@
 -- census.lua - counts what a service holds before and after a conversion. It
 -- reads the states of every earlier service library.
 
-local background = require "raft.internal.member.upgrade.background"
-local encoded = require "raft.internal.member.upgrade.encoded"
+local background = require "raft.internal.member.upgrade.checks.background"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
 local ordered = require "raft.ordered"
 local printable = require "raft.internal.support.printable"
 local private = require "raft.machine.private"

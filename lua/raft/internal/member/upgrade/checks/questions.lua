@@ -3,7 +3,7 @@
 -- questions.lua - turns the open questions of a conversion into findings. See
 -- machine/links/renames.lua.
 
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local printable = require "raft.internal.support.printable"
 local shell = require "raft.internal.support.shell"
 

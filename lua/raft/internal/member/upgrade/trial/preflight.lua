@@ -3,9 +3,9 @@
 -- preflight.lua - decides from a brief dry run whether a real upgrade goes
 -- on. Every path to such an upgrade passes here, except that of luaraft dev.
 
-local findings = require "raft.internal.member.upgrade.findings"
-local blockers = require "raft.internal.member.upgrade.blockers"
-local settings = require "raft.internal.member.upgrade.settings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
+local settings = require "raft.internal.member.upgrade.checks.settings"
 local tables = require "raft.internal.support.tables"
 local version = require "raft.internal.member.upgrade.version"
 

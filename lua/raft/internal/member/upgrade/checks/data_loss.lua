@@ -7,10 +7,10 @@
 -- A migrate may change and move values as it likes, so they are counted, and
 -- never matched. What one field loses, the others must gain.
 
-local census = require "raft.internal.member.upgrade.census"
+local census = require "raft.internal.member.upgrade.checks.census"
 local core = require "raft.core"
-local encoded = require "raft.internal.member.upgrade.encoded"
-local findings = require "raft.internal.member.upgrade.findings"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local json = require "raft.internal.support.json"
 local ordered = require "raft.ordered"
 local shorten = require "raft.internal.support.shorten"

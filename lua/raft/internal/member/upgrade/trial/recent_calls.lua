@@ -12,13 +12,13 @@
 -- commands, and after the timers. In between, costly ones are mostly skipped.
 -- Very costly ones may be checked only on the converted state and after tasks.
 
-local background = require "raft.internal.member.upgrade.background"
+local background = require "raft.internal.member.upgrade.checks.background"
 local core = require "raft.core"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local ordered = require "raft.ordered"
 local log_replay = require "raft.internal.member.log_replay"
 local printable = require "raft.internal.support.printable"
-local regressions = require "raft.internal.member.upgrade.regressions"
+local regressions = require "raft.internal.member.upgrade.checks.regressions"
 
 local recent_calls = {}
 

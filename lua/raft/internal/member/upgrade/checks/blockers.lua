@@ -4,9 +4,9 @@
 -- invariant, refuse a client's commands for their form, or close an index.
 -- findings.lua decides what follows from that.
 
-local census = require "raft.internal.member.upgrade.census"
+local census = require "raft.internal.member.upgrade.checks.census"
 local core = require "raft.core"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local json = require "raft.internal.support.json"
 local ordered = require "raft.ordered"
 local printable = require "raft.internal.support.printable"

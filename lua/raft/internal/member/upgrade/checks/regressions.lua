@@ -6,9 +6,9 @@
 -- (watcher/checks/errors.lua).
 
 local core = require "raft.core"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local json = require "raft.internal.support.json"
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local log_replay = require "raft.internal.member.log_replay"
 local private = require "raft.machine.private"
 local shorten = require "raft.internal.support.shorten"

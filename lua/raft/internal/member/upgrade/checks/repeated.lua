@@ -3,10 +3,10 @@
 -- repeated.lua - finds a migrate that converts data a second time: at the next
 -- upgrade, or after a lower version (service/downgrade.lua).
 
-local background = require "raft.internal.member.upgrade.background"
-local census = require "raft.internal.member.upgrade.census"
-local encoded = require "raft.internal.member.upgrade.encoded"
-local findings = require "raft.internal.member.upgrade.findings"
+local background = require "raft.internal.member.upgrade.checks.background"
+local census = require "raft.internal.member.upgrade.checks.census"
+local encoded = require "raft.internal.member.upgrade.checks.encoded"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local ordered = require "raft.ordered"
 local private = require "raft.machine.private"
 

@@ -3,20 +3,20 @@
 -- convert.lua - converts a copy of the present state, as a member would, and
 -- reports what that takes and what harm it does.
 
-local pause_causes = require "raft.internal.member.upgrade.pause_causes"
-local census = require "raft.internal.member.upgrade.census"
-local state_diff = require "raft.internal.member.upgrade.state_diff"
+local pause_causes = require "raft.internal.member.upgrade.checks.pause_causes"
+local census = require "raft.internal.member.upgrade.checks.census"
+local state_diff = require "raft.internal.member.upgrade.checks.state_diff"
 local core = require "raft.core"
 local earlier = require "raft.internal.member.upgrade.earlier"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local full = require "raft.internal.member.upgrade.full"
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local log_replay = require "raft.internal.member.log_replay"
 local private = require "raft.machine.private"
-local regressions = require "raft.internal.member.upgrade.regressions"
-local repeated = require "raft.internal.member.upgrade.repeated"
-local reruns = require "raft.internal.member.upgrade.reruns"
-local unshared = require "raft.internal.member.upgrade.unshared"
+local regressions = require "raft.internal.member.upgrade.checks.regressions"
+local repeated = require "raft.internal.member.upgrade.checks.repeated"
+local reruns = require "raft.internal.member.upgrade.checks.reruns"
+local unshared = require "raft.internal.member.upgrade.checks.unshared"
 local version = require "raft.internal.member.upgrade.version"
 
 local convert = {}
