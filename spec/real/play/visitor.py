@@ -27,8 +27,9 @@ POINT = """(selector => {
 })(%s)"""
 
 IDLE = """new Promise(resolve => {
-  const check = () => stage.player.goal
-    || stage.server && stage.server.waiting ? setTimeout(check, 2) : resolve();
+  const check = () => clusterView.player.goal
+    || clusterView.server && clusterView.server.waiting
+    ? setTimeout(check, 2) : resolve();
   check();
 })"""
 
@@ -36,17 +37,17 @@ IDLE = """new Promise(resolve => {
 # Only the last event is drawn, because drawing is slow.
 UNTIL = """(async pattern => {
   let found;
-  stage.draw = () => {};
+  clusterView.draw = () => {};
   for (let i = 0; i < 500 && !found; i++) {
     document.querySelector("[data-key=ArrowRight]").click();
     await %s;
     const { text, solved } =
-      stage.player.playback.frames[stage.player.count - 1];
+      clusterView.player.playback.frames[clusterView.player.count - 1];
     found = `${solved ? "Solved " : ""}${text}`.match(pattern);
   }
-  delete stage.draw;
-  stage.draw();
-  stage.focus();
+  delete clusterView.draw;
+  clusterView.draw();
+  clusterView.focus();
   if (!found) throw new Error(document.querySelector(".events").innerText);
   return found;
 })(%%s)""" % IDLE

@@ -147,7 +147,7 @@ def motion(page):
               first='require("raft.internal.learn.play.requests")'
                     '.limits.seconds = 0')
     page.screen(1280, 720)
-    page.value("stage.player.speed = 16")
+    page.value("clusterView.player.speed = 16")
     page.wait(".ring", lambda _: "leader" in page.roles().values())
     page.keys(" ")
     x, y = page.value("""(box => [box.x, box.y + 9])(document
@@ -162,9 +162,10 @@ def motion(page):
     page.keys("1", "c")
     seen["progress"] = [page.value("sawProgress"), page.all("progress")]
     seen["crashed"] = page.roles()[1]
-    page.value("""stage.player.playback.setup = {
-      ...stage.player.playback.setup,
-      bugs: [{ name: "absent", text: "not in this build" }] }; stage.draw()""")
+    page.value("""clusterView.player.playback.setup = {
+      ...clusterView.player.playback.setup,
+      bugs: [{ name: "absent", text: "not in this build" }] };
+      clusterView.draw()""")
     page.click("[data-key=u]", "[data-bug=absent]")
     seen["bug"] = page.text(".status")
     page.click("[data-key=o]", "[data-story=figure_8]")
@@ -198,12 +199,12 @@ def narrow(page):
         page.keys("n")
         seen["steps"].append(page.text(".sentence"))
         seen["in_view"] += page.all(".sentence, .ring, [data-key=n]", IN_VIEW)
-    page.value("stage.player.isPlaying = true;"
-               "stage.act({ do: 'command', text: '[1' })")
+    page.value("clusterView.player.isPlaying = true;"
+               "clusterView.act({ do: 'command', text: '[1' })")
     page.wait(".status", lambda text: "invalid JSON" in text)
-    seen["plays_on"] = page.value("stage.player.isPlaying")
+    seen["plays_on"] = page.value("clusterView.player.isPlaying")
     page.keys(" ", "1")
-    page.value("stage.act({ do: 'command', text: '[1' })")
+    page.value("clusterView.act({ do: 'command', text: '[1' })")
     page.idle()
     seen["in_view"] += page.all(".status.error, [data-key=c]", IN_VIEW)
     page.play("figure_8")
@@ -230,7 +231,7 @@ def hostile(page):
     page.keys("End")
     seen["violation"] = page.text(".sentence.violation")
     seen["clock"] = [page.text(".transport time"),
-                     page.value("stage.player.t")]
+                     page.value("clusterView.player.t")]
     seen["live"] = look()
     page.visit(page.download(lambda: page.keys("S"), "play.html").as_uri())
     seen["shared"] = look()

@@ -268,8 +268,8 @@ describe("the HTML report in a browser #once #all", function()
     assert.equal("Violation: x y", found.said)
   end)
 
-  it("the stage has Figure 8's logs on the first screen, and moves with the"
-    .. " lanes", function()
+  it("the cluster view has Figure 8's logs on the first screen, and moves with"
+    .. " the lanes", function()
     local run
     dofile("scripts/paper/figure_8.lua"):run { seed = 1, keep_steps = 20000,
       watch = function(handle, result)
@@ -331,7 +331,7 @@ describe("the HTML report in a browser #once #all", function()
       out.slider = slider.max;
       slider.value = slider.max - 1000;
       slider.dispatchEvent(new Event("input"));
-      out.early = D.to - stage.player.t;
+      out.early = D.to - clusterView.player.t;
       press("0"); await later();
       const [from, to] = D.gaps[0];
       out.share = (X(to) - X(from)) / W;

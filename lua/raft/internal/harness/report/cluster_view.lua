@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- cluster_view.lua - builds HTML pages around the stage, which shows a playback
--- (frames.lua) as a ring of members with their logs. Reports, luaraft play and
--- the files that it shares all use it.
+-- cluster_view.lua - builds HTML pages around the cluster view, which shows a
+-- playback (frames.lua) as a ring of members with their logs. Reports, luaraft
+-- play and the files that it shares all use it.
 --
 -- The scripts and style sheets of the directory cluster_view/ are copied into
 -- each page, and the page's policy forbids loading anything else.
@@ -53,8 +53,8 @@ $script}
 local POLICY = "default-src 'none'; style-src 'unsafe-inline';"
   .. " script-src 'unsafe-inline'"
 
---- The element that a page's script passes to the class Stage.
-cluster_view.ELEMENT = '<div id="stage" tabindex="-1"></div>'
+--- The element that a page's script passes to the class ClusterView.
+cluster_view.ELEMENT = '<div id="cluster-view" tabindex="-1"></div>'
 
 --- Escapes text for use in HTML.
 ---@param text any
@@ -66,14 +66,14 @@ end
 
 ---@class ClusterViewPage
 ---@field title string plain text
----@field script string? runs last, and alone sees the names of the stage's
---- scripts. Without it, the page has no stage
+---@field script string? runs last, and alone sees the names of the cluster
+--- view's scripts. Without it, the page has no cluster view
 ---@field playback table? becomes the JSON in the element with the id "playback"
 ---@field body string? HTML; by default only cluster_view.ELEMENT
 ---@field style string? CSS
 ---@field connects boolean? whether the page may send requests to its server
 
---- Makes a page with the stage.
+--- Makes a page with the cluster view.
 ---@param page ClusterViewPage
 ---@return string html
 function cluster_view.page(page)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- frames.lua - a simulated run as a list of frames, which the stage draws.
+-- frames.lua - a simulated run as a list of frames, which the cluster view
+-- draws.
 --
 -- luaraft play, its shared pages and --view all draw a playback. A frame is one
 -- event, and has only what that event changed. Times are microseconds.

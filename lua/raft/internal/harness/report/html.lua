@@ -2,8 +2,8 @@
 --
 -- html.lua - renders a run as one HTML file that works without a network.
 --
--- A simulated run begins with the stage (report/cluster_view.lua). Below it,
--- the scripts of report/timeline draw the run as a timeline, from JSON that
+-- A simulated run begins with the cluster view (report/cluster_view.lua). Below
+-- it, the scripts of report/timeline draw the run as a timeline, from JSON that
 -- timeline/data.js reads. All text of a run is escaped, so that it cannot
 -- become markup or code.
 
@@ -164,7 +164,7 @@ local SCRIPTS = { "data.js", "draw.js", "arrow.js", "notes.js", "list.js",
   "calls.js", "output.js", "view.js" }
 
 local BODY = [==[
-$stage
+$cluster
 <header>$heading<div id="sum"></div>$tour$violation$verdict
 <ol id="marked" class="story" aria-label="operations of the counterexample"
  hidden></ol>
@@ -224,7 +224,7 @@ function report_html.page(run)
   end
   local values = {
     verdict = run.verdict and verdict_html(run.verdict) or "",
-    stage = frames and cluster_view.ELEMENT or "",
+    cluster = frames and cluster_view.ELEMENT or "",
     heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",
     anomalies = report_anomalies.section(run),
     calls = report_calls.section(run), output = report_output.section,

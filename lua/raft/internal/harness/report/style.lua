@@ -4,10 +4,10 @@
 -- colours are in cluster_view/theme.css.
 
 return [==[
-#stage { height: calc(100vh - 38px); }
-@media (max-width: 960px) { #stage { height: auto; } }
+#cluster-view { height: calc(100vh - 38px); }
+@media (max-width: 960px) { #cluster-view { height: auto; } }
 header { padding: 14px 20px 8px; }
-#stage + header { padding-top: 6px; border-top: 1px solid var(--faint); }
+#cluster-view + header { padding-top: 6px; border-top: 1px solid var(--faint); }
 #sum { color: var(--soft); margin-top: 2px; }
 #verdict { margin: 6px 0 0; overflow-wrap: anywhere; }
 #bad { display: flex; gap: 10px; align-items: baseline; text-align: left;

@@ -24,7 +24,8 @@ end
 function page.share(playback)
   return cluster_view.page { title = playback.title or "run",
     playback = playback,
-    script = "window.stage = Stage.ofPage(); window.stage.begin();\n" }
+    script = "window.clusterView = ClusterView.ofPage();"
+      .. " window.clusterView.begin();\n" }
 end
 
 return page

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 //
-// cluster_view.js - the stage: puts the parts together, and handles the
+// cluster_view.js - puts the parts of the view together, and handles the
 // keyboard.
 //
 // This class shows a recorded playback. The page of luaraft play extends it
@@ -9,7 +9,7 @@
 /* global describeChoice, drawCalls, drawEvents, drawLogs, drawRing,
    drawSentence, drawStates, drawSteps, drawTransport, Playback, h, keyButton,
    LOGS, logsLegend, patch, Player, ringLegend, SPEEDS, textOf */
-/* exported Stage */
+/* exported ClusterView */
 
 const VIEWING_KEYS = [["Space", "play or pause"],
   ["← →", "one event back or forward"], ["Home End", "the start or the end"],
@@ -21,7 +21,7 @@ const VIEWING_KEYS = [["Space", "play or pause"],
   ["[ ]", "earlier or later entries"], ["Esc", "clear the selection"],
   ["q", "show heartbeats and other routine events"], ["d", "light or dark"]];
 
-class Stage {
+class ClusterView {
   /**
    * @param {HTMLElement} root the element to fill
    * @param {Playback} playback
@@ -45,12 +45,12 @@ class Stage {
     }
   }
 
-  /** The stage for the playback that ../cluster_view.lua put into the page. */
+  /** The view of the playback that ../cluster_view.lua put into the page. */
   static ofPage(options) {
     const playback =
       JSON.parse(document.getElementById("playback").textContent);
-    return new Stage(document.getElementById("stage"), new Playback(playback),
-      options);
+    return new ClusterView(document.getElementById("cluster-view"),
+      new Playback(playback), options);
   }
 
   show(playback) {
@@ -277,7 +277,7 @@ class Stage {
       keyButton("Keys", "?", () => this.openDialog("help")));
   }
 
-  /** Draws the stage now, and again for as long as it moves. */
+  /** Draws the cluster view now, and again for as long as it moves. */
   draw() {
     const { player, root } = this;
     patch(root, [this.drawTop(),

@@ -76,7 +76,7 @@ function patch(parent, children) {
   while (parent.childNodes.length > children.length) parent.lastChild.remove();
 }
 
-/** A button that shows its key. Stage.onKey presses it. */
+/** A button that shows its key. ClusterView.onKey presses it. */
 function keyButton(label, key, onclick, props) {
   return h("button", { type: "button", "data-key": key, onclick, ...props },
     label, key && h("kbd", { "aria-hidden": "true" }, key));

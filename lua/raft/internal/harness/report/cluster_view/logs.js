@@ -56,24 +56,24 @@ function drawProgress(peer, indexes, width) {
       { d: `M${edge(peer.next) - width / 2} ${y - 5}l6 9h-12z` }));
 }
 
-function drawLog(stage, member, row, indexes, leader) {
-  const playback = stage.player.playback, id = member.id;
+function drawLog(view, member, row, indexes, leader) {
+  const playback = view.player.playback, id = member.id;
   const width = (LOGS.width - LOGS.left - 4) / indexes.length;
   const peer = leader && listOf(leader.peers).find(p => p.id === id);
   const leads = member.role === "leader" && member.state !== "down";
   const who = { type: "member", id };
   return h("g.log", { "data-log": id, class: member.state,
     transform: `translate(0 ${LOGS.top + row * LOGS.row})` },
-  h("g.owner", { onclick: () => stage.choose(who),
+  h("g.owner", { onclick: () => view.choose(who),
     class: termClass(member.term) + (leads ? " leads" : "")
-      + stage.chosenClass(who) },
+      + view.chosenClass(who) },
   h("circle", { cx: 19, cy: 17, r: 15 }), h("text", { x: 19, y: 22.5 }, id)),
   indexes.map((index, i) => {
     const term = termAt(member, index), entry = playback.entry(index, term);
     const choice = { type: "entry", id, index };
     return h("g", { transform: `translate(${LOGS.left + i * width} 0)`,
-      "data-index": index, class: stage.chosenClass(choice),
-      onclick: term === undefined ? null : () => stage.choose(choice) },
+      "data-index": index, class: view.chosenClass(choice),
+      onclick: term === undefined ? null : () => view.choose(choice) },
     entryBox(member, index, { width, height: LOGS.box },
       entry.kind === "command" && entry.text
         || KIND_LABELS.get(entry.kind) || textOf(entry.kind) || " "));
@@ -83,14 +83,14 @@ function drawLog(stage, member, row, indexes, leader) {
   peer && id !== leader.id && drawProgress(peer, indexes, width));
 }
 
-function drawLogs(stage) {
-  const { player, chosen } = stage, moment = player.moment();
+function drawLogs(view) {
+  const { player, chosen } = view, moment = player.moment();
   const members = player.playback.ids().map(id => moment.member(id));
   const end = Math.max(0, ...members.map(m => m.last));
-  const columns = end < LOGS.fewest || stage.anchor ? LOGS.fewest
+  const columns = end < LOGS.fewest || view.anchor ? LOGS.fewest
     : Math.min(LOGS.most, end + 1);
   // One more column than entries, for the leader's next index.
-  const indexes = logRange(end + 1, columns, stage.anchor);
+  const indexes = logRange(end + 1, columns, view.anchor);
   const width = (LOGS.width - LOGS.left - 4) / columns;
   const picked = chosen && chosen.type === "member" && moment.member(chosen.id);
   const leader = picked && listOf(picked.peers).length ? picked
@@ -102,7 +102,7 @@ function drawLogs(stage) {
       + indexes.map(i => termAt(m, i)).join(" ").trim()).join(", ") },
   h("g", indexes.map((index, i) => index % every === 0 && h("text.index",
     { x: LOGS.left + (i + 0.5) * width, y: 13 }, index))),
-  members.map((member, row) => drawLog(stage, member, row, indexes, leader)));
+  members.map((member, row) => drawLog(view, member, row, indexes, leader)));
 }
 
 /** The logs of one moment in little space, for the steps of a story. */
@@ -136,9 +136,9 @@ function logsLegend() {
 }
 
 /** For a program without logs: the fields of each member's state. */
-function drawStates(stage) {
-  const moment = stage.player.moment();
-  const ids = stage.player.playback.ids();
+function drawStates(view) {
+  const moment = view.player.moment();
+  const ids = view.player.playback.ids();
   if (!ids.some(id => listOf(moment.member(id).shown).length)) {
     return h("div.states", h("p", "No member shows a state."));
   }

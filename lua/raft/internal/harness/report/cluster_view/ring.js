@@ -57,8 +57,8 @@ function between(a, b, part, margin = 0, aside = 0) {
     angle: Math.atan2(dy, dx) * 180 / Math.PI };
 }
 
-function drawLink(stage, layout, from, to) {
-  const moment = stage.player.moment();
+function drawLink(view, layout, from, to) {
+  const moment = view.player.moment();
   const a = layout.places.get(from), b = layout.places.get(to);
   const there = moment.isCut(from, to), back = moment.isCut(to, from);
   const line = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
@@ -66,8 +66,8 @@ function drawLink(stage, layout, from, to) {
   // The arrow on a link that is cut one way shows the way that still works.
   const mark = there ? between(b, a, 0.53) : between(a, b, 0.47);
   return h("g.link", { "data-link": from + "-" + to,
-    class: (there || back ? "cut" : "") + stage.chosenClass(choice),
-    onclick: () => stage.choose(choice) },
+    class: (there || back ? "cut" : "") + view.chosenClass(choice),
+    onclick: () => view.choose(choice) },
   h("line.reach", { ...line }), h("line.wire", { ...line }),
   (there || back) && h("path", {
     transform: `${shiftTo(mark)} rotate(${mark.angle})`,
@@ -75,12 +75,12 @@ function drawLink(stage, layout, from, to) {
 }
 
 /** A large ring has hundreds of links, so it shows only those in use. */
-function drawLinks(stage, layout, ids) {
-  const used = new Set(stage.player.messages()
+function drawLinks(view, layout, ids) {
+  const used = new Set(view.player.messages()
     .flatMap(m => [m.from + "-" + m.to, m.to + "-" + m.from]));
   return ids.map(from => ids.filter(to => to > from
     && (ids.length <= MOST_LINKED || used.has(from + "-" + to)))
-    .map(to => drawLink(stage, layout, from, to)));
+    .map(to => drawLink(view, layout, from, to)));
 }
 
 function drawTimer(member, t, radius) {
@@ -102,22 +102,22 @@ function drawVotes(member, { places, scale }, y) {
     class: listOf(member.votes).includes(id) && "granted" })));
 }
 
-function drawMember(stage, layout, id) {
-  const moment = stage.player.moment(), member = moment.member(id);
+function drawMember(view, layout, id) {
+  const moment = view.player.moment(), member = moment.member(id);
   const place = layout.places.get(id), size = layout.size;
   const leads = member.role === "leader" && member.state !== "down";
   const role = roleName(member, moment), choice = { type: "member", id };
-  const first = stage.player.playback.setup.names_from;
+  const first = view.player.playback.setup.names_from;
   const isAbove = place.y < RING.y;
   return h("g.member", { transform: shiftTo(place), "data-member": id,
     "data-role": role, "data-term": member.term,
     class: [termClass(member.term), member.state, leads ? "leads" : "",
-      stage.player.latest().member === id ? "subject" : "",
-      stage.chosenClass(choice)].join(" "),
-    onclick: () => stage.choose(choice) },
+      view.player.latest().member === id ? "subject" : "",
+      view.chosenClass(choice)].join(" "),
+    onclick: () => view.choose(choice) },
   h("circle.halo", { r: size + 13 }),
   h("circle.body", { r: leads ? size + 5 : size }),
-  drawTimer(member, stage.player.t, size + 5),
+  drawTimer(member, view.player.t, size + 5),
   h("g", { transform: `scale(${size / 35})` },
     leads && h("path.crown", { d: "M-11-21l-2-12 7 5 6-8 6 8 7-5-2 12z" }),
     h("text.id", { y: member.term ? 4 : 9 },
@@ -181,13 +181,13 @@ function messagePart(message, player) {
     : Math.min(0.35, (player.t - message.sent) / player.playback.delay);
 }
 
-function drawMessages(stage, layout) {
-  const shown = stage.player.messages().filter(m => layout.places.has(m.from)
+function drawMessages(view, layout) {
+  const shown = view.player.messages().filter(m => layout.places.has(m.from)
     && layout.places.has(m.to)).slice(-MOST_MESSAGES);
   const placed = [];
   for (const message of shown) {
     const spot = aside => between(layout.places.get(message.from),
-      layout.places.get(message.to), messagePart(message, stage.player),
+      layout.places.get(message.to), messagePart(message, view.player),
       layout.size + 30 * layout.scale, aside * layout.scale);
     const isFree = p => placed.every(({ at }) =>
       Math.hypot(at.x - p.x, at.y - p.y) > 17 * layout.scale);
@@ -205,8 +205,8 @@ function drawMessages(stage, layout) {
     // A moving target may be gone before a click ends.
     return h("g.message", { "data-message": message.id,
       transform: `${shiftTo(at)} scale(${layout.scale})`,
-      class: messageClass(message) + stage.chosenClass(choice),
-      onpointerdown: () => stage.choose(choice) },
+      class: messageClass(message) + view.chosenClass(choice),
+      onpointerdown: () => view.choose(choice) },
     h("circle.halo", { r: 20 }),
     !message.lost && h("path.nose",
       { transform: `rotate(${at.angle})`, d: "M16-5l8 5-8 5z" }),
@@ -216,28 +216,28 @@ function drawMessages(stage, layout) {
 }
 
 /** Members that have never run wait in a corner. */
-function drawSpares(stage) {
-  const playback = stage.player.playback, ids = playback.ids();
+function drawSpares(view) {
+  const playback = view.player.playback, ids = playback.ids();
   const spares = playback.allIds().filter(id => !ids.includes(id));
   return h("g.spares", spares.length > 0 && h("text", { x: 8, y: 14 }, "spare"),
     spares.map((id, i) => h("g.member.down", { "data-member": id,
       transform: shiftTo({ x: 21 + 32 * i, y: 36 }),
-      class: stage.chosenClass({ type: "member", id }),
-      onclick: () => stage.choose({ type: "member", id }) },
+      class: view.chosenClass({ type: "member", id }),
+      onclick: () => view.choose({ type: "member", id }) },
     h("circle.halo", { r: 17 }), h("circle.body", { r: 13 }),
     h("text", { y: 5 }, id))));
 }
 
-function drawRing(stage) {
-  const ids = stage.player.playback.ids(), layout = ringLayout(ids);
-  const moment = stage.player.moment();
+function drawRing(view) {
+  const ids = view.player.playback.ids(), layout = ringLayout(ids);
+  const moment = view.player.moment();
   return h("svg.ring", { viewBox: `0 0 ${RING.width} ${RING.height}`,
     role: "img", "aria-label": ids.map(id => `member ${id}: `
       + roleName(moment.member(id), moment)).join(", ") },
-  h("g", drawLinks(stage, layout, ids)),
-  stage.isLive && drawSpares(stage),
-  h("g", ids.map(id => drawMember(stage, layout, id))),
-  h("g", drawMessages(stage, layout)));
+  h("g", drawLinks(view, layout, ids)),
+  view.isLive && drawSpares(view),
+  h("g", ids.map(id => drawMember(view, layout, id))),
+  h("g", drawMessages(view, layout)));
 }
 
 function ringLegend() {

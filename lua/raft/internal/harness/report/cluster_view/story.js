@@ -20,8 +20,8 @@ function latestEvents(player) {
   return stops.slice(Math.max(0, end - MOST_EVENTS), end).reverse();
 }
 
-function drawSentence(stage) {
-  const { player } = stage, { playback } = player, step = player.storyStep();
+function drawSentence(view) {
+  const { player } = view, { playback } = player, step = player.storyStep();
   const frame = player.latest(), { violation, solved } = frame;
   const isWaiting = player.t === playback.from && !player.isPlaying;
   let above = null, text = isWaiting && !violation ? "" : sentenceOf(frame);
@@ -48,14 +48,14 @@ function drawSentence(stage) {
   h("p.now", text || !above && "Press Space to play, or → for one event."));
 }
 
-function drawEvents(stage) {
-  const { player } = stage, { playback } = player;
+function drawEvents(view) {
+  const { player } = view, { playback } = player;
   return h("ol.events", { "aria-label": "latest events" },
     latestEvents(player).map(count => {
       const frame = playback.frames[count - 1];
       return h("li", { onclick: () => player.seek(count),
         class: (frame.violation || frame.action) && "action" },
-      h("time", stage.clock(frame.t)), h("span", sentenceOf(frame)));
+      h("time", view.clock(frame.t)), h("span", sentenceOf(frame)));
     }));
 }
 
@@ -75,8 +75,8 @@ function drawStep(player, step) {
 }
 
 /** A card for each step, with the logs as that step leaves them. */
-function drawSteps(stage) {
-  const { player } = stage, count = player.playback.notes.length;
+function drawSteps(view) {
+  const { player } = view, count = player.playback.notes.length;
   if (!count) return null;
   const first = Math.max(0,
     Math.min(count - MOST_STEPS, player.storyStep() - MOST_STEPS / 2));

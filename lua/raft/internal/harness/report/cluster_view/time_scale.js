@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT
 //
 // time_scale.js - a time scale on which each gap of a run (see report/html.lua)
-// is short. The stage and the timeline draw on it, and label with real times.
+// is short. The cluster view and the timeline draw on it, and label with real
+// times.
 
 /* exported Folds */
 

@@ -50,12 +50,12 @@ function drawMarks(playback, span) {
 
 let drawnMarks = {};
 
-function drawTimeLine(stage) {
-  const { player } = stage, { playback } = player;
+function drawTimeLine(view) {
+  const { player } = view, { playback } = player;
   const offset = t => playback.folds.between(playback.from, t);
   const length = Math.max(1, offset(playback.to));
   // A growing playback gets room ahead, so that its marks mostly stand still.
-  let span = stage.canGrow() ? 1e6 : length;
+  let span = view.canGrow() ? 1e6 : length;
   while (span < length) span *= 1.5;
   const version = [playback.frames.length, playback.to, span].join();
   if (drawnMarks.frames !== playback.frames || drawnMarks.version !== version) {
@@ -65,7 +65,7 @@ function drawTimeLine(stage) {
   return h("div.timeline", drawnMarks.tag,
     h("input", { type: "range", "aria-label": "time", min: 0, max: span,
       step: "any", value: offset(player.t),
-      "aria-valuetext": stage.clock(player.t),
+      "aria-valuetext": view.clock(player.t),
       oninput: ({ target }) => {
         player.seekTime(
           Math.round(playback.folds.after(playback.from,
@@ -74,16 +74,16 @@ function drawTimeLine(stage) {
       } }));
 }
 
-function drawTransport(stage) {
-  const { player } = stage;
+function drawTransport(view) {
+  const { player } = view;
   return h("div.transport",
     iconButton("back", "One event back (←)", "ArrowLeft", () => player.back()),
     iconButton(player.isPlaying ? "pause" : "play",
       player.isPlaying ? "Pause (Space)" : "Play (Space)", " ",
-      () => stage.playOrPause()),
+      () => view.playOrPause()),
     iconButton("forward", "One event forward (→)", "ArrowRight",
-      () => stage.forward()),
-    h("time", stage.clock(player.t)), drawTimeLine(stage),
+      () => view.forward()),
+    h("time", view.clock(player.t)), drawTimeLine(view),
     h("select.speed", { "aria-label": "speed", title: "Speed (+ and −)",
       value: player.speed,
       onchange: event => { player.speed = Number(event.target.value); } },

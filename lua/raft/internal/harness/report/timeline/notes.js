@@ -39,9 +39,9 @@ function listMarked() {
   }
   list.hidden = !MARKED.length;
 }
-/* The stage, if there is one, shows the notes as steps. */
+/* The cluster view, if there is one, shows the notes as steps. */
 function listNotes() {
-  if (byId("stage")) return;
+  if (byId("cluster-view")) return;
   const list = byId("story");
   for (const n of D.notes) {
     const item = document.createElement("li");

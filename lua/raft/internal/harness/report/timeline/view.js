@@ -59,7 +59,7 @@ function show(t) {
 }
 const fit = () => setView(-Infinity, Infinity);
 
-/* ---- the time that the stage shows (see cluster_view/timeline.js) ---- */
+/* ---- the time of the cluster view (see cluster_view/timeline.js) ---- */
 const playhead = { t: null, follows: false, seek: () => {} };
 function drawPlayhead() {
   const t = playhead.t, mark = byId("playhead");

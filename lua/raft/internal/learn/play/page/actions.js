@@ -18,17 +18,17 @@ const ACTING_KEYS = [["c", "crash or start the member"],
   ["v", "change the members"], ["o", "open a story or a challenge"],
   ["s S", "save a scenario; share a page"]];
 
-const actionButton = (stage, label, key, request, props) =>
-  keyButton(label, key, () => stage.act(request),
+const actionButton = (view, label, key, request, props) =>
+  keyButton(label, key, () => view.act(request),
     { "data-do": request.do, ...props });
 
-function memberActions(stage, { id }) {
-  const { playback } = stage.player, moment = stage.player.moment();
+function memberActions(view, { id }) {
+  const { playback } = view.player, moment = view.player.moment();
   const { state, role } = moment.member(id), isDown = state === "down";
   const others = playback.ids().filter(other => other !== id);
   const isCut = other => moment.isCut(id, other) || moment.isCut(other, id);
   const button = (label, key, name, disabled) =>
-    actionButton(stage, label, key, { do: name, member: id }, { disabled });
+    actionButton(view, label, key, { do: name, member: id }, { disabled });
   return [h("div.buttons",
     isDown ? button("Start", "c", "start") : button("Crash", "c", "crash"),
     button("Restart", "r", "restart", isDown),
@@ -36,27 +36,27 @@ function memberActions(stage, { id }) {
       : button("Pause", "p", "pause", isDown),
     others.length && others.every(isCut) ? button("Reconnect", "i", "rejoin")
       : button("Isolate", "i", "isolate"),
-    stage.can().members && [
+    view.can().members && [
       button("Make leader", "t", "transfer", isDown || role === "leader"),
       button("Snapshot", "z", "snapshot", isDown)]),
   h("div.links", h("span", "Cut link ", h("kbd", "l")), others.map(to =>
     h("button", { type: "button", "data-key": "l " + to,
       "aria-label": "cut the link to " + to, "aria-pressed": String(isCut(to)),
       onclick: () =>
-        stage.act({ do: isCut(to) ? "mend" : "cut", from: id, to }) }, to)))];
+        view.act({ do: isCut(to) ? "mend" : "cut", from: id, to }) }, to)))];
 }
 
-function messageActions(stage, { id }) {
-  const disabled = !stage.player.moment().flying.has(id);
+function messageActions(view, { id }) {
+  const disabled = !view.player.moment().flying.has(id);
   return h("div.buttons",
-    actionButton(stage, "Drop", "x", { do: "drop", message: id }, { disabled }),
-    actionButton(stage, "Delay", "w", { do: "delay", message: id },
+    actionButton(view, "Drop", "x", { do: "drop", message: id }, { disabled }),
+    actionButton(view, "Delay", "w", { do: "delay", message: id },
       { disabled }));
 }
 
-function linkActions(stage, { from, to }) {
-  const moment = stage.player.moment();
-  const button = (name, key, isCut, request) => actionButton(stage,
+function linkActions(view, { from, to }) {
+  const moment = view.player.moment();
+  const button = (name, key, isCut, request) => actionButton(view,
     (isCut ? "Heal " : "Cut ") + name, key,
     { do: isCut ? "mend" : "cut", ...request });
   const oneWay = (a, b, key) => button(`${a} → ${b}`, key, moment.isCut(a, b),
@@ -66,24 +66,24 @@ function linkActions(stage, { from, to }) {
       { from, to }));
 }
 
-function drawChoiceActions(stage) {
+function drawChoiceActions(view) {
   const draw = { member: memberActions, message: messageActions,
-    link: linkActions }[stage.chosen.type];
-  return draw && h("div.actions", draw(stage, stage.chosen));
+    link: linkActions }[view.chosen.type];
+  return draw && h("div.actions", draw(view, view.chosen));
 }
 
-function drawClusterActions(stage) {
+function drawClusterActions(view) {
   return h("div.buttons",
-    actionButton(stage, "Heal all links", "h", { do: "heal" },
-      { disabled: !stage.player.moment().cuts.length }),
-    stage.can().members
-      && keyButton("Members…", "v", () => stage.openDialog("members")));
+    actionButton(view, "Heal all links", "h", { do: "heal" },
+      { disabled: !view.player.moment().cuts.length }),
+    view.can().members
+      && keyButton("Members…", "v", () => view.openDialog("members")));
 }
 
 /** Sends the command. "set x 1" then becomes "set x 2": entries differ. */
-function sendCommand(stage, form) {
+function sendCommand(view, form) {
   const { text, kind, member } = form.elements;
-  stage.act({ do: "command", text: text.value, kind: kind.value,
+  view.act({ do: "command", text: text.value, kind: kind.value,
     member: Number(member.value) });
   text.value = text.value.replace(/^(set \S+ )(\d{1,9})$/,
     (_, start, number) => start + (Number(number) + 1));
@@ -107,13 +107,13 @@ function drawUsages(usages) {
       onclick: event => choose(event.target.form, usage) }, textOf(usage))));
 }
 
-function drawCommandForm(stage) {
-  const { playback } = stage.player;
+function drawCommandForm(view) {
+  const { playback } = view.player;
   const option = (value, label) => h("option", { value }, label);
   return h("form.command", { key: playback.setup,
     onsubmit: event => {
       event.preventDefault();
-      sendCommand(stage, event.target);
+      sendCommand(view, event.target);
     } },
   h("input", { type: "text", name: "text", "aria-label": "command",
     value: textOf(playback.setup.example), autocomplete: "off", "data-key": "/",
@@ -121,7 +121,7 @@ function drawCommandForm(stage) {
   keyButton("Send", "a", null, { type: "submit" }),
   h("select", { name: "kind", "aria-label": "kind of call",
     onchange: event => matchKind(event.target.form.elements) },
-  ["write", ...listOf(stage.can().reads)].map(kind =>
+  ["write", ...listOf(view.can().reads)].map(kind =>
     option(kind, /^(write|read)$/.test(kind) ? kind : kind + " read"))),
   h("select", { name: "member", "aria-label": "receiver" },
     option(0, "to the leader"),
@@ -130,23 +130,23 @@ function drawCommandForm(stage) {
 }
 
 /** Starts the spare members that are added, and asks for the change. */
-function changeMembers(stage, form) {
-  const { playback } = stage.player;
+function changeMembers(view, form) {
+  const { playback } = view.player;
   const having = part => playback.allIds()
     .filter(id => form.elements["member" + id].value === part);
   const voters = having("voter"), learners = having("learner");
-  stage.act(...[...voters, ...learners].filter(id => !playback.used.has(id))
+  view.act(...[...voters, ...learners].filter(id => !playback.used.has(id))
     .map(member => ({ do: "start", member })),
   { do: "members", voters, learners });
 }
 
-function drawMembersForm(stage) {
-  const { voters, learners } = stage.player.moment().authority();
+function drawMembersForm(view) {
+  const { voters, learners } = view.player.moment().authority();
   const partOf = id => listOf(voters).includes(id) ? "voter"
     : listOf(learners).includes(id) ? "learner" : "not a member";
   return h("form", { method: "dialog", key: [voters, learners].join("/"),
-    onsubmit: event => changeMembers(stage, event.target) },
-  stage.player.playback.allIds().map(id => h("label", "Member " + id,
+    onsubmit: event => changeMembers(view, event.target) },
+  view.player.playback.allIds().map(id => h("label", "Member " + id,
     h("select", { name: "member" + id, value: partOf(id) },
       ["voter", "learner", "not a member"].map(part => h("option", part))))),
   h("button.primary", { type: "submit" }, "Ask the leader"));

@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: MIT
 //
-// live.js - the stage of luaraft play: its playback grows as it plays, and
-// actions at the playhead replace the playback's future.
+// live.js - the cluster view of luaraft play: its playback grows as it plays,
+// and actions at the playhead replace the playback's future.
 
 /* global ACTING_KEYS, drawBugMenu, drawCalls, drawChallenge, drawChoiceActions,
    drawClusterActions, drawCommandForm, drawLibrary, drawMembersForm, h,
-   keyButton, listOf, Playback, prefersStill, Refusal, Server, Stage, textOf */
+   keyButton, listOf, Playback, prefersStill, Refusal, Server, ClusterView,
+   textOf */
 
 // How far the playback is kept ahead of the playhead, in real milliseconds. An
 // action behind the end of the playback costs the server a replay.
 const AHEAD_MS = 150;
 const MOST_WAITING = 4; // a key that is held down queues no more steps
 
-class LiveStage extends Stage {
+class LiveView extends ClusterView {
   constructor(root) {
     super(root, new Playback({ title: "luaraft play" }));
     this.isLive = true;
@@ -210,7 +211,8 @@ class LiveStage extends Stage {
   }
 }
 
-const stage = window.stage = new LiveStage(document.getElementById("stage"));
-stage.focus();
-stage.draw();
-stage.open({ do: "look" });
+const clusterView = window.clusterView =
+  new LiveView(document.getElementById("cluster-view"));
+clusterView.focus();
+clusterView.draw();
+clusterView.open({ do: "look" });

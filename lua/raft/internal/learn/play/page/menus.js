@@ -5,15 +5,15 @@
 /* global h, keyButton, listOf, textOf */
 /* exported drawLibrary, drawBugMenu, drawChallenge */
 
-function drawLibrary(stage) {
-  const { setup } = stage.player.playback;
+function drawLibrary(view) {
+  const { setup } = view.player.playback;
   const item = (request, isCurrent, title, text) => h("button.item", {
     type: "button", "data-story": request.story,
     "data-challenge": request.challenge,
     "aria-current": isCurrent && "true",
     onclick: event => {
       event.target.closest("dialog").close();
-      stage.open({ do: "open", ...request });
+      view.open({ do: "open", ...request });
     } }, h("span", textOf(title)), text && h("small", textOf(text)));
   return h("div.shelves",
     h("div", h("h2", "Free play"),
@@ -28,8 +28,8 @@ function drawLibrary(stage) {
 }
 
 /** A dialog, because each choice restarts the run. */
-function drawBugMenu(stage) {
-  const { bugs, bug } = stage.player.playback.setup;
+function drawBugMenu(view) {
+  const { bugs, bug } = view.player.playback.setup;
   return [h("p.soft", "The run starts again, with this mistake in the engine."),
     h("div.columns", [{ name: "", text: "the correct engine" }, ...listOf(bugs)]
       .sort((a, b) => a.name < b.name ? -1 : 1)
@@ -37,18 +37,18 @@ function drawBugMenu(stage) {
         "data-bug": name, "aria-current": name === (bug || "") && "true",
         onclick: event => {
           event.target.closest("dialog").close();
-          stage.open({ do: "bug", name });
+          view.open({ do: "bug", name });
         } }, h("span", name || "No bug"), h("small", textOf(text)))))];
 }
 
 /** The goal of the challenge, with its hint. */
-function drawChallenge(stage) {
-  const { playback } = stage.player, { setup } = playback;
+function drawChallenge(view) {
+  const { playback } = view.player, { setup } = playback;
   const challenges = listOf(setup.challenges);
   const place = challenges.findIndex(({ name }) => name === setup.challenge);
   if (place < 0) return null;
   const { name, goal, hint } = challenges[place], next = challenges[place + 1];
-  const begin = challenge => () => stage.open({ do: "open", challenge });
+  const begin = challenge => () => view.open({ do: "open", challenge });
   return h("section.card.challenge",
     { key: setup, class: playback.solved > 0 && "solved" },
     h("div.head", h("h2", playback.solved ? "✓ Solved"
