@@ -63,12 +63,12 @@ local function correct(self, failure, count)
 end
 
 --- Asks the queries that were answered up to a time.
----@param playing raft.upgrade.LogReplay
+---@param replayer raft.upgrade.LogReplay
 ---@param time number
-function Queries:ask(playing, time)
+function Queries:ask(replayer, time)
   for query in function() return take_before(self.file, time) end do
-    local status, answer = playing.machine:query(query.value,
-      { index = playing.index, time = query.time, client = query.client })
+    local status, answer = replayer.machine:query(query.value,
+      { index = replayer.index, time = query.time, client = query.client })
     local failure = log_replay.need(status, answer) ~= "ok" and answer or nil
     if failure ~= query.failure then
       correct(self, query.failure, 1)

@@ -35,11 +35,11 @@ local PAUSE_US = 100 * 1000
 
 local function publish(self)
   local report, path = self.report, self.base .. ".report"
-  if self.player then
+  if self.replayer then
     local notes = warnings.merge({}, self.earlier_notes)
-    warnings.merge(notes, self.player.machine:notes())
+    warnings.merge(notes, self.replayer.machine:notes())
     report.notes = self.queries:corrected(notes)
-    report.broken = self.player.machine:broken()
+    report.broken = self.replayer.machine:broken()
   end
   assert(output.swap(path, "own", version.encode(report)))
   self.published = core.now()
@@ -59,8 +59,8 @@ local function start(self, directory, last)
     has_commands = has_commands or entry.kind == "command"
   end))
   if first or has_commands or index > 0 or self.is_last then
-    local old = self.player
-    self.player = log_replay.new(directory, index, self.machine, first)
+    local old = self.replayer
+    self.replayer = log_replay.new(directory, index, self.machine, first)
     self.report.missed = self.report.missed + index - (old and old.index or 0)
     if old then
       warnings.merge(self.earlier_notes, old.machine:notes())
@@ -71,9 +71,9 @@ end
 
 -- A member may restart from its snapshot, so a restored state is checked too.
 local function maybe_restore(self)
-  if self.restored < self.snapshot and self.snapshot <= self.player.index then
+  if self.restored < self.snapshot and self.snapshot <= self.replayer.index then
     self.restored = self.snapshot
-    local difference = states.restore(self.player, self.queries:sample())
+    local difference = states.restore(self.replayer, self.queries:sample())
     if difference and not self.report.difference then
       self.report.difference, difference.time = difference, self.report.time
     end
@@ -81,18 +81,18 @@ local function maybe_restore(self)
 end
 
 local function apply(self, entry)
-  local playing, report = self.player, self.report
-  playing.machine:watch() -- the player may have opened another one
-  self.queries:ask(playing, entry.time)
-  local before = playing.proposed and log_replay.is_switch(entry)
-    and playing.stored
-    and state_diff.read(playing.machine, playing.stored.code,
-      playing.proposed.time)
+  local replayer, report = self.replayer, self.report
+  replayer.machine:watch() -- the replayer may have opened another one
+  self.queries:ask(replayer, entry.time)
+  local before = replayer.proposed and log_replay.is_switch(entry)
+    and replayer.stored
+    and state_diff.read(replayer.machine, replayer.stored.code,
+      replayer.proposed.time)
   report.time = entry.time
-  local result = playing:apply(entry)
+  local result = replayer:apply(entry)
   if before then
-    local found, code = { objections = {}, untried = {} }, playing.stored.code
-    state_diff.compare(found, before, playing.machine, code)
+    local found, code = { objections = {}, untried = {} }, replayer.stored.code
+    state_diff.compare(found, before, replayer.machine, code)
     warnings.merge(self.earlier_notes, remarks.of(found, code))
   end
   report.entries = report.entries + 1
@@ -103,7 +103,7 @@ local function apply(self, entry)
     end
   end
   maybe_restore(self)
-  need(not playing.machine:broken(), "an invariant is broken")
+  need(not replayer.machine:broken(), "an invariant is broken")
   if core.now() - self.published > PAUSE_US then
     publish(self)
   end
@@ -112,7 +112,7 @@ end
 -- ---- reading ---------------------------------------------------------------
 
 local function position(self)
-  return self.player and self.player.index or 0
+  return self.replayer and self.replayer.index or 0
 end
 
 local function last_term(directory)
@@ -173,10 +173,10 @@ local function open_logs(self)
 end
 
 local function read_log(self, directory, last)
-  if not self.player or directory.log.base > position(self) then
+  if not self.replayer or directory.log.base > position(self) then
     start(self, directory, last)
   end
-  if self.player then
+  if self.replayer then
     directory:each({ from = position(self) + 1, to = last, raw = true },
       function(entry) apply(self, entry) end)
     need(position(self) >= last, "the log cannot be read to its end", "busy")
@@ -192,11 +192,11 @@ local function catch_up(self)
       read_log(self, log.directory, log.last)
     end
   end
-  if self.is_last and self.player then
-    self.queries:ask(self.player, math.huge)
+  if self.is_last and self.replayer then
+    self.queries:ask(self.replayer, math.huge)
     maybe_restore(self)
     self.report.difference = self.report.difference
-      or states.compare_members(self.player, logs, self.machine)
+      or states.compare_members(self.replayer, logs, self.machine)
   end
   for _, log in ipairs(logs) do
     log.directory.survey:close()

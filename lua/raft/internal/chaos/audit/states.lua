@@ -35,29 +35,29 @@ end
 
 -- No client has asked in this state, so the watcher must not see it. All errors
 -- compare equal.
-local function answer_to(playing, query)
-  playing.machine:unwatch()
-  local status, answer = playing.machine:query(query.value,
-    { index = playing.index, time = query.time, client = query.client })
-  playing.machine:watch()
+local function answer_to(replayer, query)
+  replayer.machine:unwatch()
+  local status, answer = replayer.machine:query(query.value,
+    { index = replayer.index, time = query.time, client = query.client })
+  replayer.machine:watch()
   return log_replay.need(status, answer) == "ok" and version.encode(answer)
 end
 
 -- Returns a function that says which answer has changed since, if any. A query
 -- that changes its own answer proves nothing.
-local function keep_answers(playing, queries)
+local function keep_answers(replayer, queries)
   local answers, steady = {}, {}
   for i, query in ipairs(queries) do
-    answers[i] = answer_to(playing, query)
+    answers[i] = answer_to(replayer, query)
   end
   for i, query in ipairs(queries) do
-    steady[i] = answer_to(playing, query) == answers[i]
+    steady[i] = answer_to(replayer, query) == answers[i]
   end
-  local fields = queries[1] and playing.machine:view "fields"
+  local fields = queries[1] and replayer.machine:view "fields"
   return function()
     for i, query in ipairs(queries) do
-      if steady[i] and answer_to(playing, query) ~= answers[i] then
-        local new_fields = playing.machine:view "fields"
+      if steady[i] and answer_to(replayer, query) ~= answers[i] then
+        local new_fields = replayer.machine:view "fields"
         local place = new_fields and fields
           and core.machine_difference(new_fields, fields)
         return ("the query %s has another answer%s"):format(
@@ -68,12 +68,12 @@ local function keep_answers(playing, queries)
 end
 
 --- Restores the machine of the replay from its own snapshot.
----@param playing raft.upgrade.LogReplay
+---@param replayer raft.upgrade.LogReplay
 ---@param queries AuditQuery[] whose answers must stay
 ---@return AuditDifference?
-function states.restore(playing, queries)
-  local machine = playing.machine
-  local changed_answer = keep_answers(playing, queries)
+function states.restore(replayer, queries)
+  local machine = replayer.machine
+  local changed_answer = keep_answers(replayer, queries)
   local ok, pieces = pcall(log_replay.save, machine)
   if not ok or not pieces then
     return nil -- the watcher has warned
@@ -86,7 +86,7 @@ function states.restore(playing, queries)
   end
   return { name = "restored_state", text = ("after entry %.0f the restored"
     .. " state differs from that of which a snapshot was taken: %s"):format(
-    playing.index, place) }
+    replayer.index, place) }
 end
 
 -- Applies the entries that one of the logs has, up to the index 'last'.
@@ -102,10 +102,10 @@ local function advance(copy, logs, last)
 end
 
 -- A file that a fault has damaged, or a member has removed, proves nothing.
-local function compare_member(playing, log, logs, options)
+local function compare_member(replayer, log, logs, options)
   local index = 0
   for _, start in ipairs(log_replay.starts(log.directory)) do
-    if start <= playing.index then
+    if start <= replayer.index then
       index = start
     end
   end
@@ -117,9 +117,9 @@ local function compare_member(playing, log, logs, options)
     return nil
   end
   local place
-  if copy.stored and pcall(advance, copy, logs, playing.index)
-     and copy.index == playing.index then
-    place = place_of(sample(copy.machine), sample(playing.machine))
+  if copy.stored and pcall(advance, copy, logs, replayer.index)
+     and copy.index == replayer.index then
+    place = place_of(sample(copy.machine), sample(replayer.machine))
   end
   copy.machine:close()
   if not place then
@@ -142,16 +142,16 @@ end
 
 --- Compares the replay with each member's newest snapshot plus the later
 --- entries. Both are then at the same index, even if timers still fire.
----@param playing raft.upgrade.LogReplay
+---@param replayer raft.upgrade.LogReplay
 ---@param logs { id: integer, last: integer, directory: table }[] oldest first
 ---@param options table for bare.open
 ---@return AuditDifference?
-function states.compare_members(playing, logs, options)
-  if has_writing_query(playing.machine) then
+function states.compare_members(replayer, logs, options)
+  if has_writing_query(replayer.machine) then
     return nil
   end
   for _, log in ipairs(logs) do
-    local difference = compare_member(playing, log, logs, options)
+    local difference = compare_member(replayer, log, logs, options)
     if difference then
       return difference
     end

@@ -167,9 +167,9 @@ end
 ---@param after_each fun(entry: table, result: table?, client: string?)? gets a
 --- raw entry and the results of LogReplay:apply
 function replay.advance(self, last, after_each)
-  local playing = assert(self.replayer)
-  each_entry(self.source, playing.index, last, function(entry)
-    local ok, result, client = pcall(playing.apply, playing, entry)
+  local replayer = assert(self.replayer)
+  each_entry(self.source, replayer.index, last, function(entry)
+    local ok, result, client = pcall(replayer.apply, replayer, entry)
     if not ok then
       raise_at(entry.index, result)
     end
@@ -178,8 +178,8 @@ function replay.advance(self, last, after_each)
       after_each(entry, result, client)
     end
   end)
-  need(playing.index == last or nil, ("expected entry %.0f, which the member"
-    .. " has just removed: try again"):format(playing.index + 1), "busy")
+  need(replayer.index == last or nil, ("expected entry %.0f, which the member"
+    .. " has just removed: try again"):format(replayer.index + 1), "busy")
 end
 
 --- Asks look.lua about the state after the last applied entry.

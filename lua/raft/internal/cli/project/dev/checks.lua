@@ -58,22 +58,22 @@ local function find_broken(session, leader)
   if not session.copy then
     start_copy(session, leader.dir, ends)
   end
-  local playing = assert(session.copy.replayer)
-  playing.machine:forget() -- the complaint of the last call
-  while playing.index < last do
-    local entries = leader:operate("read_log", { playing.index + 1 })
+  local replayer = assert(session.copy.replayer)
+  replayer.machine:forget() -- the complaint of the last call
+  while replayer.index < last do
+    local entries = leader:operate("read_log", { replayer.index + 1 })
     for _, bytes in ipairs(log_replay.need(entries,
       "the log cannot be read")) do
-      if playing.index >= session.checked and session.handlers.has_invariants
+      if replayer.index >= session.checked and session.handlers.has_invariants
       then
-        playing.machine:watch(true)
+        replayer.machine:watch(true)
       end
-      playing:apply(core.survey_entry(bytes))
-      limit(playing.machine:status().bytes, ends)
+      replayer:apply(core.survey_entry(bytes))
+      limit(replayer.machine:status().bytes, ends)
     end
   end
-  session.checked = math.max(session.checked, playing.index)
-  return playing.machine:broken()
+  session.checked = math.max(session.checked, replayer.index)
+  return replayer.machine:broken()
 end
 
 -- Takes a snapshot of the copy. Of several failures in a row, only the first is
