@@ -7,8 +7,8 @@
 **   core.connection () -> a connection, with the methods is_lost and close
 **
 ** 'params' is encoded MessagePack, 'microseconds' is the time limit, and 'tls'
-** is a folder of certificates or nil. If the first argument contains a slash or
-** has no colon, it is taken as a member's directory, and the request goes to
+** is a directory of certificates or nil. If the first argument contains a slash
+** or has no colon, it is taken as a member's directory, and the request goes to
 ** the Unix socket admin.sock in that directory. There are no retries, and no
 ** search for the leader. The answer is checked against size and nesting limits
 ** before it is decoded. The optional function 'on_wait' is called about once a
@@ -49,7 +49,7 @@ enum { ON_WAIT_SLOT = 6, CONNECTION_SLOT = 7, ON_WAIT_MS = 1000 };
 struct connection {
   bool is_used;
   int socket;
-  struct tls_directory *folder;
+  struct tls_directory *certs;
   struct tls_session *tls;
 };
 
@@ -62,7 +62,7 @@ struct exchange {
   raft_time patience;
   raft_time deadline;
   int socket;
-  struct tls_directory *folder;
+  struct tls_directory *certs;
   struct tls_session *tls; /* NULL: plain text */
   uint8_t chunk[16384];
   size_t size;             /* number of bytes in 'chunk' */
@@ -291,7 +291,7 @@ static bool is_denied (const struct exchange *exchange) {
 static int secure (struct exchange *exchange, const char *name,
                    const char *host) {
   int status = RAFT_OK;
-  exchange->tls = tls_session_connect (exchange->folder, RAFT_ID_NONE, host);
+  exchange->tls = tls_session_connect (exchange->certs, RAFT_ID_NONE, host);
   if (exchange->tls == NULL) {
     return RAFT_ENOMEM;
   }
@@ -388,13 +388,13 @@ static int get_answer (struct exchange *exchange, struct raft_buffer *in) {
 }
 
 /* Connects to the address 'name', and returns RAFT_OK or an error code. 'tls'
-** is the folder of certificates for TLS, or NULL for plain TCP. */
+** is the directory of certificates for TLS, or NULL for plain TCP. */
 static int connect_remote (struct exchange *exchange, const char *name,
                            const char *tls) {
   struct real_address address;
   const char *host = real_address_server_name (name, &address);
   int status = tls == NULL ? RAFT_OK
-                           : tls_directory_open (&exchange->folder, tls, NULL,
+                           : tls_directory_open (&exchange->certs, tls, NULL,
                                                  RAFT_ID_NONE, false,
                                                  &exchange->why);
   if (status == RAFT_OK) {
@@ -456,7 +456,7 @@ static int push_answer (lua_State *L, const struct raft_buffer *answer) {
 
 static void disconnect (struct connection *connection) {
   tls_session_free (connection->tls);
-  tls_directory_free (connection->folder);
+  tls_directory_free (connection->certs);
   if (connection->socket >= 0) {
     (void)close (connection->socket);
   }
@@ -471,7 +471,7 @@ static int ask (lua_State *L) {
   struct connection *kept = lua_isnoneornil (L, CONNECTION_SLOT)
     ? &once : luaL_checkudata (L, CONNECTION_SLOT, CONNECTION);
   struct exchange exchange
-    = { .socket = kept->socket, .folder = kept->folder, .tls = kept->tls };
+    = { .socket = kept->socket, .certs = kept->certs, .tls = kept->tls };
   bool is_first = !kept->is_used;
   struct wire_view params;
   struct raft_buffer *answer;
@@ -495,7 +495,7 @@ static int ask (lua_State *L) {
   if (status == RAFT_OK) {
     status = send_request (&exchange, is_first, method, params, answer);
   }
-  *kept = (struct connection){ true, exchange.socket, exchange.folder,
+  *kept = (struct connection){ true, exchange.socket, exchange.certs,
                                exchange.tls };
   if (status != RAFT_OK || kept == &once) {
     disconnect (kept);

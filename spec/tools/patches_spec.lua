@@ -118,8 +118,8 @@ void other (int a) {
     os.execute("mkdir " .. root .. "/mine")
     workshop.write("x", root .. "/mine/notes")
     local found = patches.copy(root, root .. "/mine")
-    assert.equal("expected a new folder, or a copy made before, got one with"
-      .. " notes", found[1].text)
+    assert.equal("expected a new directory, or a copy made before, got one"
+      .. " with notes", found[1].text)
     assert.equal("x", read(root .. "/mine/notes"))
   end)
 

@@ -23,7 +23,7 @@ local driver = {}
 local KNOWN = { "etcd", "postgres", "redis", "zookeeper" }
 
 -- Returns the table that a name stands for, with all changes applied, and the
--- folder of the file that names its client program.
+-- directory of the file that names its client program.
 local function find(name, dir)
   if type(name) == "table" and not name.encode
      and (type(name[1]) == "string" or type(name[1]) == "table") then

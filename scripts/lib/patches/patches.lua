@@ -175,8 +175,8 @@ function patches.copy(root, dir)
   shell.run("mkdir -p -- %s", dir)
   local old = paths(dir, "find . -type f")
   if old[1] and not read(dir .. "/core/base/bug_list.h") then
-    return { { path = dir, text = "expected a new folder, or a copy made"
-      .. " before, got one with " .. old[1]:sub(3) } }
+    return { { path = dir, text = "expected a new directory, or a copy"
+      .. " made before, got one with " .. old[1]:sub(3) } }
   end
   for _, path in ipairs(old) do
     path = path:sub(3)

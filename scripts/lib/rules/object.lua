@@ -152,7 +152,7 @@ end
 -- @param bytes the contents of the object file
 function object.directory(path, bytes, dir)
   if bytes:find(dir, 1, true) then
-    return { { path = path, text = "names the folder of the checkout: is there"
+    return { { path = path, text = "names the checkout's directory: is there"
       .. " a __FILE__?" } }
   end
   return {}

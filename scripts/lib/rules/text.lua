@@ -234,7 +234,7 @@ function text.ignored_sources(file)
   end
   for number, line in ipairs(source.lines(file.text)) do
     if line:find("^/?lua/?$") then
-      found[#found + 1] = { line = number, text = "lua/ is our source folder" }
+      found[#found + 1] = { line = number, text = "lua/ holds our sources" }
     end
   end
   return found

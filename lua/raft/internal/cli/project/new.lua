@@ -29,8 +29,8 @@ local command = {
   name = "new", group = "project",
   summary = "Make a project: a small service with its tests.",
   flags = {
-    { "folder DIR", "Its directory. No file in it is replaced. An existing"
-      .. " `README.md` stays, and a `.gitignore` gets more lines.",
+    { "directory DIR", "Its directory. No file in it is replaced. An"
+      .. " existing `README.md` stays, and a `.gitignore` gets more lines.",
       parse = parsers.directory, label = "directory" },
   },
   exit_codes = {
@@ -98,7 +98,7 @@ end
 
 ---@type raft.cli.Run
 function command.run(console, args, context)
-  local dir = args.folder:gsub("/*$", "/", 1)
+  local dir = args.directory:gsub("/*$", "/", 1)
   local written, message, code = create(dir)
   if not written then
     return context:fail(message, code)
@@ -114,7 +114,7 @@ function command.run(console, args, context)
       :format(why))
   end
   console.err(("\nRun it on three members:\n  cd %s && luaraft dev\n"):format(
-    shell.typed(args.folder)))
+    shell.typed(args.directory)))
   return 0
 end
 
