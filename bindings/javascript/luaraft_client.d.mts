@@ -114,7 +114,7 @@ export class Client {
         signal?: AbortSignal | undefined;
     } | undefined): Promise<any>;
     /** Returns the answer. With 'wait', a query may wait for a change. */
-    query(question: any, options?: {
+    query(query: any, options?: {
         wait?: number | undefined;
         read?: "linear" | "follower" | "lease" | "stale" | undefined;
         maxAge?: number | undefined;
@@ -138,7 +138,7 @@ export class Client {
     watch(topic: string, options?: WatchOptions | undefined): Promise<Watch>;
     /** Yields the answer, and then each changed answer. It may skip states, but
      *  never goes back. It outlasts an outage, as a watch does. */
-    follow(question: any, options?: FollowOptions | undefined): Follow<any>;
+    follow(query: any, options?: FollowOptions | undefined): Follow<any>;
 }
 
 export type FollowOptions = {

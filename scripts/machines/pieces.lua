@@ -5,7 +5,7 @@
 --
 -- Commands:  { "fill", n }   adds n pieces of 64 KiB; returns their number
 --            { "give", n }   returns n bytes, which the client's session keeps
--- Questions: "count"         the number of pieces
+-- Queries:   "count"         the number of pieces
 --
 -- A piece never changes, so a snapshot only has to note how many there were.
 

@@ -11,7 +11,7 @@
 --   { { "UPDATE …", 7 }, { "DELETE …" } }      several: all of them or none
 -- The result of a statement is a list of rows, { { id = 1, name = "x" }, … },
 -- or the number of rows that it changed; several statements return a list of
--- such results. A question is one statement that only reads. Parameters are
+-- such results. A query is one statement that only reads. Parameters are
 -- numbers, booleans (stored as 1 and 0), strings, raft.null and { blob = bytes
 -- }. In a statement :time is the time of the log entry in microseconds, and
 -- :random a random number; both are the same on every member.
@@ -246,9 +246,9 @@ function SQLite:convert(image, entry, statements)
   end
 end
 
-function SQLite:query(question)
+function SQLite:query(query)
   local sql, word = statement.bind(
-    type(question) == "table" and question or { question }, {})
+    type(query) == "table" and query or { query }, {})
   if not READS[word] then
     error("expected SELECT, VALUES or WITH as a query, got '" .. word .. "'", 0)
   end

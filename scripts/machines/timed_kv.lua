@@ -19,8 +19,8 @@ function Timed:apply(command, entry)
   return self.kv:apply(command, entry)
 end
 
-function Timed:query(question)
-  return self.kv:query(question)
+function Timed:query(query)
+  return self.kv:query(query)
 end
 
 function Timed:snapshot()

@@ -114,11 +114,11 @@ export class Watch {
 /** Iterates over the changing answer to a query.
  *  @template [T=any] */
 export class Follow {
-  /** @param {Caller} client @param {any} question
+  /** @param {Caller} client @param {any} query
    *  @param {FollowOptions} options */
-  constructor(client, question, options) {
+  constructor(client, query, options) {
     this._stream = new Stream(client, options);
-    this._body = encode(question);
+    this._body = encode(query);
   }
 
   /** Ends the iteration. */

@@ -109,7 +109,7 @@ static void body_inspect (lua_State *L, struct machine_job *job) {
   field_set_function (L, "compare", compare);
   lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
   if (binding_value_decode (L, query.data, query.size, NULL) != RAFT_OK) {
-    (void)luaL_error (L, "the question cannot be decoded");
+    (void)luaL_error (L, "the query cannot be decoded");
   }
   lua_pushboolean (L, job->self->options.sandbox);
   lua_call (L, 4, 1);

@@ -4,7 +4,7 @@
 -- members, which do not watch their machines.
 --
 -- A helper process replays their log (replay.lua), so a slow invariant delays
--- no client and no fault. It reads the files audit.options and audit.questions,
+-- no client and no fault. It reads the files audit.options and audit.queries,
 -- and writes audit.report. A line on its standard input ends the replay.
 
 local Queries = require "raft.internal.chaos.audit.queries"
@@ -63,7 +63,7 @@ function Audit:start()
   end
   assert(output.write(self.base .. ".options", "own",
     { version.encode { dirs = dirs, machine = self.machine } }))
-  self.queries = assert(io.open(self.base .. ".questions", "wb"))
+  self.queries = assert(io.open(self.base .. ".queries", "wb"))
   self.queries:setvbuf "no"
   self.process =
     assert(members[1]:run_module("raft.internal.chaos.audit.replay", self.base))

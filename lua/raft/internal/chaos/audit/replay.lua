@@ -213,7 +213,7 @@ function replay.run(base)
   local report = { notes = {}, entries = 0, missed = 0, commands = 0,
     commands_failed = 0 }
   self.base, self.report, self.published = base, report, 0
-  self.queries, self.earlier_notes = Queries.open(base .. ".questions"), {}
+  self.queries, self.earlier_notes = Queries.open(base .. ".queries"), {}
   self.snapshot, self.restored = 0, 0 -- indexes of the members' snapshots
   repeat
     self.is_last = core.poll({ 0 }, {}, self.pause_us or PAUSE_US) > 0
