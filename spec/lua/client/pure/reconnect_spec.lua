@@ -180,7 +180,7 @@ describe("raft.plain behind a balancer", function()
   it("blames no member if a call gets no turn to connect", function()
     start(function() return "ok" end)
     local waits = 0
-    function client.sockets.gate_of()
+    function client.sockets.limiter_of()
       return { wait = function(_, ends) time, waits = ends, waits + 1 end }
     end
     local _, message, code = client:propose "x"
@@ -189,13 +189,14 @@ describe("raft.plain behind a balancer", function()
       { code, waits, opened, client.members.list[1].failures })
   end)
 
-  it("has separate gates for waits, and for urgent commands", function()
+  it("has separate limiters for waits, and for urgent commands", function()
     start(function() return "ok" end)
-    local sockets, gates = client.sockets, {}
-    local gate_of = sockets.gate_of
-    function sockets.gate_of(_, ...)
-      local gate = coroutine.wrap(gate_of)({ tls = true, poll = error }, ...)
-      gates[#gates + 1] = tostring(assert(gate))
+    local sockets, limiters = client.sockets, {}
+    local limiter_of = sockets.limiter_of
+    function sockets.limiter_of(_, ...)
+      local limiter =
+        coroutine.wrap(limiter_of)({ tls = true, poll = error }, ...)
+      limiters[#limiters + 1] = tostring(assert(limiter))
     end
     assert(client:query "x")
     assert(client:propose "x")
@@ -203,8 +204,8 @@ describe("raft.plain behind a balancer", function()
     assert(require("raft.internal.client.pure.request")
       .propose({ client = client,
       sender = client, is_over = function() end }, "x", nil, nil, "urgent"))
-    assert.equal(gates[1], gates[2])
-    assert.is_unique { gates[2], gates[3], gates[4] }
+    assert.equal(limiters[1], limiters[2])
+    assert.is_unique { limiters[2], limiters[3], limiters[4] }
   end)
 
   for answer, count in pairs { ok = 1, overloaded = 1, slow = 19,

@@ -3,7 +3,7 @@
 -- cosocket.lua - the sockets of raft.plain inside nginx. nginx keeps the pool.
 
 local certificate = require "raft.internal.client.pure.certificate"
-local gate = require "raft.internal.client.pure.gate"
+local handshake_limiter = require "raft.internal.client.pure.handshake_limiter"
 
 local ngx = rawget(_G, "ngx")
 local clock = require "resty.core.time"
@@ -143,15 +143,16 @@ function Sockets:connect(at, us)
   return socket, is_new
 end
 
-local gates = setmetatable({}, { __mode = "v" }) -- by lane and pool
+local limiters = setmetatable({}, { __mode = "v" }) -- by lane and pool
 
-function Sockets:gate_of(at, lane)
-  if self.chain and not at.gates[lane] then
+function Sockets:limiter_of(at, lane)
+  if self.chain and not at.limiters[lane] then
     local name = lane .. pool_of(self, at)
-    at.gates[lane] = gates[name] or gate.new(self.now, semaphore.new)
-    gates[name] = at.gates[lane]
+    at.limiters[lane] = limiters[name]
+      or handshake_limiter.new(self.now, semaphore.new)
+    limiters[name] = at.limiters[lane]
   end
-  return at.gates[lane]
+  return at.limiters[lane]
 end
 
 function Sockets.leave(_, at)

@@ -30,7 +30,7 @@ exchange.EARLY_US = 1000
 --- frees the memory that the host has taken for new connections
 ---@field is_allowed fun(): boolean some phases of nginx have no sockets
 ---@field sleep fun(self, us: number)
----@field gate_of (fun(self, at: table, lane: string): raft.plain.Gate?)?
+---@field limiter_of (fun(self, at: table, lane: string): raft.plain.Limiter?)?
 ---@field connect fun(self, at: table, us: number, is_last: boolean): ...
 --- returns a connection, whether it is new, and "resumed" if an earlier call
 --- began it; or nil, the reason, and "denied" for a refused certificate, or
@@ -222,11 +222,11 @@ end
 
 -- A call that got its turn just before its deadline would only cost the pool a
 -- connection. So it gives up a little earlier.
-local function await_turn(call, at, gate)
+local function await_turn(call, at, limiter)
   local sockets, pause_until = call.client.sockets, at.pause_until
   local ends = call.deadline
     - math.min((call.deadline - sockets.now()) / 4, call.silence_us)
-  local has_turn = gate:wait(ends, function()
+  local has_turn = limiter:wait(ends, function()
     local has_failed = at.pause_until > pause_until
     return call.task:is_over() or has_failed and not call.only
   end)
@@ -236,34 +236,34 @@ local function await_turn(call, at, gate)
   return has_turn
 end
 
-local function keep(call, at, connection, gate)
+local function keep(call, at, connection, limiter)
   local sockets = call.client.sockets
   sockets:keep(at, connection)
-  if gate then
-    gate:on_kept(sockets.pool_size)
+  if limiter then
+    limiter:on_kept(sockets.pool_size)
   end
 end
 
 -- Nothing can interrupt LuaSocket's lookup of a name, so a new connection may
 -- be ready only after the deadline. The next call needs it, or that call would
 -- spend its own time on the same lookup.
-local function keep_late(call, at, connection, gate)
+local function keep_late(call, at, connection, limiter)
   local greeter = setmetatable({
     deadline = call.client.sockets.now() + call.silence_us,
   }, { __index = call })
   if check_cluster(greeter, at, connection, GREETING) then
     at.reason, at.is_down = "connected only after the deadline", false
     call.has_connected_late = true
-    keep(call, at, connection, gate)
+    keep(call, at, connection, limiter)
   else
     connection:close()
   end
 end
 
 -- Returns a connection, and whether it is new.
-local function connect(call, at, gate)
+local function connect(call, at, limiter)
   local sockets, members = call.client.sockets, call.client.members
-  if gate and not await_turn(call, at, gate) then
+  if limiter and not await_turn(call, at, limiter) then
     return nil
   end
   local began = sockets.now()
@@ -273,8 +273,8 @@ local function connect(call, at, gate)
   local us = math.min(is_hasty and hasty_us or CONNECT_US, CONNECT_US, left_us)
   local is_last = us == left_us
   local connection, detail, how
-  if gate then
-    connection, detail, how = gate:pass(sockets.connect, sockets, at, us,
+  if limiter then
+    connection, detail, how = limiter:pass(sockets.connect, sockets, at, us,
       is_last)
   else
     connection, detail, how = sockets:connect(at, us, is_last)
@@ -293,7 +293,7 @@ local function connect(call, at, gate)
     connection:close()
     return nil
   elseif detail and sockets.now() > call.deadline then
-    keep_late(call, at, connection, gate)
+    keep_late(call, at, connection, limiter)
     return nil
   elseif detail then
     maybe_extend(call, at, began)
@@ -352,8 +352,9 @@ end
 --- call has ended
 function exchange.run(call, at, method, params_of)
   local sockets, members = call.client.sockets, call.client.members
-  local gate = sockets.gate_of and sockets:gate_of(at, call.lane or "plain")
-  local connection, is_new = connect(call, at, gate)
+  local limiter = sockets.limiter_of
+    and sockets:limiter_of(at, call.lane or "plain")
+  local connection, is_new = connect(call, at, limiter)
   if not connection then
     return nil
   elseif call.has_key and is_renamed(call, connection) then
@@ -389,7 +390,7 @@ function exchange.run(call, at, method, params_of)
   end
   if response and reconnect.on_response(call, connection, response) and more
      and not call.client.is_closed then
-    keep(call, at, connection, gate)
+    keep(call, at, connection, limiter)
   else
     connection:close()
   end

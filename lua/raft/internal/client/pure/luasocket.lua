@@ -2,7 +2,7 @@
 --
 -- luasocket.lua - the sockets of raft.plain outside nginx, and their pool.
 
-local gate = require "raft.internal.client.pure.gate"
+local handshake_limiter = require "raft.internal.client.pure.handshake_limiter"
 local shield = require "raft.internal.client.common.shield"
 local socket = require "socket"
 
@@ -123,11 +123,11 @@ local function new_waiter(self)
   return waiter
 end
 
-function Sockets:gate_of(at, lane)
+function Sockets:limiter_of(at, lane)
   if self.tls and poll_of(self) then
-    at.gates[lane] = at.gates[lane]
-      or gate.new(self.now, function() return new_waiter(self) end)
-    return at.gates[lane]
+    at.limiters[lane] = at.limiters[lane]
+      or handshake_limiter.new(self.now, function() return new_waiter(self) end)
+    return at.limiters[lane]
   end
 end
 

@@ -26,7 +26,7 @@ local address = require "raft.internal.support.address"
 ---@field is_left boolean? the pool of nginx has connections that were left
 ---@field has_lost_new boolean? the last attempt has had to connect, and its
 --- call has then timed out
----@field gates table<string, raft.plain.Gate?> by lane
+---@field limiters table<string, raft.plain.Limiter?> by lane
 ---@field sni "works"|"omitted"|nil what handshakes have shown about the name
 
 --- What a role has tried since its last success.
@@ -92,7 +92,7 @@ local function endpoint_of(text, cluster)
   local parsed = address.parse(text)
   return parsed and { address = text, host = parsed.host, port = parsed.port,
     failures = 0, pause_until = 0, silent_until = 0, skipped = {},
-    generation = 0, closes = 0, gates = {}, cluster = cluster }
+    generation = 0, closes = 0, limiters = {}, cluster = cluster }
 end
 
 local function position_of(self, text)

@@ -39,7 +39,8 @@ local request = {}
 ---@field is_heard boolean? a member has sent a keep-alive
 ---@field is_slow boolean? the member of the last attempt says that it is slow
 ---@field is_overloaded boolean? or that it is overloaded
----@field is_crowded_out boolean? it got no turn to connect (gate.lua)
+---@field is_crowded_out boolean? it got no turn to connect
+--- (handshake_limiter.lua)
 ---@field has_connected_late boolean? it has left a connection to later calls
 ---@field forwards_to integer? the leader that the last attempt has bypassed
 ---@field refusal raft.plain.Response? the latest

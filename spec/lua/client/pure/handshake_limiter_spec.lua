@@ -3,8 +3,8 @@
 -- Tests the limit on handshakes with a model of nginx and a virtual clock.
 -- spec/real/manual/openresty_spec.lua has a crowd in real nginx.
 
-describe("raft.plain: the gate of a pool", function()
-  local gate, time, calls, current, pooled, handshake_ms
+describe("raft.plain: the limiter of a pool", function()
+  local limiter, time, calls, current, pooled, handshake_ms
 
   local function now()
     return time * 1000
@@ -41,7 +41,7 @@ describe("raft.plain: the gate of a pool", function()
 
   local function keep()
     pooled = pooled + 1
-    gate:on_kept(64)
+    limiter:on_kept(64)
   end
 
   local function run(ms)
@@ -61,8 +61,8 @@ describe("raft.plain: the gate of a pool", function()
     for _ = 1, count do
       local call = { due = time }
       call.resume = coroutine.wrap(function()
-        if gate:wait(now() + 5e6, function() return call.is_over end) then
-          call.is_connected = gate:pass(connect) ~= nil
+        if limiter:wait(now() + 5e6, function() return call.is_over end) then
+          call.is_connected = limiter:pass(connect) ~= nil
         else
           call.has_failed = true
         end
@@ -84,8 +84,9 @@ describe("raft.plain: the gate of a pool", function()
 
   before_each(function()
     time, calls, pooled, handshake_ms = 1, {}, 0, 200
-    gate = require("raft.internal.client.pure.gate").new(now, new_semaphore)
-    gate.fastest_us = 0 -- a member nearby
+    limiter = require("raft.internal.client.pure.handshake_limiter")
+      .new(now, new_semaphore)
+    limiter.fastest_us = 0 -- a member nearby
   end)
 
   it("gives connections to the living waiters, in order", function()
@@ -129,7 +130,7 @@ describe("raft.plain: the gate of a pool", function()
   end)
 
   it("lets many calls connect to a distant member at once", function()
-    gate.fastest_us = nil
+    limiter.fastest_us = nil
     start(200)
     assert.equal(32, #those "shakes_hands")
     run(1100)

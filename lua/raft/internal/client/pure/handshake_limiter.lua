@@ -1,18 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- gate.lua - limits the TLS handshakes of one pool of connections.
+-- handshake_limiter.lua - limits the TLS handshakes of one pool of connections.
 --
 -- Many handshakes at once delay the responses on open connections. Those calls
 -- then hang up, and shake hands too. So calls wait in order for an idle
 -- connection, or for one of a few slots for a handshake.
 --
--- Each lane has its own gate. So a lease's renewal never waits behind a crowd,
--- and a short call never waits behind watches, which return no connection.
+-- Each lane has its own limiter. So a lease's renewal never waits behind a
+-- crowd, and a short call never waits behind watches, which return no
+-- connection.
 --
 -- The host may drop a call at any wait. So a slot expires, and each waiter also
 -- wakes by itself.
 
----@class raft.plain.Gate
+---@class raft.plain.Limiter
 ---@field now fun(): number
 ---@field new_waiter fun(): any
 ---@field idle integer connections in the pool, unless they were closed
@@ -22,10 +23,10 @@
 ---@field queue table<integer, any> the waiters' semaphores, 'first' to 'last'
 ---@field first integer
 ---@field last integer
-local Gate = {}
-Gate.__index = Gate
+local Limiter = {}
+Limiter.__index = Limiter
 
-local gate = {}
+local handshake_limiter = {}
 
 -- A handshake with a distant member mostly waits for the network. So each
 -- US_PER_SLOT of the shortest handshake adds a slot. Until that is known, the
@@ -69,7 +70,7 @@ end
 ---@param ends number the time at which the wait fails
 ---@param is_over fun(): boolean? ends the wait early
 ---@return boolean may_connect
-function Gate:wait(ends, is_over)
+function Limiter:wait(ends, is_over)
   if has_room(self) and not wake(self) then
     return true
   end
@@ -95,7 +96,7 @@ end
 --- Calls connect(...), which has the results of Sockets:connect.
 ---@param connect function
 ---@return any connection, any detail, string? how
-function Gate:pass(connect, ...)
+function Limiter:pass(connect, ...)
   local idle, began, slot = self.idle, self.now(), free_slot(self) or 1
   local free_at = self.slots[slot]
   -- Other calls run meanwhile only if the pool turns out to be empty.
@@ -119,17 +120,17 @@ end
 
 --- Notes that a connection has returned to the pool.
 ---@param pool_size integer
-function Gate:on_kept(pool_size)
+function Limiter:on_kept(pool_size)
   self.idle, self.kept_at = math.min(self.idle + 1, pool_size), self.now()
   wake(self)
 end
 
 ---@param now fun(): number
 ---@param new_waiter fun(): any makes something like a semaphore of nginx
----@return raft.plain.Gate
-function gate.new(now, new_waiter)
+---@return raft.plain.Limiter
+function handshake_limiter.new(now, new_waiter)
   return setmetatable({ now = now, new_waiter = new_waiter, idle = 0,
-    kept_at = 0, slots = {}, queue = {}, first = 1, last = 0 }, Gate)
+    kept_at = 0, slots = {}, queue = {}, first = 1, last = 0 }, Limiter)
 end
 
-return gate
+return handshake_limiter
