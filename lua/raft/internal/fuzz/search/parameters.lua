@@ -6,8 +6,8 @@
 -- random value seldom achieves. So each success is used to learn which columns
 -- of the state (rows.lua) held its arguments. The more often one column did,
 -- the more often the parameter takes its value from there. If it nearly always
--- did, the parameter is called bound, as an id or a token is. A declared field
--- within a parameter counts as a parameter too.
+-- did, the parameter is called a reference, as an id or a token is. A declared
+-- field within a parameter counts as a parameter too.
 --
 -- Other declared arguments often get a narrow range, so that the values of
 -- different calls meet.
@@ -48,7 +48,7 @@ local COUNTED, SAMPLE_ODDS = 200, 12 -- later successes are only sampled
 local SAME_NAME = 12 -- the weight of a column that is named like the parameter
 local NEIGHBOUR = 6 -- and of a column beside that of the previous argument
 local KEY = 16 -- and of keys, for a parameter that has long had no success
-local BOUND = 0.85 -- the share of one column at which a parameter is bound
+local REFERENCE_SHARE = 0.85 -- of one column: the parameter is a reference
 -- The weight of a success with a random value. A borrowed one proves less,
 -- since it is always found in its column.
 local RANDOM_SUCCESS = 8
@@ -151,7 +151,7 @@ local function borrow(self, arg, taken)
   local column, most = choose_column(self, arg, taken[#taken]), -math.huge
   -- A status makes a bad name for something new, but a constant may be an id.
   local takes_words = column and has_same_name(arg, column)
-    or arg.param.best >= BOUND
+    or arg.param.best >= REFERENCE_SHARE
   for _, row in ipairs(column and self.rows.view.rows[column.kind] or {}) do
     local value = row.cells[column]
     if value and fits(arg, value) and (type(value) == "number"
@@ -250,7 +250,7 @@ local function revive(self, arg)
   end
 end
 
---- Returns a call like this one, whose bound arguments mostly suit the state.
+--- Returns a call like this one, whose references mostly suit the state.
 ---@param handler raft.machine.Handler
 ---@param sample table a valid call
 ---@return table call
@@ -280,7 +280,7 @@ function Parameters:fill(handler, sample)
       if chance(self) < math.max(0.1, 0.9 * square * square) then
         borrow(self, arg, taken)
       end
-      if arg.row and param.best >= BOUND then
+      if arg.row and param.best >= REFERENCE_SHARE then
         case = case + facts.refine(arg.row)
       elseif schema.kind and not (arg.row or schema.from or schema.examples)
       then
