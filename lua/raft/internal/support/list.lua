@@ -30,9 +30,9 @@ end
 
 -- Returns the items of a table. A nil item is refused, because it may come from
 -- a misspelt variable and Lua's # could silently end the list there.
-local function parts_of_table(given, kind)
+local function parts_of_table(source, kind)
   local parts, count, last = {}, 0, 0
-  for key in pairs(given) do
+  for key in pairs(source) do
     if type(key) == "number" and key >= 1 and key % 1 == 0 then
       count, last = count + 1, math.max(last, key)
     elseif type(key) == "number" or not kind.has_options then
@@ -44,7 +44,7 @@ local function parts_of_table(given, kind)
       kind.noun, count, last)
   end
   for i = 1, count do
-    parts[i] = given[i]
+    parts[i] = source[i]
   end
   return parts
 end
@@ -69,29 +69,29 @@ local function read_word(item)
 end
 
 --- Converts a list given as text or as a table to an array of parsed items.
----@param given string|table "1, 2", "1 2", "1;2" or { 1, 2 }
+---@param source string|table "1, 2", "1 2", "1;2" or { 1, 2 }
 ---@param kind raft.support.list.Kind
----@param read? fun(item: any): any, string? parses an item; returns nil and a
---- message if it is invalid; default: accepts any text that is not empty
+---@param parse? fun(item: any): any, string? parses an item; returns nil and
+--- a message if it is invalid; default: accepts any text that is not empty
 ---@return table? items in the given order
 ---@return string? message
-function list.read(given, kind, read)
-  local is_text = type(given) == "string"
-  if not is_text and type(given) ~= "table" then
+function list.read(source, kind, parse)
+  local is_text = type(source) == "string"
+  if not is_text and type(source) ~= "table" then
     return messages.expected(("%s such as %s"):format(kind.noun, kind.example),
-      given)
+      source)
   end
   local parts, problem
   if is_text then
-    parts = parts_of_text(given)
+    parts = parts_of_text(source)
   else
-    parts, problem = parts_of_table(given, kind)
+    parts, problem = parts_of_table(source, kind)
   end
   local items = {}
   for i, part in ipairs(parts or {}) do
-    local item, message = (read or read_word)(part)
+    local item, message = (parse or read_word)(part)
     if item == nil then
-      return nil, is_text and explain(message, given, #parts, kind) or message
+      return nil, is_text and explain(message, source, #parts, kind) or message
     end
     items[i] = item
   end
