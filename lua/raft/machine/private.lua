@@ -149,7 +149,7 @@ end
 --- timers can only be counted.
 ---@param parts table<string, any>
 ---@param own table the library's part of the state
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@param has_waiters boolean?
 function private.add_parts(parts, own, watcher, has_waiters)
   local host, library = watcher.host, watcher.library

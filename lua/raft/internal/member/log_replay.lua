@@ -4,7 +4,7 @@
 -- process, with the machine version that was active at each entry. The
 -- directory is only read.
 --
--- A failure raises a raft.upgrade.Failure.
+-- A failure raises a raft.log_replay.Failure.
 
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
@@ -15,7 +15,7 @@ local log_replay = {}
 local POLL_US = 2000
 local NO_RESULTS = ("0"):rep(16) -- the hash of results before any command
 
----@class raft.upgrade.Failure
+---@class raft.log_replay.Failure
 ---@field message string
 ---@field code string
 ---@field unusable integer? a snapshot in whose place a member would use an
@@ -23,18 +23,18 @@ local NO_RESULTS = ("0"):rep(16) -- the hash of results before any command
 ---@field questions raft.machine.Question[]? those that a conversion leaves open
 local Failure = {}
 
----@class raft.upgrade.Stored: raft.machine.BareVersion
+---@class raft.log_replay.Stored: raft.machine.BareVersion
 ---@field number integer
 ---@field index integer
 ---@field code string
 ---@field vm string the Lua of the leader that proposed it
 ---@field limits table
 
----@class raft.upgrade.LogReplay
+---@class raft.log_replay.Replayer
 ---@field directory raft.inspect.Directory
 ---@field sessions raft.core.Replay
 ---@field machine raft.core.Machine
----@field stored raft.upgrade.Stored? the active version; nil: the code comes
+---@field stored raft.log_replay.Stored? the active version; nil: the code comes
 --- from the machine's file
 ---@field proposed table? the last applied entry, if it proposes a new machine
 --- version (a VERSION entry)
@@ -44,7 +44,7 @@ local Failure = {}
 local LogReplay = {}
 LogReplay.__index = LogReplay
 
---- Like assert, but raises the message and code as a raft.upgrade.Failure.
+--- Like assert, but raises the message and code as a raft.log_replay.Failure.
 ---@generic T
 ---@param result T?
 ---@param message any
@@ -93,7 +93,7 @@ end
 --- Decodes the payload of a VERSION entry (core/wire/machine_version.h).
 ---@param index integer
 ---@param payload string
----@return raft.upgrade.Stored
+---@return raft.log_replay.Stored
 function log_replay.stored(index, payload)
   local list = version.decode(payload)
   need(list[7], ("entry %.0f is not a version"):format(index), "corrupt")
@@ -172,7 +172,7 @@ end
 ---@param index integer 0: the state before the first entry
 ---@return raft.core.Replay sessions
 ---@return string? state of the machine
----@return raft.upgrade.Stored?
+---@return raft.log_replay.Stored?
 ---@return table? proposed the snapshot's last entry, if that is a VERSION entry
 ---@return boolean? is_interim
 function log_replay.snapshot(directory, index)
@@ -197,7 +197,7 @@ function log_replay.snapshot(directory, index)
 end
 
 ---@param options table
----@param stored raft.upgrade.Stored?
+---@param stored raft.log_replay.Stored?
 ---@return raft.core.Machine
 local function open(options, stored)
   return need(bare.open(options, stored))
@@ -207,10 +207,10 @@ end
 ---@param directory raft.inspect.Directory
 ---@param index integer index of the snapshot; 0 starts with an empty machine
 ---@param options table for bare.open
----@param first raft.upgrade.Stored? the machine's first version, if the log
+---@param first raft.log_replay.Stored? the machine's first version, if the log
 --- contains its code
 ---@param on_read fun()? is called once the snapshot's file is not needed
----@return raft.upgrade.LogReplay
+---@return raft.log_replay.Replayer
 function log_replay.new(directory, index, options, first, on_read)
   local sessions, state, stored, proposed, is_interim =
     log_replay.snapshot(directory, index)
@@ -249,7 +249,7 @@ end
 ---@param machine raft.core.Machine
 ---@param stored { code: string, number: integer } what the machine runs
 ---@param index integer the last entry that it has applied
----@return raft.upgrade.LogReplay
+---@return raft.log_replay.Replayer
 function log_replay.of(machine, stored, index)
   return setmetatable({ machine = machine, stored = stored, index = index },
     LogReplay)

@@ -63,7 +63,7 @@ local function correct(self, failure, count)
 end
 
 --- Asks the queries that were answered up to a time.
----@param replayer raft.upgrade.LogReplay
+---@param replayer raft.log_replay.Replayer
 ---@param time number
 function Queries:ask(replayer, time)
   for query in function() return take_before(self.file, time) end do

@@ -68,7 +68,7 @@ local function keep_answers(replayer, queries)
 end
 
 --- Restores the machine of the replay from its own snapshot.
----@param replayer raft.upgrade.LogReplay
+---@param replayer raft.log_replay.Replayer
 ---@param queries AuditQuery[] whose answers must stay
 ---@return AuditDifference?
 function states.restore(replayer, queries)
@@ -142,7 +142,7 @@ end
 
 --- Compares the replay with each member's newest snapshot plus the later
 --- entries. Both are then at the same index, even if timers still fire.
----@param replayer raft.upgrade.LogReplay
+---@param replayer raft.log_replay.Replayer
 ---@param logs { id: integer, last: integer, directory: table }[] oldest first
 ---@param options table for bare.open
 ---@return AuditDifference?

@@ -8,7 +8,7 @@ local shell = require "raft.internal.support.shell"
 
 local certificate = {}
 
----@class raft.plain.Files
+---@class raft.pure.Files
 ---@field certificate string
 ---@field key string
 ---@field authority string
@@ -45,7 +45,7 @@ local function choose(dir)
 end
 
 ---@param path string a directory of certificates, or one certificate in it
----@return raft.plain.Files?
+---@return raft.pure.Files?
 ---@return string? message
 function certificate.find(path)
   local chosen, message = path:match "^.*%.crt$", nil

@@ -12,7 +12,7 @@ local semaphore = require "ngx.semaphore"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
----@class raft.plain.Cosockets: raft.plain.Sockets
+---@class raft.pure.Cosockets: raft.pure.Sockets
 ---@field pool string clients share connections only if this name is the same
 ---@field server_name string?
 ---@field chain any the client's certificate; nil: no TLS
@@ -211,8 +211,8 @@ end
 
 --- The files are read now, while nginx may still run as root.
 ---@param o table the checked options of raft.plain
----@param files raft.plain.Files?
----@return raft.plain.Sockets?
+---@param files raft.pure.Files?
+---@return raft.pure.Sockets?
 ---@return string? message
 function cosocket.new(o, files)
   local self = setmetatable({ pool = "raft.plain ", pool_size = o.pool,

@@ -19,7 +19,7 @@ exchange.EARLY_US = 1000
 
 --- The sockets of nginx (cosocket.lua) or of LuaSocket (luasocket.lua). Times
 -- are in microseconds. A failure's reason is "timeout", "closed" or a text.
----@class raft.plain.Sockets
+---@class raft.pure.Sockets
 ---@field pool_size integer
 ---@field now fun(): number
 ---@field checked_now (fun(): number)? a slower and safer one, for leases
@@ -30,28 +30,28 @@ exchange.EARLY_US = 1000
 --- frees the memory that the host has taken for new connections
 ---@field is_allowed fun(): boolean some phases of nginx have no sockets
 ---@field sleep fun(self, us: number)
----@field limiter_of (fun(self, at: table, lane: string): raft.plain.Limiter?)?
+---@field limiter_of (fun(self, at: table, lane: string): raft.pure.Limiter?)?
 ---@field connect fun(self, at: table, us: number, is_last: boolean): ...
 --- returns a connection, whether it is new, and "resumed" if an earlier call
 --- began it; or nil, the reason, and "denied" for a refused certificate, or
 --- "closed" for another failed handshake. is_last: the call ends after 'us'
 ---@field send fun(self, connection: any, bytes: string, us: number): any, any
 ---@field receive fun(self, connection: any, us: number): string?, string?
----@field keep fun(self, at: raft.plain.Endpoint, connection: any)
----@field leave fun(self, at: raft.plain.Endpoint, connection: any) gives up the
+---@field keep fun(self, at: raft.pure.Endpoint, connection: any)
+---@field leave fun(self, at: raft.pure.Endpoint, connection: any) gives up the
 --- idle connections, and prefers another IP address than this connection's
 ---@field own_name (fun(self, connection: any): string?)? the name in our
 --- certificate; only needed if that can change
 ---@field has_other_address fun(connection: any): boolean
----@field probe fun(self, at: raft.plain.Endpoint) begins to connect, without
+---@field probe fun(self, at: raft.pure.Endpoint) begins to connect, without
 --- waiting
----@field is_reachable fun(self, at: raft.plain.Endpoint): boolean? true once,
+---@field is_reachable fun(self, at: raft.pure.Endpoint): boolean? true once,
 --- after that has succeeded
 ---@field forget fun(self) closes the connections of the pool
----@field apart fun(self): raft.plain.Sockets the same with an empty pool; only
+---@field apart fun(self): raft.pure.Sockets the same with an empty pool; only
 --- needed if the pid can be unknown
 
----@class raft.plain.Response
+---@class raft.pure.Response
 ---@field code string? nil: a success
 ---@field message string?
 ---@field detail table?
@@ -344,11 +344,11 @@ end
 
 --- Makes one attempt, and counts it in call.unresolved once it may have reached
 -- the member.
----@param call raft.plain.Request
----@param at raft.plain.Endpoint
+---@param call raft.pure.Request
+---@param at raft.pure.Endpoint
 ---@param method string
 ---@param params_of fun(): string returns the encoded params
----@return raft.plain.Response? response nil: the attempt has failed, or the
+---@return raft.pure.Response? response nil: the attempt has failed, or the
 --- call has ended
 function exchange.run(call, at, method, params_of)
   local sockets, members = call.client.sockets, call.client.members

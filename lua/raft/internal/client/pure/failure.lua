@@ -26,7 +26,7 @@ local function is_in_doubt(call)
 end
 
 --- Returns the pause that a member has asked for.
----@param response raft.plain.Response?
+---@param response raft.pure.Response?
 ---@return number? milliseconds
 function failure.retry_ms_of(response)
   local ms = response and response.detail.retry_ms
@@ -34,10 +34,10 @@ function failure.retry_ms_of(response)
 end
 
 --- Returns the results of a call that has failed.
----@param call raft.plain.Request
+---@param call raft.pure.Request
 ---@param message string
 ---@param code string
----@param response raft.plain.Response?
+---@param response raft.pure.Response?
 ---@return nil, string message, string code, table? detail
 function failure.results(call, message, code, response)
   if errors.is_refusal[code] and is_in_doubt(call) then
@@ -60,7 +60,7 @@ function failure.results(call, message, code, response)
 end
 
 --- Explains a call that ends without a response.
----@param call raft.plain.Request
+---@param call raft.pure.Request
 ---@return string message, string code
 function failure.why_unanswered(call)
   local client, in_doubt = call.client, is_in_doubt(call)

@@ -30,8 +30,8 @@ local function has_leader(call, at)
 end
 
 --- Makes the member 'at' a forwarder, if it names a leader that has failed.
----@param call raft.plain.Request
----@param at raft.plain.Endpoint
+---@param call raft.pure.Request
+---@param at raft.pure.Endpoint
 ---@param detail table of its error not_leader
 ---@return boolean is_forwarder
 function forward.maybe_begin(call, at, detail)

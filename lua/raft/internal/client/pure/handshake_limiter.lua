@@ -13,7 +13,7 @@
 -- The host may drop a call at any wait. So a slot expires, and each waiter also
 -- wakes by itself.
 
----@class raft.plain.Limiter
+---@class raft.pure.Limiter
 ---@field now fun(): number
 ---@field new_waiter fun(): any
 ---@field idle integer connections in the pool, unless they were closed
@@ -127,7 +127,7 @@ end
 
 ---@param now fun(): number
 ---@param new_waiter fun(): any makes something like a semaphore of nginx
----@return raft.plain.Limiter
+---@return raft.pure.Limiter
 function handshake_limiter.new(now, new_waiter)
   return setmetatable({ now = now, new_waiter = new_waiter, idle = 0,
     kept_at = 0, slots = {}, queue = {}, first = 1, last = 0 }, Limiter)

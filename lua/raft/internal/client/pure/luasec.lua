@@ -7,8 +7,8 @@ local certificate = require "raft.internal.client.pure.certificate"
 local contexts = require "ssl.context"
 local ssl = require "ssl"
 
----@class raft.plain.LuaSec
----@field files raft.plain.Files
+---@class raft.pure.LuaSec
+---@field files raft.pure.Files
 ---@field texts string? what the files held when 'trust' was made
 ---@field trust table the context, and what verify needs beside it
 ---@field cluster string
@@ -123,7 +123,7 @@ local function load(self)
   return true
 end
 
----@class raft.plain.Handshake
+---@class raft.pure.Handshake
 ---@field connection any
 ---@field trust table
 ---@field name string? the host name that was sent
@@ -174,13 +174,13 @@ end
 
 --- Starts TLS on a new connection. Sends the host name, by the rules of
 -- core/uv/net/dialer.h.
----@param sockets raft.plain.LuaSockets
+---@param sockets raft.pure.LuaSockets
 ---@param connection any
----@param at raft.plain.Endpoint
+---@param at raft.pure.Endpoint
 ---@param us number
 ---@param connect_again fun(us: number): any
 ---@return any connection, string? reason, boolean? is_denied
----@return raft.plain.Handshake? unfinished after a timeout; the caller must
+---@return raft.pure.Handshake? unfinished after a timeout; the caller must
 --- resume it, or close its connection
 function LuaSec:secure(sockets, connection, at, us, connect_again)
   if at.host:find "^[%d.]+$" or at.host:find ":" then
@@ -207,9 +207,9 @@ function LuaSec:secure(sockets, connection, at, us, connect_again)
 end
 
 --- Goes on with a handshake that has timed out, unless the files have changed.
----@param sockets raft.plain.LuaSockets
----@param handshake raft.plain.Handshake
----@param at raft.plain.Endpoint
+---@param sockets raft.pure.LuaSockets
+---@param handshake raft.pure.Handshake
+---@param at raft.pure.Endpoint
 ---@param us number
 ---@return any connection nil: it has failed, and is closed
 function LuaSec:resume(sockets, handshake, at, us)
@@ -222,8 +222,8 @@ function LuaSec:resume(sockets, handshake, at, us)
   return ready or nil
 end
 
----@param files raft.plain.Files
----@return raft.plain.LuaSec?
+---@param files raft.pure.Files
+---@return raft.pure.LuaSec?
 ---@return string? message
 function luasec.new(files)
   local self = setmetatable({ files = files,

@@ -6,12 +6,12 @@ local handshake_limiter = require "raft.internal.client.pure.handshake_limiter"
 local shield = require "raft.internal.client.common.shield"
 local socket = require "socket"
 
----@class raft.plain.LuaSockets: raft.plain.Sockets
----@field idle table<raft.plain.Endpoint, any[]> the pool
----@field unfinished table<raft.plain.Endpoint, raft.plain.Handshake> those that
+---@class raft.pure.LuaSockets: raft.pure.Sockets
+---@field idle table<raft.pure.Endpoint, any[]> the pool
+---@field unfinished table<raft.pure.Endpoint, raft.pure.Handshake> those that
 --- the deadline of a call has interrupted
 ---@field poll raft.client.Poll?
----@field tls raft.plain.LuaSec?
+---@field tls raft.pure.LuaSec?
 local Sockets = {}
 Sockets.__index = Sockets
 
@@ -382,8 +382,8 @@ function Sockets:apart()
 end
 
 ---@param o table the checked options of raft.plain
----@param files raft.plain.Files?
----@return raft.plain.Sockets?
+---@param files raft.pure.Files?
+---@return raft.pure.Sockets?
 ---@return string? message
 function luasocket.new(o, files)
   local tls, message

@@ -5,7 +5,7 @@
 
 local address = require "raft.internal.support.address"
 
----@class raft.plain.Endpoint
+---@class raft.pure.Endpoint
 ---@field address string
 ---@field host string
 ---@field port integer
@@ -17,7 +17,7 @@ local address = require "raft.internal.support.address"
 --- the latest wait for a first byte, since a tunnel hides the round trip.
 ---@field skipped table<string, number> when each IP address of the host failed
 ---@field reason string? why the last attempt failed
----@field named_by raft.plain.Endpoint? the client returns there if its next
+---@field named_by raft.pure.Endpoint? the client returns there if its next
 --- attempt here gets no response
 ---@field is_down boolean? the last attempt could not connect
 ---@field is_denied boolean? one side has refused the other's certificate
@@ -26,36 +26,36 @@ local address = require "raft.internal.support.address"
 ---@field is_left boolean? the pool of nginx has connections that were left
 ---@field has_lost_new boolean? the last attempt has had to connect, and its
 --- call has then timed out
----@field limiters table<string, raft.plain.Limiter?> by lane
+---@field limiters table<string, raft.pure.Limiter?> by lane
 ---@field sni "works"|"omitted"|nil what handshakes have shown about the name
 
 --- What a role has tried since its last success.
----@class raft.plain.Search
+---@class raft.pure.Search
 ---@field tries integer given addresses, in this round
 ---@field is_answered boolean? one of those has answered
 ---@field position integer among the learned addresses
----@field chosen raft.plain.Endpoint? the latest choice
----@field alive raft.plain.Endpoint? a learned address that has answered. It
+---@field chosen raft.pure.Endpoint? the latest choice
+---@field alive raft.pure.Endpoint? a learned address that has answered. It
 --- gets every second attempt, since it may be the first to hear of a leader.
 
----@class raft.plain.Members
----@field list raft.plain.Endpoint[] the given addresses, and then the learned
+---@class raft.pure.Members
+---@field list raft.pure.Endpoint[] the given addresses, and then the learned
 --- ones, the newest first
 ---@field given_count integer how many were given
 ---@field cluster string? the id last met at a given address
----@field searches table<string, raft.plain.Search?> by role
+---@field searches table<string, raft.pure.Search?> by role
 ---@field now fun(): number
 ---@field retry_us integer
 ---@field chance number the state of a random generator
----@field current table<string, raft.plain.Endpoint?> by role: "leader", or
+---@field current table<string, raft.pure.Endpoint?> by role: "leader", or
 --- "reader" for queries that any member can answer
 ---@field last table<string, integer> by role: the position that was chosen last
 ---@field hops integer redirects since the last success
 ---@field trip_us number how long the latest redirect took
 ---@field refused_since table<string, number?> by kind of call
 ---@field left_at number when refusals or slowness last made the client leave
----@field unreached raft.plain.Endpoint? the leader that followers stand in for
----@field forwarders table<raft.plain.Endpoint, integer?> those followers, with
+---@field unreached raft.pure.Endpoint? the leader that followers stand in for
+---@field forwarders table<raft.pure.Endpoint, integer?> those followers, with
 --- the id of that leader
 ---@field probe_at number when that leader is tried again
 ---@field trial_at number no trial read (request.lua) begins before this time
@@ -167,7 +167,7 @@ end
 
 --- Returns the member that the next attempt goes to.
 ---@param role string
----@return raft.plain.Endpoint
+---@return raft.pure.Endpoint
 function Members:choose(role)
   if not self.current[role] then
     local search = self.searches[role] or { tries = 0, position = 0 }
@@ -187,7 +187,7 @@ end
 
 --- Makes the next attempt of this role go to another member.
 ---@param role string
----@param at raft.plain.Endpoint
+---@param at raft.pure.Endpoint
 function Members:leave(role, at)
   if self.current[role] == at then
     self.current[role] = nil
@@ -195,7 +195,7 @@ function Members:leave(role, at)
 end
 
 --- Returns the next given member other than the reader, if there is one.
----@return raft.plain.Endpoint?
+---@return raft.pure.Endpoint?
 function Members:other_reader()
   for _ = 1, 2 do
     local at = next_given(self, "reader")
@@ -206,7 +206,7 @@ function Members:other_reader()
 end
 
 --- Handles the answer not_leader of the member 'at'.
----@param at raft.plain.Endpoint
+---@param at raft.pure.Endpoint
 ---@param named any the leader's address, if the member has named one
 ---@return boolean is_followed
 function Members:redirect(at, named)
@@ -225,7 +225,7 @@ end
 
 --- Returns whether a call should wait only briefly for a connection, because
 -- the address may drop packets and a follower can serve instead.
----@param at raft.plain.Endpoint
+---@param at raft.pure.Endpoint
 ---@return boolean
 function Members:is_doubtful(at)
   if at.named_by then
@@ -237,13 +237,13 @@ function Members:is_doubtful(at)
 end
 
 ---@param named any an address
----@return raft.plain.Endpoint? at if it has failed since its last success
+---@return raft.pure.Endpoint? at if it has failed since its last success
 function Members:if_failed(named)
   local at = self.list[position_of(self, named)]
   return at and at.failures > 0 and at or nil
 end
 
----@param at raft.plain.Endpoint
+---@param at raft.pure.Endpoint
 ---@param reason string
 ---@param how "down"|"denied"|"silent"|"closed"|nil
 function Members:failed(at, reason, how)
@@ -266,7 +266,7 @@ function Members:failed(at, reason, how)
 end
 
 --- Notes a response.
----@param at raft.plain.Endpoint
+---@param at raft.pure.Endpoint
 ---@param reason string? its error
 function Members:answered(at, reason)
   at.reason, at.is_down, at.is_denied, at.silent_until = reason, false, false, 0
@@ -307,7 +307,7 @@ function Members:is_hopeless()
 end
 
 --- Says why each member, or the one given, has failed.
----@param only raft.plain.Endpoint?
+---@param only raft.pure.Endpoint?
 ---@return string
 function Members:describe(only)
   local parts = {}
@@ -323,7 +323,7 @@ end
 ---@param now fun(): number
 ---@param retry_us integer
 ---@param is_in_order boolean? begins with the first address, not a random one
----@return raft.plain.Members
+---@return raft.pure.Members
 function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
     chance = 1.0, current = {}, hops = 0, given_count = #addresses,

@@ -10,7 +10,7 @@ local GAP_US, SLOW_GAP_US = 500 * 1000, 5 * 1000 * 1000
 local REFUSALS = { machine = true, not_leader = true, too_stale = true }
 
 --- Leaves the connections, unless that has happened since the attempt began.
----@param call raft.plain.Request
+---@param call raft.pure.Request
 ---@param connection any
 function reconnect.leave(call, connection)
   local at = call.at
@@ -40,9 +40,9 @@ local function take_turn(call, gap_us)
   return true
 end
 
----@param call raft.plain.Request
+---@param call raft.pure.Request
 ---@param connection any
----@param response raft.plain.Response
+---@param response raft.pure.Response
 ---@return boolean may_keep whether the connection may return to the pool
 function reconnect.on_response(call, connection, response)
   local members = call.client.members

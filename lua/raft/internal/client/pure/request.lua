@@ -16,7 +16,7 @@ local sessions = require "raft.internal.client.pure.session"
 
 local request = {}
 
----@class raft.plain.Request
+---@class raft.pure.Request
 ---@field task raft.plain.Task
 ---@field client raft.plain.Client the task's sender
 ---@field is_command boolean?
@@ -25,12 +25,12 @@ local request = {}
 ---@field is_repeated boolean? an earlier call with its key may be applied
 ---@field first_sent number? since when its key may have been applied
 ---@field may_resend boolean whether a second attempt is always safe
----@field role string? see raft.plain.Members
+---@field role string? see raft.pure.Members
 ---@field kind string? "write", or the kind of read
 ---@field refused_since number? see reconnect.lua
----@field at raft.plain.Endpoint of the latest attempt that has connected
+---@field at raft.pure.Endpoint of the latest attempt that has connected
 ---@field generation integer? of 'at', when that attempt began
----@field only raft.plain.Endpoint? the one member that is asked, once
+---@field only raft.pure.Endpoint? the one member that is asked, once
 ---@field deadline number
 ---@field silence_us number how long a member may send nothing
 ---@field tries integer
@@ -43,7 +43,7 @@ local request = {}
 --- (handshake_limiter.lua)
 ---@field has_connected_late boolean? it has left a connection to later calls
 ---@field forwards_to integer? the leader that the last attempt has bypassed
----@field refusal raft.plain.Response? the latest
+---@field refusal raft.pure.Response? the latest
 ---@field due number the next attempt does not begin earlier
 
 local BYTES_MAX = 8 * 1024 * 1024

@@ -5,7 +5,7 @@
 -- All concurrent calls of a client share its session. No function here yields,
 -- so they need no lock.
 
----@class raft.plain.Session
+---@class raft.pure.Session
 ---@field id integer
 ---@field last integer the highest sequence number that was given out
 ---@field first integer no call uses a lower one any more
@@ -42,7 +42,7 @@ function Session:lowest(now)
 end
 
 ---@param id integer the result of open_session
----@return raft.plain.Session
+---@return raft.pure.Session
 function session.new(id)
   return setmetatable({ id = id, last = 0, first = 1, deadlines = {} }, Session)
 end

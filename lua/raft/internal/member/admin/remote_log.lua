@@ -5,7 +5,7 @@
 --
 -- The copy can be used in place of a raft.inspect.Directory, but has only the
 -- fields that are needed to replay the log. Errors are raised as a
--- raft.upgrade.Failure.
+-- raft.log_replay.Failure.
 
 local core = require "raft.core"
 local input = require "raft.internal.support.input"

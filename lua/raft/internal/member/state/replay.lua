@@ -7,7 +7,7 @@
 -- Rule: a machine with files of its own gets no snapshot and no entry unless
 --       those files are empty, since otherwise they may be a member's.
 --
--- A failure raises a raft.upgrade.Failure.
+-- A failure raises a raft.log_replay.Failure.
 
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
@@ -23,7 +23,7 @@ local need = log_replay.need
 
 ---@class raft.state.Replay
 ---@field source raft.state.Source
----@field replayer raft.upgrade.LogReplay?
+---@field replayer raft.log_replay.Replayer?
 ---@field time_us integer? of the last applied entry
 ---@field remarks string[]
 
@@ -33,9 +33,9 @@ local function each_entry(source, after, last, fn)
   end
 end
 
----@return raft.upgrade.Stored[] versions those in force from 'start' to 'last'
----@return raft.upgrade.Stored? first the machine's first version, if the replay
---- begins before its entry
+---@return raft.log_replay.Stored[] versions those active from 'start' to 'last'
+---@return raft.log_replay.Stored? first the machine's first version, if the
+--- replay begins before its entry
 local function find_versions(self, start, last)
   local _, _, current, proposed =
     log_replay.snapshot(self.source.directory, start)
@@ -139,7 +139,7 @@ function replay.start(self, o, index, last)
   for i = #starts, 1, -1 do
     if starts[i] <= index then
       local ok, raised = pcall(start_at, self, o, starts[i], last)
-      ---@cast raised raft.upgrade.Failure
+      ---@cast raised raft.log_replay.Failure
       if ok then
         return
       elseif i == 1

@@ -4,7 +4,7 @@
 -- and what is known about them. Nothing is written outside a temporary
 -- directory.
 --
--- A failure raises a raft.upgrade.Failure.
+-- A failure raises a raft.log_replay.Failure.
 
 local backup = require "raft.backup"
 local connection = require "raft.internal.member.admin.connection"

@@ -112,7 +112,7 @@ end
 --- version may also have had another rule for words than the active one.
 ---@param options table the options of raft.node
 ---@param code string of the file
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@param ask raft.upgrade.Ask
 ---@return integer? number
 ---@return integer? doubtful without a number: the versions up to this one may

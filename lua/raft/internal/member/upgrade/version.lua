@@ -24,7 +24,7 @@ local NO_SUCH_VERSION = 2 ^ 40
 
 --- A member's answer to the request "version", which describes the machine code
 --- in use.
----@class raft.upgrade.InForce
+---@class raft.upgrade.Active
 ---@field number integer the active machine version; 0: the log has no code yet
 ---@field hash string?
 ---@field index integer? index of the entry with this version
@@ -170,7 +170,7 @@ end
 
 -- Returns the size that the leader allows this code (replica_version_room).
 ---@param code string
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return integer bytes
 local function room_for(code, now)
   local decoded, bytes = version.decode(code), 0
@@ -222,7 +222,7 @@ end
 -- Returns whether the option 'replaces' allows the upgrade. The leader writes
 -- version 1 before any upgrade.
 ---@param opts table
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return boolean
 local function is_expected(opts, now)
   return not opts.replaces or opts.replaces == math.max(now.number, 1)
@@ -231,7 +231,7 @@ end
 --- Returns the reason, if any, why the leader would refuse this upgrade
 -- outright. Dry runs use this check.
 ---@param opts table the validated options of admin:upgrade
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return string? message
 ---@return string? error_code
 function version.refusal(opts, now)
@@ -331,7 +331,7 @@ end
 --- Upgrades the cluster to the code in a machine's files.
 ---@param ask raft.upgrade.Ask
 ---@param opts table the validated options of admin:upgrade
----@param before fun(now: raft.upgrade.InForce, code: string): true?, string?,
+---@param before fun(now: raft.upgrade.Active, code: string): true?, string?,
 --- string?, table? is called before a change is proposed, and prevents that if
 --- it fails
 ---@return true?

@@ -44,7 +44,7 @@ local IS_STYLE = { hole = true, scan = true } -- kinds of warnings
 local NO_CALL = {}
 local LIBRARY = "raft/service/"
 
----@class raft.watch.Call
+---@class raft.watcher.Call
 ---@field kind "command"|"query"|"tick"|"restore"|"upgrade"
 ---@field index number? of the entry; for a query, of the last entry
 ---@field value any the command or the query
@@ -56,7 +56,7 @@ local LIBRARY = "raft/service/"
 ---@field next_tick_error any afterwards: what next_tick has raised
 ---@field is_refused boolean? afterwards: the error is no mistake
 
----@class raft.watch.Warning
+---@class raft.watcher.Warning
 ---@field kind string
 ---@field text string
 ---@field file string? default: where the call's handler is defined
@@ -69,7 +69,7 @@ local LIBRARY = "raft/service/"
 ---@field is_once boolean? it describes a state, so it is not counted
 ---@field is_guess boolean? correct code can cause it, so it is only a remark
 
----@class raft.watch.Watcher
+---@class raft.watcher.Watcher
 ---@field host table the functions of bindings/machine/host.c and watcher.c
 ---@field class table? of a service
 ---@field library table? its field "service.library" (service.lua)
@@ -78,7 +78,7 @@ local LIBRARY = "raft/service/"
 --- raft.atomic has made of them
 ---@field checks table[]
 ---@field show fun(value: any): string returns a value as short Lua text
----@field call raft.watch.Call
+---@field call raft.watcher.Call
 local Watcher = {}
 Watcher.__index = Watcher
 
@@ -112,7 +112,7 @@ end
 
 --- Notes a warning. Those of one kind at one line are the same warning, and the
 --- first text is kept.
----@param warning raft.watch.Warning
+---@param warning raft.watcher.Warning
 function Watcher:warn(warning)
   local call, file, line = self.call, warning.file, warning.line
   if not file then
@@ -201,7 +201,7 @@ local checks = {}
 
 ---@param host table
 ---@param instance table
----@return raft.watch.Watcher
+---@return raft.watcher.Watcher
 function checks.new(host, instance)
   local self = setmetatable({ host = host, checks = {}, call = NO_CALL },
     Watcher)

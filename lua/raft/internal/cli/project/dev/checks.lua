@@ -85,7 +85,7 @@ local function check_saving(session)
   if not ok and not log_replay.is_failure(failure) then
     error(failure, 0)
   elseif not ok and not session.is_unstorable then
-    ---@cast failure raft.upgrade.Failure
+    ---@cast failure raft.log_replay.Failure
     session.terminal:say(UNSTORABLE, printable.line(failure.message))
   end
   session.is_unstorable = not ok

@@ -21,7 +21,7 @@ local version = require "raft.internal.member.upgrade.version"
 ---@field caller string the name under which lines are sent, or ""
 ---@field client raft.Client that of 'caller'
 ---@field clients table<string, raft.Client> by caller; their commands may wait
----@field in_force raft.upgrade.InForce
+---@field in_force raft.upgrade.Active
 ---@field handlers raft.machine.Description empty for a plain machine
 ---@field page MemberProcess? the member whose live page was announced
 ---@field is_behind boolean? the files may differ from the version in force
@@ -60,7 +60,7 @@ local function handlers_of(code)
     or { command = {}, query = {} }
 end
 
----@param in_force raft.upgrade.InForce
+---@param in_force raft.upgrade.Active
 function Session:note_version(in_force)
   if not self.in_force or self.in_force.code ~= in_force.code then
     self.handlers = handlers_of(in_force.code)

@@ -22,8 +22,8 @@ local blockers = {}
 
 --- Objects to each invariant that the conversion breaks.
 ---@param report raft.upgrade.Report
----@param new raft.upgrade.LogReplay has the converted state
----@param open_old fun(): raft.upgrade.LogReplay returns the state before that
+---@param new raft.log_replay.Replayer has the converted state
+---@param open_old fun(): raft.log_replay.Replayer returns the state before that
 function blockers.add_invariants(report, new, open_old)
   local now, broken = core.wall(), {}
   for _, one in ipairs(new:invariants(now)) do
@@ -147,7 +147,7 @@ end
 --- Objects to each recent or waiting command that a service would refuse for
 --- its form. The query "ready" checks that form, and changes nothing.
 ---@param report raft.upgrade.Report
----@param new raft.upgrade.LogReplay has the converted state
+---@param new raft.log_replay.Replayer has the converted state
 ---@param sent table<string, raft.upgrade.Sent> see note_command
 function blockers.add_forms(report, new, sent)
   note_waiters(sent, new.machine)

@@ -166,7 +166,7 @@ end
 --- find a forgotten migrate: there the new code makes the records that it then
 --- reads. Not every command can be repeated, so the old code must pass too.
 ---@param report raft.upgrade.Report
----@param new raft.upgrade.LogReplay has the converted state, and is closed
+---@param new raft.log_replay.Replayer has the converted state, and is closed
 ---@param attempt raft.upgrade.Attempt
 ---@param time integer when the commands come
 function regressions.try_present(report, new, attempt, time)

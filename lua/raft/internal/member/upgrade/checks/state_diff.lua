@@ -126,7 +126,7 @@ end
 -- ---- lost data --------------------------------------------------------------
 
 -- Returns the fields that survive a restart, and so no cache.
----@param open_old fun(): raft.upgrade.LogReplay
+---@param open_old fun(): raft.log_replay.Replayer
 local function restarted_fields(open_old, reader)
   local machine = open_old().machine
   local ok, pieces = pcall(log_replay.save, machine)
@@ -177,7 +177,8 @@ end
 ---@param before raft.upgrade.Before
 ---@param machine raft.core.Machine has just converted that state
 ---@param code string what the machine runs now
----@param open_old (fun(): raft.upgrade.LogReplay)? returns the old state again
+---@param open_old (fun(): raft.log_replay.Replayer)? returns the old state
+--- again
 ---@return raft.upgrade.Fields
 function state_diff.compare(report, before, machine, code, open_old)
   local codes = { old = before.code, new = code }

@@ -78,7 +78,7 @@ local function differences(real, apart)
   return texts
 end
 
----@param load fun(): raft.upgrade.LogReplay
+---@param load fun(): raft.log_replay.Replayer
 ---@param code string
 ---@param real raft.upgrade.Fields
 local function compare(load, code, real)
@@ -99,7 +99,7 @@ end
 ---@param codes { old: string, new: string }
 ---@param real raft.upgrade.Fields? of the first conversion; nil: the state is
 --- too large for another
----@param load fun(): raft.upgrade.LogReplay returns the state before it
+---@param load fun(): raft.log_replay.Replayer returns the state before it
 function unshared.note(result, codes, real, load)
   if not is_at_risk(codes) then
     return
@@ -111,7 +111,7 @@ function unshared.note(result, codes, real, load)
   if ok then
     result.shared_differences = outcome[1] and outcome
   elseif log_replay.is_failure(outcome) then
-    local failure = outcome --[[@as raft.upgrade.Failure]]
+    local failure = outcome --[[@as raft.log_replay.Failure]]
     result.shared_unchecked = "with a copy at each place: " .. failure.message
   elseif outcome == "not enough memory" then
     result.shared_unchecked = outcome

@@ -71,7 +71,7 @@ end
 
 --- Returns whether the file or one of the user's modules has another text.
 ---@param code string the file's encoded code
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return boolean
 function difference.has_other_text(code, now)
   local old, new = version.decode(now.code), version.decode(code)
@@ -88,7 +88,7 @@ end
 --- options".
 ---@param machine string the file, as the user has named it
 ---@param code string? its encoded code; nil: it does not load
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return string
 function difference.text(machine, code, now)
   local stored = ("version %.0f (active since entry %.0f)"):format(now.number,
@@ -113,7 +113,7 @@ end
 --- Returns the command that activates the file, and what that would drop.
 ---@param options table the options of raft.node
 ---@param code string
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return string
 function difference.command(options, code, now)
   local old, new = version.decode(now.code), version.decode(code)

@@ -37,7 +37,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 ---@field due number
 ---@field seen table? the status at the previous step
 ---@field code string? the encoded code to propose
----@field replaces raft.upgrade.InForce? the version that 'code' replaces
+---@field replaces raft.upgrade.Active? the version that 'code' replaces
 ---@field pass raft.upgrade.Pass? of the trial of 'code'
 ---@field warn_at number? when to warn that the log has no version
 ---@field is_holding boolean? the member still refuses its clients
@@ -69,7 +69,7 @@ end
 -- Returns why the upgrade must stop, if a trial on a copy finds a reason.
 ---@param self raft.upgrade.Drift
 ---@param code string
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return string? message
 local function try_on_copy(self, code, now)
   local options = self.options
@@ -89,7 +89,7 @@ end
 -- the file should be proposed as an upgrade.
 ---@param self raft.upgrade.Drift
 ---@param ask raft.upgrade.Ask
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@return string? text a warning to log; nil if the file matches
 local function compare(self, ask, now)
   local options = self.options

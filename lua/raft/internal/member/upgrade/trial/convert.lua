@@ -26,7 +26,7 @@ local LATER_US = 1000 * 1000 -- so that a migrate which stores the time differs
 --- An upgrade that is tried on copies of a state.
 ---@class raft.upgrade.Attempt
 ---@field code string the new code
----@field open_old fun(): raft.upgrade.LogReplay returns a copy of the state
+---@field open_old fun(): raft.log_replay.Replayer returns a copy of the state
 ---@field commands raft.upgrade.Command[] the recent ones, oldest first
 ---@field sent table<string, raft.upgrade.Sent>? for a service: one of each form
 ---@field time integer of the upgrade
@@ -35,7 +35,7 @@ local LATER_US = 1000 * 1000 -- so that a migrate which stores the time differs
 ---@field has_shared boolean? likewise: a table may have several places
 
 -- Does what commands wait for, and returns the microseconds.
----@param replayer raft.upgrade.LogReplay
+---@param replayer raft.log_replay.Replayer
 ---@param code string
 ---@param how raft.upgrade.Conversion
 ---@return integer
@@ -75,7 +75,7 @@ end
 --- Converts the state to the new code, and fills in the report.
 ---@param report raft.upgrade.Report
 ---@param attempt raft.upgrade.Attempt
----@param replayer raft.upgrade.LogReplay has the present state
+---@param replayer raft.log_replay.Replayer has the present state
 function convert.convert(report, attempt, replayer)
   local machine, code, options = replayer.machine, attempt.code, attempt.options
   local entry = { index = replayer.index + 1, time = attempt.time }
@@ -115,7 +115,7 @@ end
 
 --- Returns another copy of the converted state.
 ---@param attempt raft.upgrade.Attempt
----@return raft.upgrade.LogReplay
+---@return raft.log_replay.Replayer
 function convert.convert_again(attempt)
   local one = attempt.open_old()
   one:convert(attempt.code, assert(attempt.fields).entry)
@@ -125,7 +125,7 @@ end
 -- Upgrades the converted state to the same code, as a later deploy of a comment
 -- would. A migrate that raises an error then does no harm.
 ---@param attempt raft.upgrade.Attempt
----@param new raft.upgrade.LogReplay
+---@param new raft.log_replay.Replayer
 ---@return boolean is_unchanged
 local function migrate_again(report, attempt, new)
   local machine, fields = new.machine, assert(attempt.fields)
@@ -145,7 +145,7 @@ end
 --- Makes the checks that change the converted state, and closes its machine.
 ---@param report raft.upgrade.Report
 ---@param attempt raft.upgrade.Attempt after present.convert
----@param new raft.upgrade.LogReplay has the converted state
+---@param new raft.log_replay.Replayer has the converted state
 function convert.use_up(report, attempt, new)
   if new.machine:status().has_migrate and assert(attempt.fields).new then
     attempt.options.on_step "running migrate a second time"

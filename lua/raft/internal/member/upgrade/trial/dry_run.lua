@@ -127,14 +127,14 @@ local SHARED_BYTES = 64 * 1024 * 1024
 ---@field options table
 ---@field starts integer[] ascending indexes of the snapshots from which a
 --- replay can begin; 0 stands for the empty state before entry 1
----@field first raft.upgrade.Stored? the machine's first version, if the log
+---@field first raft.log_replay.Stored? the machine's first version, if the log
 --- contains its code
 ---@field fork integer the entry before the first compared command
 ---@field recent table[] the latest entries with commands, whatever ticks and
 --- upgrades have followed them
 ---@field clients table<integer, string> their names, by session
 ---@field sent table<string, raft.upgrade.Sent> the recent commands
----@field replayers raft.upgrade.LogReplay[] all log replayers created so far,
+---@field replayers raft.log_replay.Replayer[] all log replayers created so far,
 --- so that their machines can be closed at the end
 
 ---@param run raft.upgrade.Run
@@ -183,7 +183,7 @@ end
 
 ---@param run raft.upgrade.Run
 ---@param index integer
----@return raft.upgrade.LogReplay
+---@return raft.log_replay.Replayer
 local function start(run, index)
   local options = run.options
   collectgarbage() -- here and below, the garbage is as large as a snapshot
@@ -242,7 +242,7 @@ end
 -- Starts a replay at the newest snapshot that is not after the entry 'index'.
 ---@param run raft.upgrade.Run
 ---@param index integer
----@return raft.upgrade.LogReplay
+---@return raft.log_replay.Replayer
 local function start_before(run, index)
   local from = 0
   for _, one in ipairs(run.starts) do
@@ -253,7 +253,7 @@ end
 
 ---@param run raft.upgrade.Run
 ---@param index integer
----@return raft.upgrade.LogReplay replay that has applied the entry 'index'
+---@return raft.log_replay.Replayer replay that has applied the entry 'index'
 local function replay_to(run, index)
   local one = start_before(run, index)
   each_entry(run, one.index, index, function(entry)
@@ -266,8 +266,8 @@ end
 ---@param run raft.upgrade.Run
 ---@param code string
 ---@param first { index: integer, time: integer }
----@return raft.upgrade.LogReplay? converted
----@return raft.upgrade.Failure? failure of the conversion
+---@return raft.log_replay.Replayer? converted
+---@return raft.log_replay.Failure? failure of the conversion
 local function convert_past(run, code, first)
   local entry = { index = first.index - 1, time = first.time }
   local new = replay_to(run, entry.index)
@@ -291,7 +291,7 @@ end
 ---@param code string
 ---@param commands { index: integer, time: integer }[]
 ---@param report raft.upgrade.Report
----@return raft.upgrade.LogReplay?
+---@return raft.log_replay.Replayer?
 local function find_fork(run, code, commands, report)
   local count = #commands
   while count > 0 do
@@ -310,7 +310,7 @@ end
 
 -- Tries the commands on the converted state, and then closes its machine.
 ---@param run raft.upgrade.Run
----@param new raft.upgrade.LogReplay
+---@param new raft.log_replay.Replayer
 ---@param commands raft.upgrade.Command[]
 ---@param report raft.upgrade.Report
 local function try_present(run, new, commands, report)

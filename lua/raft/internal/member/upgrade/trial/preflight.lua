@@ -74,7 +74,7 @@ end
 --- Tries the new code on a copy of the state.
 ---@param run_dry fun(options: table): ... returns what dry_run.run does
 ---@param options table the options of admin:upgrade, or of raft.node
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@param code string
 ---@return raft.upgrade.Pass? pass nil: the upgrade must stop
 ---@return string? message

@@ -83,7 +83,7 @@ local function groups_of(commands, pieces)
   return { all }
 end
 
----@param replayer raft.upgrade.LogReplay
+---@param replayer raft.log_replay.Replayer
 ---@param pieces string[]?
 ---@param commands raft.upgrade.Command[]
 ---@param on_progress fun(index: integer, last: integer)?
@@ -304,11 +304,11 @@ end
 --- Reports the Lua errors of the new code, the mistakes of its migrate, and its
 --- first broken invariant. The error of a command or task is left out if the
 --- old code has one there too: not every command can be repeated.
----@param new raft.upgrade.LogReplay has the converted state, and is used up
+---@param new raft.log_replay.Replayer has the converted state, and is used up
 ---@param pieces string[]? a snapshot of that state
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
----@param open_old fun(): raft.upgrade.LogReplay, string[]? returns the old code
---- with the present state, and its snapshot
+---@param open_old fun(): raft.log_replay.Replayer, string[]? returns the old
+--- code with the present state, and its snapshot
 ---@param options table as for dry_run.run, with 'on_step'
 ---@param report table gets 'warnings', 'costly_invariants', 'tasks' and
 --- 'task_bytes', and more of 'untried'

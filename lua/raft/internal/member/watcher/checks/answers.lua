@@ -134,7 +134,7 @@ local function check(watcher, call, schema)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function answers.new(watcher)
   local declared = watcher.library and watcher.library.running.declared

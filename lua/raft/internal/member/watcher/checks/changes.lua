@@ -47,7 +47,7 @@ local function warn_of_query(watcher, call, names)
     text = format("%s changed %s, on one member only", culprit, names) }
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function changes.new(watcher)
   local survey, check, before = Survey.new(watcher), {}, nil

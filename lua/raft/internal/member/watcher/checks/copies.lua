@@ -149,7 +149,7 @@ local function warn(watcher, call, items, unread)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function copies.new(watcher)
   local host, survey, unread = watcher.host, Survey.new(watcher), nil

@@ -137,7 +137,7 @@ local function check_caught(watcher, caught)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function errors.new(watcher)
   local function after(instance, call)

@@ -156,7 +156,7 @@ local function pass_on_init(watcher)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function handlers.new(watcher)
   local check, reasons, counts, timers = {}, {}, nil, nil

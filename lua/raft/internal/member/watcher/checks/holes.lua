@@ -11,7 +11,7 @@ local holes = {}
 local NAMES = { "ipairs", "table.insert", "table.remove" }
 local ipairs = ipairs
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function holes.new(watcher)
   ---@type function?, function?

@@ -191,7 +191,7 @@ local function run_paced(action, watcher, invariant, instance, judge)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@param first table the machine's instance
 ---@return table check
 function invariants.new(watcher, first)

@@ -27,7 +27,7 @@ local ARGUMENTS = { concat = 3, rawlen = 1, sort = 2, unpack = 2 }
 local BRANCHES = { ["and"] = true, ["or"] = true, ["then"] = true,
   ["else"] = true, ["do"] = true, ["until"] = true }
 
----@class raft.watch.Operand
+---@class raft.watcher.Operand
 ---@field user string "#", or the name of a function
 ---@field chunk string
 ---@field source string of its file
@@ -101,7 +101,7 @@ local function read_operand(list, at)
   return nil
 end
 
----@return table<integer, raft.watch.Operand[]> operands by line
+---@return table<integer, raft.watcher.Operand[]> operands by line
 local function find_operands(loader)
   local operands = {}
   for name, source in next, loader.sources do
@@ -132,7 +132,7 @@ local function is_certain(list, span, at)
   return is_first
 end
 
----@param operand raft.watch.Operand
+---@param operand raft.watcher.Operand
 local function locate(operand)
   local syntax = require("raft.machine.syntax.parser").read(operand.source)
   if not syntax then
@@ -255,14 +255,14 @@ local function report(watcher, instance, finding)
 end
 
 --- Returns whether a length depends on the table's contents alone.
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return boolean
 function lengths.are_steady(watcher)
   return watcher.host.is_atomic and SINCE.steady_length
     <= debug.getregistry()["raft.links"].loader.origin.semantics
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function lengths.new(watcher)
   if lengths.are_steady(watcher) then

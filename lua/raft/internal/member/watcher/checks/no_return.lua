@@ -68,7 +68,7 @@ local function note(watcher, invariant, kind)
 end
 
 --- Looks at an invariant that has just returned nothing.
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@param invariant table
 ---@param instance table
 function no_return.examine(watcher, invariant, instance)

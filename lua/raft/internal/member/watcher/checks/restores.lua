@@ -75,7 +75,7 @@ end
 
 -- ---- the check --------------------------------------------------------------
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@param first table the instance
 ---@return table check
 function restores.new(watcher, first)

@@ -5,7 +5,7 @@
 
 local scans = {}
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function scans.new(watcher)
   local function after()

@@ -98,7 +98,7 @@ local function note_writer(watcher, call, place)
   watcher.host.note(key, { kind = "written", key = key }, 0)
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function schemas.new(watcher)
   local running = watcher.library and watcher.library.running

@@ -12,14 +12,14 @@ local private = require "raft.machine.private"
 local FIRST_STEPS = 200000 -- a few milliseconds
 local STEPS_PER_CALL = 4000
 
----@class raft.watch.Survey
----@field watcher raft.watch.Watcher
+---@class raft.watcher.Survey
+---@field watcher raft.watcher.Watcher
 ---@field accounts table<any, { steps: number, needed: number }>
 local Survey = {}
 Survey.__index = Survey
 
----@param watcher raft.watch.Watcher
----@return raft.watch.Survey
+---@param watcher raft.watcher.Watcher
+---@return raft.watcher.Survey
 function Survey.new(watcher)
   return setmetatable({ watcher = watcher, accounts = {} }, Survey)
 end

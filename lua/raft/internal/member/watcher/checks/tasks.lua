@@ -19,7 +19,7 @@ local function remark(watcher, task, seen, kind, ...)
     file = file, line = line, text = string.format(TEXTS[kind], task, ...) }
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function tasks.new(watcher)
   local running, check = watcher.library and watcher.library.running, {}

@@ -48,7 +48,7 @@ local function survey_undo(watcher, survey, instance, raised)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@return table check
 function undos.new(watcher)
   local survey, check, instance = Survey.new(watcher), {}, nil

@@ -29,7 +29,7 @@ local ATOMIC_CALLS = 20 -- under raft.atomic, all are compared within so many
 -- The file of the sandbox's require. It is loaded before files get short names.
 local LOADING = getinfo(loading.run, "S").source
 
----@class raft.watch.Variable an upvalue, or a table that the files have made
+---@class raft.watcher.Variable an upvalue, or a table that the files have made
 ---@field name string
 ---@field user function the first one that was found to reach it
 ---@field file string? that has made it, if that is known
@@ -257,7 +257,7 @@ function variables.follow(instance)
   end
 end
 
----@param watcher raft.watch.Watcher
+---@param watcher raft.watcher.Watcher
 ---@param first table the instance
 ---@return table check
 function variables.new(watcher, first)
