@@ -81,7 +81,7 @@ describe("after migrate, an upgrade counts", function ()
   end)
 
   -- An older member has no hash function, and must get the same state.
-  it("both under revision 6, and if migrate gets plain tables", function ()
+  it("both under semantics 6, and if migrate gets plain tables", function ()
     local source = NOTES .. migrate "self:restore(image)"
     assert.same({ 1, 1 }, bytes_after(ASK .. source, 6))
     assert.same({ 1, 1 }, bytes_after(source))

@@ -20,23 +20,23 @@ describe("a stored text of the library #slow", function()
   local dir, file, whole
   local path, version, jit = package.path, _VERSION, rawget(_G, "jit")
 
-  local function is_used(source, revision)
-    source, revision = source or SOURCE, revision or NEWEST
+  local function is_used(source, semantics)
+    source, semantics = source or SOURCE, semantics or NEWEST
     local real, is_stored = rewrite.source, true
     rewrite.source = function(...)
       is_stored = false
       return real(...)
     end
-    local text = dofile(STOCK).source(source, revision, dir .. "/raft/core.so",
+    local text = dofile(STOCK).source(source, semantics, dir .. "/raft/core.so",
       core.machine_hash)
     rewrite.source = real
-    assert.equal(real(source, revision), text)
+    assert.equal(real(source, semantics), text)
     return is_stored
   end
 
-  local function file_of(source, revision)
+  local function file_of(source, semantics)
     return ("%s/raft/rewritten/%s-%d.txt"):format(dir,
-      core.machine_hash(source), revision)
+      core.machine_hash(source), semantics)
   end
 
   lazy_setup(function()
@@ -55,13 +55,13 @@ describe("a stored text of the library #slow", function()
 
   lazy_teardown(function() shell.run("rm -r %s", dir) end)
 
-  it("exists for each revision that a first start tries", function()
-    for revision = 5, NEWEST do
-      assert.is_true(is_used(SOURCE, revision))
+  it("exists for all semantics that a first start tries", function()
+    for semantics = 5, NEWEST do
+      assert.is_true(is_used(SOURCE, semantics))
     end
   end)
 
-  it("serves only its source, revision and Lua", function()
+  it("serves only its source, semantics and Lua", function()
     assert.is_true(is_used())
     local other = SOURCE:gsub("MIT", "TIM")
     workshop.write(whole, file_of(other, NEWEST))

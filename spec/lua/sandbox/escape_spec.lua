@@ -244,7 +244,7 @@ describe("sandbox: no way out", function()
       getmetatable(self[7]).__mode = 'k']]))
   end)
 
-  it("searches the others rarely, from revision 8 on", function()
+  it("searches the others rarely, from semantics 8 on", function()
     assert.same({ 3 }, failing(7, "self.meta.__mode = 'k'"))
     assert.same({ 102 }, failing(8, "self.meta.__mode = 'k'"))
   end)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- machine/sandbox.lua lists the globals that machine/legacy/ builds revision by
--- revision. Both must make the same sandbox, apart from what semantics 10 adds.
+-- machine/sandbox.lua lists the globals that machine/legacy/ builds step by
+-- step. Both must make the same sandbox, apart from what semantics 10 adds.
 
 local calls = require "spec.fixture.semantics.calls"
 local core = require "raft.core"

@@ -94,13 +94,13 @@ describe("a function that fails half way", function()
       try "table.move(list, 1, bad(#list), 2)")
   end)
 
-  it("loses under revision 4 what logs expect", function()
+  it("loses under semantics 4 what logs expect", function()
     assert.is_true(try(CALLS[1], { semantics = 4 }).most > 1)
   end)
 end)
 
 describe("an empty object", function()
-  it("takes a class, except under revision 4", function()
+  it("takes a class, except under semantics 4", function()
     local body = "return setmetatable(raft.map {}, { __index = { a = 1 } }).a"
     assert.same({ "ok", 1 }, { workshop.try(body) })
     assert.equal("apply_failed", (workshop.try(body, { semantics = 4 })))
@@ -120,7 +120,7 @@ describe("an empty object", function()
   end)
 end)
 
-describe("revision 4", function()
+describe("semantics 4", function()
   it("treats the key -0.0 and %q as Lua does", function()
     local body = [[return next { [-tonumber "0.0"] = 1 }
       .. tostring((pcall(string.format, "%q", {})))]]

@@ -28,9 +28,9 @@ local function apply(source, command, options)
   return results[1].value
 end
 
-local function answer(expression, revision)
+local function answer(expression, semantics)
   return apply(workshop.around("return " .. expression, TOP), nil,
-    { semantics = revision or 7 })
+    { semantics = semantics or 7 })
 end
 
 local function too_large(bytes)
@@ -52,7 +52,7 @@ describe("a huge answer", function ()
     end
   end)
 
-  it("keeps the wrapped size of earlier revisions", function ()
+  it("keeps the wrapped size of earlier semantics", function ()
     assert.equal(too_large(2500000003 - 2 ^ 32), answer("times(2500, TEXT)", 6))
   end)
 

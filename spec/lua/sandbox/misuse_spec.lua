@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A machine can store the text of an error. So each revision of the sandbox
+-- A machine can store the text of an error. So each number of the semantics
 -- keeps the texts of the release that defined it.
 
 local input = require "raft.internal.support.input"

@@ -23,7 +23,7 @@ describe("the sandbox", function()
     end)
   end
 
-  it("gives each change the same revision in C and in Lua #once", function()
+  it("gives each change the same number in C and in Lua #once", function()
     local count = 0
     for line in io.lines "bindings/machine/common/since.h" do
       local name, number = line:match "^#define SINCE_(%S+) (%d+)$"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A stored log must fail at the same commands in every release. So what
--- raft.atomic counts may change only with a new revision of the sandbox.
+-- raft.atomic counts may change only with new semantics.
 
 local added = require "spec.fixture.semantics.6.steps"
 local added_in_7 = require "spec.fixture.semantics.7.steps"

@@ -98,7 +98,7 @@ describe("a stored service", function()
     return keys
   end
 
-  -- A snapshot of revision 4 makes an integer of 5.0, and so does an upgrade
+  -- A snapshot of semantics 4 makes an integer of 5.0, and so does an upgrade
   -- from it. Only the replay of bob's command gives a float.
   local function check_price(user, is_upgraded)
     local price = 5

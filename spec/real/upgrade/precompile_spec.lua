@@ -19,12 +19,12 @@ return M]]
 local GATED = [[
 local dir, real = %q, dofile "lua/raft/machine/atomic/rewrite.lua"
 local input, source = require "raft.internal.support.input", real.source
-function real.source(text, revision)
+function real.source(text, semantics)
   if text:find "second" and not input.read "/proc/self/comm":find "snap" then
     local file = io.open(dir .. "/calls", "a") file:write "x" file:close()
     while input.read(os.getenv "GATE") do os.execute "sleep 0.02" end
   end
-  return source(text, revision)
+  return source(text, semantics)
 end
 return real]]
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Which revision of the sandbox real clusters get without asking.
+-- Which semantics real clusters get without asking.
 
 local Cluster = require "spec.real.cluster"
 local input = require "raft.internal.support.input"

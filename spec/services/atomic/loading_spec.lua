@@ -148,7 +148,7 @@ describe("the rewriting of a stored version", function()
       }, 1)))
   end
 
-  it("follows its revision, also if the text is cached", function()
+  it("follows its semantics, also if the text is cached", function()
     local body = "local s = 1 .. 'a' (type)(s) return s"
     for _, text in ipairs { body, ("return load(%q)()"):format(body) } do
       assert.equal("1a", (stored(6, text):run()))
@@ -156,7 +156,7 @@ describe("the rewriting of a stored version", function()
     end
   end)
 
-  it("survives the local 'arg' of Lua 5.1 under revision 5", function()
+  it("survives the local 'arg' of Lua 5.1 under semantics 5", function()
     assert.same({ 1 }, (stored(5, "return f(1)",
       "local arg local function f(...) arg = { ... } return arg end "):run()))
   end)

@@ -191,7 +191,7 @@ describe("a pattern under raft.atomic", function()
     .. " .. 'x')", "s:gsub('(x?)', empties)", "pcall(s.find, s, '%s+$')",
     "s:find('^a' .. (' ?'):rep(20) .. 'x')",
   } do
-    it("runs out of steps from revision 6 on: " .. body, function()
+    it("runs out of steps from semantics 6 on: " .. body, function()
       assert.matches("^more than %d+ steps", run(body, 6))
       assert.equal("fits", run(body, 5))
     end)

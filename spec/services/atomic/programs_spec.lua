@@ -164,7 +164,7 @@ describe("raft.atomic keeps the meaning of", function()
   for _, form in ipairs(FUNCTIONS) do
     it(form .. " #slow", function()
       -- Here the sandbox wraps these functions, which shows in their errors.
-      -- From revision 6 on, raft.atomic has Lua's own (patterns_spec.lua).
+      -- From semantics 6 on, raft.atomic has Lua's own (patterns_spec.lua).
       if _VERSION == "Lua 5.1" and form:find " pattern" then
         close()
         open { semantics = 5 }

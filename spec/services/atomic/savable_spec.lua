@@ -211,7 +211,7 @@ describe("an atomic service", function()
     assert(rig:run("put", 1.5, "for a moment"))
   end)
 
-  it("leaves alone its own snapshot, and older revisions", function()
+  it("leaves alone its own snapshot, and older semantics", function()
     local bodies = { put = "self.all[x] = 1" }
     assert(open(bodies, "function S:snapshot() return {} end"):run("put", 1.5))
     assert(open(bodies, nil, BEFORE):run("put", 1.5))
@@ -240,7 +240,7 @@ describe("an atomic service", function()
     assert_refused(rig, BAD_KEY, "put", 1.5)
   end)
 
-  -- The revision before has no check, and so shows what a command would leave.
+  -- Older semantics have no check, and so show what a command would leave.
   it("decides alike with and without a restore, and rightly #slow", function()
     local text = assert(input.read "spec/fixture/atomic/tangle.lua")
     local unchecked, counts = open_file(text, BEFORE), {}

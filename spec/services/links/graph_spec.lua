@@ -18,7 +18,7 @@ local function name_of(top, kept, files)
   return facts[1] and facts[1].constant
 end
 
-describe("the name of a constant under revision 5", function()
+describe("the name of a constant under semantics 5", function()
   local GET = "local C = {} return function() return C end"
   for _, case in ipairs {
     { "A", "local Z = {} local A = Z", "Z or A" },

@@ -84,7 +84,7 @@ describe("an upgrade", function()
     end)
   end
 
-  it("within revision 4 has the result that logs expect", function()
+  it("within semantics 4 has the result that logs expect", function()
     assert.same({ false, {} }, (upgrade(TWINS[1], TWINS[2], 4, 4)))
   end)
 

@@ -129,7 +129,7 @@ describe("a whole float", function()
     function S.query:kind() return type(self.shares) end
   ]]
 
-  it("is an integer after a restart under revision 4", function()
+  it("is an integer after a restart under semantics 4", function()
     local rig = steps.open(SHARE, { semantics = 4 })
     rig:run "split"
     assert.is_true(rig:ask "is_kept")
@@ -137,7 +137,7 @@ describe("a whole float", function()
     assert.is_false(rig:ask "is_kept")
   end)
 
-  it("is an integer after an upgrade from or to revision 4", function()
+  it("is an integer after an upgrade from or to semantics 4", function()
     for from, to in pairs { [4] = 5, [5] = 4 } do
       local rig = steps.open(SHARE, { semantics = from })
       rig:run "split"

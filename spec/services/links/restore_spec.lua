@@ -93,7 +93,7 @@ describe("a record under two keys", function()
       steps.upgrade(split, steps.code_of(USERS)))
   end)
 
-  it("is split under revision 3, and on the way from and to it", function()
+  it("is split under semantics 3, and on the way from and to it", function()
     local rig = ann(OLD)
     assert.equal("v", steps.save(rig):sub(1, 1))
     assert(steps.upgrade(rig, steps.code_of(USERS), true))
@@ -154,7 +154,7 @@ return Users
 end)
 
 describe("a state that is a tree", function()
-  it("is stored as under revision 3", function()
+  it("is stored as under semantics 3", function()
     local images = {}
     for semantics = 3, 4 do
       local rig = Rig.of(assert(core.machine_open { machine = "raft.services",
@@ -185,7 +185,7 @@ describe("service.class", function()
     assert.equal(8, rig:ask("total", 1))
   end)
 
-  it("asks for revision 4", function()
+  it("asks for semantics 4", function()
     local _, code = core.decode(steps.code_of(ORDERS, OLD))
     assert.equal(4, code.semantics)
   end)

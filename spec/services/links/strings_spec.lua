@@ -44,7 +44,7 @@ describe("equal long strings are shared", function()
     end)
   end
 
-  it("in a plain machine of revision 1", function()
+  it("in a plain machine of semantics 1", function()
     local rig = Rig.of(assert(core.machine_open(
       { unversioned = true, memory = MEMORY },
       version.encode { name = "main.lua", sandbox = true, semantics = 1,

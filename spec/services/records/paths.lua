@@ -10,8 +10,8 @@ local workshop = require "spec.support.workshop"
 local paths = {
   ATOMIC = 'local steps = require("raft.atomic").steps ',
   PLAIN = "local function steps() return 0 end ",
-  -- Revision 7 without its new primitives. It charges more than revision 6 does
-  -- for some errors and patterns.
+  -- Semantics 7 without its new primitives. It charges more than semantics 6
+  -- does for some errors and patterns.
   IN_LUA = [[do local primitives = require "raft.records.primitives"
     primitives.compile, primitives.method, primitives.convert = nil, nil, nil
     require("raft.arguments.declared").compile = nil end ]],

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The primitives in C, which revisions 6 and 7 use, against the Lua of
--- revision 5.
+-- The primitives in C, which semantics 6 and 7 use, against the Lua of
+-- semantics 5.
 
 local helper = require "spec.support.helper"
 local paths = require "spec.services.records.paths"

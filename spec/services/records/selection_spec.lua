@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Counts and pages in C, which revision 7 uses, against the Lua of revision 6.
+-- Counts and pages in C, which semantics 7 uses, against the Lua of semantics
+-- 6.
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
@@ -94,7 +95,7 @@ local function compare(rigs, method, by, options)
   local slow = assert(rigs[1]:run("measure", method, by, options))
   local fast = assert(rigs[2]:run("measure", method, by, options))
   assert_same(fast, rigs[3]:run("measure", method, by, options), "restored")
-  if fast.ok then -- from revision 7 on, catching any error takes more steps
+  if fast.ok then -- from semantics 7 on, catching any error takes more steps
     assert(fast.steps <= slow.steps, "more steps than in Lua")
   end
   slow.steps = fast.steps

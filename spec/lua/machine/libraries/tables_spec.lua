@@ -84,7 +84,7 @@ describe("the iterator of pairs", function()
     assert.equal(result(body, 5), result(body))
   end)
 
-  it("ignores its arguments under revision 5", function()
+  it("ignores its arguments under semantics 5", function()
     assert.equal("ab", result([[
       local t = { a = 1, b = 2 }
       local step = pairs(t)

@@ -18,10 +18,10 @@ local earlier = {}
 local ANSWER_US = 5 * 1000 * 1000
 local READ_MAX = 32 -- versions from the log, since clients wait meanwhile
 
---- Returns the set of hashes that this code has under each revision of the
---- sandbox rules (machine/semantics.lua). The revision is part of the hash, but
---- a different revision alone must not count as a changed file. Nor must the
---- rollback that it brings.
+--- Returns the set of hashes that this code has under all semantics
+--- (machine/semantics.lua). Their number is part of the hash, but different
+--- semantics alone must not count as a changed file. Nor must the rollback that
+--- they bring.
 ---@param decoded raft.machine.Code
 ---@param hashes table<string, boolean> is added to
 ---@return table<string, boolean>

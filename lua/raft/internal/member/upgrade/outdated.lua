@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- outdated.lua - tells operators that a machine runs under an older revision of
--- the sandbox (machine/semantics.lua), and what an upgrade would change.
+-- outdated.lua - tells operators that a machine runs under older semantics
+-- (machine/semantics.lua), and what an upgrade would change.
 
 local semantics = require "raft.machine.semantics"
 

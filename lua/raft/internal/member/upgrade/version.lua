@@ -30,8 +30,8 @@ local NO_SUCH_VERSION = 2 ^ 40
 ---@field index integer? index of the entry with this version
 ---@field code string? an encoded raft.machine.Code; with the number 0, that of
 --- a version 1 which a leader of 1.10 defers
----@field semantics integer? the newest revision of the sandbox rules that all
---- members support, see machine/semantics.lua
+---@field semantics integer? the newest semantics that all members support, see
+--- machine/semantics.lua
 ---@field code_max integer? maximum size of the code in an entry, in bytes
 ---@field library_max integer? bytes of luaraft's files that may come on top
 ---@field limits table? the session limits of the active version

@@ -19,7 +19,7 @@ local undone = {}
 
 --- Watches a replay with the new code. If that has raft.atomic, fills
 --- report.undone. Even with the same limit, a call may no longer fit: the new
---- code, library or revision of the sandbox may take more steps.
+--- code, library or semantics may take more steps.
 ---@param report raft.upgrade.Report
 ---@param codes { old: string, new: string }
 ---@param machine raft.core.Machine

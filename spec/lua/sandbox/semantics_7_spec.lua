@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- What revision 7 of the sandbox changes, beside what revision 6 did.
+-- What semantics 7 changes, beside what semantics 6 did.
 
 local Project = require "spec.lua.machine.libraries.project"
 local probe = require "raft.probe"
@@ -20,7 +20,7 @@ local function result(semantics, body, top)
   return value
 end
 
-describe("revision 7 of the sandbox", function()
+describe("semantics 7", function()
   it("loads a chain of 250 modules", function()
     local project = Project.new()
     finally(function() project:remove() end)
