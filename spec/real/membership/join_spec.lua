@@ -313,6 +313,7 @@ with_site("a learner", function ()
     } do
       assert.equal(row[1], site:set_self(nil, row[2], row[3], row[4]))
     end
+    assert.matches('"reader"', (select(2, site:ask(nil, "set_self", { 3 }))))
     assert.equal("not_found", site:set_self(nil, 3, "voter"))
     assert.equal("not_found", site:set_self(nil, 3, "none"))
     assert.equal("1 (2)", site:members())
