@@ -126,7 +126,8 @@ describe("replica: a rebuild stops the member if", function ()
     open()
     made:fail_machine(follower)
     trio:spoil(follower)
-    trio:assert_stopped(follower, "no_memory", "cannot be rebuilt")
+    trio:assert_stopped(follower, "no_memory",
+      "cannot be rebuilt after a failed query or snapshot")
   end)
 
   for _, offset in ipairs { 0, HEAD } do

@@ -60,7 +60,7 @@ static void submit (struct replica *replica, enum machine_operation operation) {
 static void fail (struct replica *replica, int status, const char *text) {
   struct raft_detail why;
   (void)raft_fail (&why, status, "the machine cannot be rebuilt after a failed "
-                   "query: %s",
+                   "query or snapshot: %s",
                    text[0] != '\0' ? text : raft_error_text (status));
   replica_stop (replica, status, why.text);
 }

@@ -10,7 +10,7 @@
 
 struct replica;
 
-/* Records that a query has spoiled the machine. */
+/* Records that a query or a snapshot has spoiled the machine. */
 void replica_machine_spoil (struct replica *replica);
 /* Returns false if the rebuild cannot begin yet. */
 bool replica_rebuild_begin (struct replica *replica);
