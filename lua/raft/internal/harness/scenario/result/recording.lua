@@ -26,9 +26,9 @@ local function form_of(method, subject, first)
   if method ~= "simulation" or not subject.is_plain then
     converted.of = subject.label
   elseif subject.is_machine then
-    local read = subject.scenario:resolved()
-    converted.machine_options, converted.sandbox = read.machine_options,
-      read.sandbox
+    local options = subject.scenario:resolved()
+    converted.machine_options, converted.sandbox = options.machine_options,
+      options.sandbox
   end
   converted.machine = converted.machine or "register"
   if first.violation and first.violation.name == "warning" then
@@ -96,13 +96,13 @@ end
 ---@param subject table
 ---@return string line empty if the scenario's code runs
 function recording.remark(subject)
-  local read = subject.scenario and subject.scenario:resolved()
-  if not read or not read.schedule or read.live then
+  local options = subject.scenario and subject.scenario:resolved()
+  if not options or not options.schedule or options.live then
     return ""
   end
   local line = "  not checked in a replay: the assertions and expectations of"
     .. " a scenario"
-  if read.workload and recorder.has_operations(read.schedule) then
+  if options.workload and recorder.has_operations(options.schedule) then
     return line .. "\n"
   end
   return line .. ", and the history of its clients\n"

@@ -93,10 +93,11 @@ end
 ---@return StageFinding?
 function history.check(run, workload)
   local alone = processes.new(nil, { limits = run_limits.LIMITS.judge })
-  local result, read, finding = run.result, run.options, nil
+  local result, options, finding = run.result, run.options, nil
   alone:spawn(run.place, function()
     local recorded = run.cluster and run.cluster.recorded
-      or recorder.of(read.schedule, run.handle:operations(), read.workload)
+      or recorder.of(options.schedule, run.handle:operations(),
+        options.workload)
     if #recorded:events() == 0 then
       return
     end

@@ -300,8 +300,9 @@ stages.OF_RUN = {
   { title = "invariants", when = "passing", needs_code = true,
     check = function(run)
       -- 'is_whole' marks raft.drive's random run of a version.
-      local read = run.options
-      return (read.is_whole or is_written_by_user(read) and not read.inherited)
+      local options = run.options
+      return (options.is_whole
+          or is_written_by_user(options) and not options.inherited)
         and invariants.examine(run.result)
     end,
     codes = { { "mute_invariant", "doubt", "[An invariant](../debugging.md"
