@@ -101,7 +101,7 @@
 ---@field reopen function
 ---@field close fun(self)
 
---- See replay/replay.h.
+--- See storage/replay.h.
 ---@class raft.core.Replay
 ---@field read fun(self, contents: string, limits: table): string?, any, any
 ---@field limit fun(self, limits: table)

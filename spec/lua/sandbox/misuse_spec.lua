@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A machine can store the text of an error. So each number of the semantics
--- keeps the texts of the release that defined it.
+-- A machine can store the text of an error. So all semantics keep the texts of
+-- the release that defined them.
 
 local input = require "raft.internal.support.input"
 local misuse = require "spec.fixture.semantics.misuse"
