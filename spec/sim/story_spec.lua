@@ -48,7 +48,7 @@ describe("the story of a failure #slow", function()
     assert.matches('\n    add 1 %-%-> 2   n: 1 %-> 2\n    m.lua:6: "small" is'
       .. " broken: it returned false\n", err)
     assert.matches('shrunk run.*n: 1 %-&gt; 2.*<details id="raft"[^>]*"%s*>'
-      .. '.*id="cluster-view"', command:read "p.html")
+      .. '.*id="cluster%-view"', command:read "p.html")
   end)
 
   it("has the faults of a scenario between its calls", function()
