@@ -3,9 +3,9 @@
 -- preflight.lua - decides from a brief dry run whether a real upgrade goes
 -- on. Every path to such an upgrade passes here, except that of luaraft dev.
 
-local findings = require "raft.internal.member.upgrade.findings"
-local blockers = require "raft.internal.member.upgrade.blockers"
-local settings = require "raft.internal.member.upgrade.settings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
+local settings = require "raft.internal.member.upgrade.checks.settings"
 local tables = require "raft.internal.support.tables"
 local version = require "raft.internal.member.upgrade.version"
 
@@ -74,7 +74,7 @@ end
 --- Tries the new code on a copy of the state.
 ---@param run_dry fun(options: table): ... returns what dry_run.run does
 ---@param options table the options of admin:upgrade, or of raft.node
----@param now raft.upgrade.InForce
+---@param now raft.upgrade.Active
 ---@param code string
 ---@return raft.upgrade.Pass? pass nil: the upgrade must stop
 ---@return string? message

@@ -6,9 +6,9 @@
 -- (watcher/checks/errors.lua).
 
 local core = require "raft.core"
-local findings = require "raft.internal.member.upgrade.findings"
+local findings = require "raft.internal.member.upgrade.checks.findings"
 local json = require "raft.internal.support.json"
-local blockers = require "raft.internal.member.upgrade.blockers"
+local blockers = require "raft.internal.member.upgrade.checks.blockers"
 local log_replay = require "raft.internal.member.log_replay"
 local private = require "raft.machine.private"
 local shorten = require "raft.internal.support.shorten"
@@ -166,7 +166,7 @@ end
 --- find a forgotten migrate: there the new code makes the records that it then
 --- reads. Not every command can be repeated, so the old code must pass too.
 ---@param report raft.upgrade.Report
----@param new raft.upgrade.LogReplay has the converted state, and is closed
+---@param new raft.log_replay.Replayer has the converted state, and is closed
 ---@param attempt raft.upgrade.Attempt
 ---@param time integer when the commands come
 function regressions.try_present(report, new, attempt, time)
