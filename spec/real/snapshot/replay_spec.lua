@@ -174,6 +174,20 @@ describe("real: a replay", function ()
     assert.matches("may lack acknowledged commands", err)
   end)
 
+  it("replaces no backup by one that may lack commands", function ()
+    begin()
+    local file = cluster.dir .. "/b"
+    local _, sound = assert(raft.backup.save { dir = dir, file = file })
+    call("propose", 3)
+    stop()
+    assert.is_number(start().replay_differs_from)
+    local _, message, code = raft.backup.save { dir = dir, file = file }
+    assert.equal("exists", code)
+    assert.matches("is not replaced.*replay_differs.*another name", message)
+    assert.equal(sound.checksum,
+      select(2, assert(raft.backup.verify(file))).checksum)
+  end)
+
   it("needs no leader, so a lone member has its data", function ()
     new(2)
     cluster:start_all()

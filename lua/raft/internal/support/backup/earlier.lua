@@ -86,6 +86,13 @@ local function name_copy(copy, target)
   end
 end
 
+--- Returns whether replacing the file 'target' could lose anything.
+---@param target string
+---@return boolean
+function earlier.has_data(target)
+  return (select(2, read_head(target)))
+end
+
 --- Gives the file 'target' a second name, durably, unless the verified backup
 --- 'new' includes its state.
 ---@param target string
