@@ -146,6 +146,16 @@ describe("the target of a command", function ()
     assert.equal(2, (with("", "status")))
   end)
 
+  it("takes LUARAFT_TLS with --to too, so nothing is sent in plain text",
+    function ()
+      for _, words in ipairs { "propose set a 1", "members" } do
+        local code, out = Cluster.sh(("LUARAFT_TLS=%s %s %s --to %s 2>&1")
+          :format(site:crt "admin", Cluster.COMMAND, words,
+            table.concat(site.addresses, ",")))
+        assert.equal(0, code, out)
+      end
+    end)
+
   it("is the text of --to for raft.client", function ()
     local text = table.concat(site.addresses, ",")
     local client = assert(raft.client { text, tls = site:crt "read" })

@@ -16,25 +16,26 @@ local function variable(name)
   return value ~= "" and value or nil
 end
 
---- Takes --to, and --tls unless that is given, from the environment.
+--- Takes --to and --tls from the environment, unless they are given. Whoever
+--- sets LUARAFT_TLS expects encryption, so it applies to the flag --to too.
 ---@param args table the options, which are changed
 ---@return string? mistake
 function target.read_variables(args)
   local to, message = variable "LUARAFT_TO", nil
-  if to then
+  if to and not args.to then
     args.to, message = address.list(to)
-    args.tls = args.tls or variable "LUARAFT_TLS"
   end
+  args.tls = args.tls or args.to and variable "LUARAFT_TLS"
   return message and "LUARAFT_TO: " .. message
 end
 
---- Applies the variables if neither --dir nor --to is given, and checks that
---- there is exactly one target. A client uses the network also with --dir, so
---- it may need --tls with it.
+--- Applies the variables unless --dir is given, and checks that there is
+--- exactly one target. A client uses the network also with --dir, so it may
+--- need --tls with it.
 ---@param args table the options
 ---@return string? mistake
 function target.check_client(args)
-  local mistake = not (args.dir or args.to) and target.read_variables(args)
+  local mistake = not args.dir and target.read_variables(args)
   if mistake then
     return mistake
   elseif (not args.dir) == (not args.to) then

@@ -35,7 +35,7 @@ local command = {
 }
 
 function command.check(args)
-  local mistake = not args.to and target.read_variables(args)
+  local mistake = target.read_variables(args)
   if mistake then
     return mistake
   elseif not args.to then
