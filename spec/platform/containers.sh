@@ -146,7 +146,7 @@ step_machine() {
   podman run --rm -v "${NAME}_backups:/backups" --entrypoint find luaraft \
     /backups -name before-version-2.backup | grep . || fail "expected a backup"
 
-  block 5 | sh
+  block 5 | sed '/^COPY/a COPY --chown=luaraft rules /machine/rules' | sh
   podman run --rm seats lint seats.lua || fail "expected an image with seats"
 
   compose down
