@@ -220,6 +220,37 @@ callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
     end)
   end)
 
+  it("lets no condition probe a key that a function hides", function()
+    open [[local function mine(self, key)
+        return key:match "^(%w+)/" == self:caller()
+      end
+      local function sets_mine(self, given)
+        for key in pairs(given.set or {}) do
+          if not mine(self, key) then return false end
+        end
+        return true
+      end
+      callers.allow(S, { set = mine, ["lease.grant"] = true,
+        get = function(_, key) return key == "open" end,
+        delete = { "ops", mine }, delete_prefix = { "ops", mine },
+        transact = { "ops", sets_mine } })]]
+    propose("ann", "set", "ann/a", 1)
+    local function answers(caller, key)
+      local expect = { [key] = 1 }
+      return { propose(caller, "delete", "bob/a", { expect = expect }),
+        propose(caller, "delete_prefix", "bob/", { expect = expect }),
+        propose(caller, "transact",
+          { expect = expect, set = { ["bob/a"] = 1 } }) }
+    end
+    local changed = { "changed", "changed", "changed" }
+    assert.same({ "denied", "denied", "denied" }, answers("bob", "ann/a"))
+    assert.equal("denied",
+      propose("bob", "lease.revoke", "1@1", { expect = { ["ann/a"] = 0 } }))
+    assert.same(changed, answers("bob", "bob/a")) -- it changes that key
+    assert.same(changed, answers("bob", "open"))
+    assert.same(changed, answers("ops", "ann/a"))
+  end)
+
   it("finds the last of 2,000 names as quickly as the first", function()
     local opened = assert(core.machine_open { instructions = 1e9,
       machine = machine [[local names = {}

@@ -26,7 +26,8 @@ local handlers_of = running.handlers_of
 ---@field is_public boolean? a rule is true
 ---@field names table<string, true>
 ---@field functions raft.callers.Grant[]
----@field limit raft.services.Limit? the row is implied, and has this condition
+---@field limit raft.services.Limit? a further condition of the row
+---@field is_explicit boolean? its limit spares the callers that it names
 
 --- By noun and name. A handler without a row is closed.
 ---@alias raft.callers.Rows table<string, table<string, raft.callers.Row>>
@@ -153,6 +154,9 @@ function rows.read(class, tables)
       end
       all[noun][name] = row_of(key, given[key])
     end
+  end
+  for name, row in pairs(all.command) do
+    row.limit, row.is_explicit = standard.limits[class.command[name]], true
   end
   add_finishers(class, all)
   return all
