@@ -43,10 +43,31 @@ describe("a returned refusal", function()
 
   it("is told from an answer with the same fields", function()
     local rig = Rig.new [[function S.command:ask()
-      service.refusal "no"
       return { code = "no", message = "no" }
     end]]
     assert.same({ code = "no", message = "no" }, (rig:run "ask"))
+  end)
+
+  it("cannot be lost for want of a return", function()
+    local rig = Rig.new(LOCKOUT .. [[
+      function S.command:unlock(pin)
+        if pin ~= 7 then service.refusal "denied" end
+        self.wrong = 99
+        return "open"
+      end
+      function S.query:peek()
+        service.refusal "denied"
+        return "secret"
+      end]])
+    local wrong = { "unlock", 1 }
+    for _, call in ipairs { wrong, { "line.try", wrong } } do
+      local result, message = rig:apply { command = call }
+      assert.is_nil(result)
+      assert.matches("unlock: expected it to return.*denied", message)
+      assert.equal(0, rig:ask "wrong")
+    end
+    assert.same({ nil, "denied" }, { rig:ask "peek" })
+    assert.equal("open", rig:run("unlock", 7))
   end)
 
   it("keeps nothing if its command then fails", function()
