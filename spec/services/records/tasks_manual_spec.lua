@@ -13,7 +13,7 @@ describe("the manual", function()
   for block in assert(input.read "docs/tasks.md"):gmatch "```lua\n(.-)```" do
     blocks[#blocks + 1] = block
   end
-  local PURGE, NIGHTLY, TEST, CONVERT, IMPORT = 2, 3, 4, 5, 6
+  local PURGE, TEST, CONVERT, IMPORT = 2, 3, 4, 5
 
   before_each(function() folder = sim_command.open() end)
   after_each(function() folder:close() end)
@@ -34,7 +34,10 @@ describe("the manual", function()
   end)
 
   it("runs a task every night", function()
-    local tracker = raft.unit(tracker_with("one.lua", blocks[NIGHTLY]))
+    local tracker = raft.unit(tracker_with("one.lua", [[
+      require("raft.service").every(Tracker, "24h", "nightly", { at = "03:00" })
+      function Tracker.timer:nightly() self.command.leave(self, "guest") end
+    ]]))
     for id = 1, 2 do
       assert(tracker:propose { "add", { assignee = "guest" } })
       tracker:advance "24h"

@@ -245,8 +245,8 @@ A service defines some of these functions:
   command. It returns whether the command can run, and a topic to wait for.
 - S.timer:KIND(key) runs when a timer is due.
 
-A handler takes up to 7 arguments. A null argument arrives as nil. A surplus
-argument, or a null as a field of one, is
+A handler takes up to 7 arguments. A missing or null argument arrives as nil. A
+surplus argument, or a null as a field of an argument, is
 [refused](docs/reference/services.md#your-own-handlers). Nested deeper, null
 arrives as raft.null, which **counts as true**. A handler that
 [declares its arguments](docs/records.md#declare-the-arguments) sees raft.null
