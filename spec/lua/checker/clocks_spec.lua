@@ -162,32 +162,48 @@ describe("times that go back a little", function ()
       .. command_line.run { "check", path, "--order=file", flag } .. err
   end
 
-  it("are sorted", function ()
+  it("decide nothing if only the times pass", function ()
     for _, prefix in ipairs { "", "register." } do
       write(1, nil, prefix)
-      assert.matches("^001.*sorted by its times", codes())
+      assert.matches("^301.*but not by its times", codes())
     end
     write(2)
     assert.equal("111", codes())
   end)
 
-  it("pass with a warning if only the file's order does", function ()
+  it("decide nothing if only the file's order passes", function ()
     write(nil)
-    assert.matches("^010.*fails by its times.*%-%-order time", codes())
-    assert.matches("fails by its times", history.read(path):check().warning)
+    assert.matches("^310.*fails by its times.*%-%-order time", codes())
+    local result = history.read(path):check()
+    assert.same({ "unknown", "orders" },
+      { result.verdict, result.reason, result.linearizable })
   end)
 
-  it("say if the orders disagree, which --strict does not pass", function ()
+  it("say if the orders disagree, with or without --strict", function ()
     for seen, expected in pairs { [1] = "^301", [false] = "^310" } do
       write(seen or nil)
       assert.matches(expected, codes "--strict")
-      assert.matches("^[^\n]*: linearizable [^\n]* disagree\n$",
+      assert.matches("^[^\n]*: inconclusive .* disagree\n$",
         (select(2, command_line.run { "check", path })))
       assert.matches('"orders_disagree":true',
         (select(2, command_line.run { "check", path, "--json" })))
     end
     write(2)
     assert.equal("111", codes "--strict")
+  end)
+
+  it("decide nothing about transactions either", function ()
+    local lines, flag = {}, "--isolation=strict-serializable"
+    local append, read = { "append", "x", 1 }, { "r", "x", { 1 } }
+    for i, row in ipairs { { 1, 30, read }, { 1, 40, read }, { 2, 10, append },
+      { 2, 20, append }, { 3, 90000, read }, { 3, 90001, read } } do
+      lines[i] = json.encode { process = row[1], f = "txn", time = row[2],
+        type = i % 2 == 1 and "invoke" or "ok", value = { row[3] } }
+    end
+    whole_file.write(path, table.concat(lines, "\n"))
+    assert.matches("^301", codes(flag))
+    assert.matches(": inconclusive .* disagree\n$",
+      (select(2, command_line.run { "check", path, flag })))
   end)
 
   it("are sorted without a table for each operation", function ()
@@ -275,7 +291,7 @@ describe("times that go back a little", function ()
 
   it("get the full limits if the file's order fails #long", function ()
     local result = reversed(4):check()
-    assert.same({ true, true }, { result.linearizable, result.orders_disagree })
+    assert.same({ "orders", true }, { result.reason, result.orders_disagree })
   end)
 
   it("fail no correct queue that they leave inconclusive", function ()
@@ -287,7 +303,7 @@ describe("times that go back a little", function ()
     end
   end)
 
-  it("are decided for 50 clients whose files were joined #long", function ()
+  it("are searched to the end for 50 clients in joined files #long", function ()
     local h = history.new { model = "register" }
     for _, one in ipairs(clocks.run { seed = 1, clients = 50, each = 60,
                                       tick = 100 }) do
@@ -295,7 +311,7 @@ describe("times that go back a little", function ()
         one.output, one.finish)
     end
     h.has_two_orders = true
-    assert.is_true(h:check().linearizable)
+    assert.equal("orders", h:check().reason) -- the times have passed
   end)
 
   it("get one round if only a warning depends on them", function ()
@@ -311,7 +327,7 @@ describe("times that go back a little", function ()
   it("never put a completion before its call", function ()
     write(1)
     whole_file.write(path, (whole_file.read(path):gsub(":40", ":5")))
-    assert.matches("^001", codes())
+    assert.matches("^301", codes())
   end)
 
   it("decide what the file's order leaves unknown", function ()
@@ -329,11 +345,11 @@ describe("times that go back a little", function ()
     h:ok(h:invoke(3, "read", "x", nil, 90000), 2, 90001)
     assert(h:write(path))
     whole_file.write(path, (whole_file.read(path):gsub('"index"', '"id"')))
-    assert.matches("^001.*sorted by", codes "--promises=no-lost-writes")
+    assert.matches("^301.*not by its times", codes "--promises=no-lost-writes")
   end)
 
   it("are sorted for transactions", function ()
-    for seen, expected in pairs { [1] = "^001", [false] = "^010" } do
+    for seen, expected in pairs { [1] = "^301", [false] = "^310" } do
       write(seen or nil)
       whole_file.write(path, (whole_file.read(path):gsub("[^\n]+",
         function (line)
@@ -352,7 +368,7 @@ describe("times that go back a little", function ()
     write(nil, { 0, 1, 2, 5, 6, 7 })
     assert.equal("010", codes())
     write(1, { 0, 1, 0, 1, 0, 1 })
-    assert.matches("^001", codes())
+    assert.matches("^301", codes())
   end)
 
   it("cannot order events without a time", function ()

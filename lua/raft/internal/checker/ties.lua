@@ -61,7 +61,7 @@ local function by_times(h, check, o, has_passed)
       peak_bytes = o.bytes }
   end
   local sorted = reordered.sort(h)
-  if has_passed then -- a mere warning is not worth the work for a coarse clock
+  if has_passed then -- a second opinion is not worth a coarse clock's rounds
     sorted.rounds = 1
   end
   local rounds = sorted.rounds
@@ -80,26 +80,40 @@ local function by_times(h, check, o, has_passed)
   return inconclusive or result
 end
 
+-- Withdraws the verdict of the one order that has not failed. A pass in it may
+-- hide a stale read, and only the user knows which order is the true one.
+local function disagree(result)
+  result.orders_disagree = true
+  if result.verdict ~= "unknown" then
+    result.verdict, result.reason = "unknown", "orders"
+    result.linearizable, result.valid = nil, nil
+  end
+end
+
 -- Times that go back a little come from late logging or from skewed clocks, so
--- either order may be the true one. Returns the better of the two results.
-local function better(in_file, in_time)
+-- either order may be the true one. Returns the result for both.
+local function combine(in_file, in_time)
   if has_failed(in_file) then
     if has_met_limit(in_time) then
       in_time.warning = "the history fails in the order of the file, and is"
         .. " inconclusive by its times"
     elseif not has_failed(in_time) then
-      in_time.orders_disagree = true
-      in_time.warning = "the history fails in the order of the file, so it was"
-        .. " sorted by its times"
+      disagree(in_time)
+      in_time.warning = "the history fails in the order of the file, but not"
+        .. " by its times"
     end
     return in_time
   elseif not (has_failed(in_time) or has_met_limit(in_time)) then
     return in_file.verdict == "unknown" and in_time or in_file
-  elseif has_failed(in_time) and not has_met_limit(in_file) then
-    in_file.orders_disagree = true
+  elseif not has_failed(in_time) then
+    in_file.warning = "the history is inconclusive by its times, so the order"
+      .. " of the file counts"
+    return in_file
+  elseif not has_met_limit(in_file) then
+    disagree(in_file)
   end
-  in_file.warning = ("the history %s by its times, so the order of the file"
-    .. " counts"):format(has_failed(in_time) and "fails" or "is inconclusive")
+  in_file.warning = "the history fails by its times, but the order of the file"
+    .. " may be the true one"
   return in_file
 end
 
@@ -116,7 +130,7 @@ function ties.decide(h, check, o)
   local result, message, culprit = check(h)
   if result and h.has_two_orders then
     local has_passed = not has_failed(result) and result.verdict ~= "unknown"
-    return better(result, by_times(h, check, o or {}, has_passed) or result)
+    return combine(result, by_times(h, check, o or {}, has_passed) or result)
   elseif result and h.was_sorted and has_failed(result) and ties.exist(h) then
     return by_times(h, check, o or {})
   end

@@ -27,8 +27,8 @@ transactions.JUDGED_MAX = 150000
 ---@field valid boolean? whether the level was kept, or nil if that is unknown
 ---@field verdict "valid"|"not"|"unknown" the verdict as a word. "not" means
 --- that the level was broken.
----@field reason "no_level"|"untested"|"states"|"time"|"memory"|nil why the
---- check is inconclusive
+---@field reason "no_level"|"untested"|"orders"|"states"|"time"|"memory"|nil
+--- why the check is inconclusive
 ---@field model "list-append"|"rw-register" what the keys hold
 ---@field isolation string? the level that was asked for
 ---@field strongest string? if no level was asked for: the strongest that held,
@@ -247,6 +247,8 @@ function transactions.summary(result)
   elseif result.reason == "untested" then
     return ("no key with a committed %s was read, so nothing was tested")
       :format(result.model == "rw-register" and "write" or "append")
+  elseif result.reason == "orders" then
+    return "the orders of the file and of its times disagree"
   elseif result.reason ~= "no_level" then
     return "the search for an order of the writes reached its limit, see"
       .. " --limit-" .. result.reason

@@ -335,7 +335,8 @@ describe("times", function ()
     -- slightly out of order.
     local verdict, h = verdict_of((CLIENT_2 .. CLIENT_1):gsub("4000", "5001")
       :gsub("6000", "6000000"))
-    assert.same({ "linearizable" }, { verdict, h.notes })
+    assert.same({ "unknown" }, { verdict, h.notes })
+    assert.equal("orders", h:check().reason)
   end)
 
   it("may be missing, or -1 as in Jepsen", function ()

@@ -23,8 +23,7 @@ local command = {
       parse = parsers.json, implied = "that of the model" },
     { "--order ORDER", "What orders the events: `time` or `file`.",
       choices = { "time", "file" } },
-    { "--strict", "Exit with 3 if the orders of the file and of its times"
-      .. " disagree." },
+    { "--strict", "Has no effect, since the check is always strict." },
     { "--limit-states N", "Stop the search of a key after this many states.",
       parse = parsers.number(), default = "20000000" },
     { "--limit-memory SIZE", "Memory limit for reading and searching.",
@@ -40,7 +39,8 @@ local command = {
     [1] = "A history has failed the check.",
     [2] = "Wrong usage, or a file cannot be read or does not fit its model.",
     [3] = "Inconclusive: a limit was reached, nothing was tested, transactions"
-      .. " have no --isolation, or the orders disagree under --strict.",
+      .. " have no --isolation, or the orders of the file and of its times"
+      .. " disagree.",
   },
   runs_user_code = true,
 }

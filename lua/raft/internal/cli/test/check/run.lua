@@ -27,6 +27,7 @@ local REASONS = {
   states = "the search reached its limit of states, see --limit-states",
   memory = "the limit of memory was reached, see --limit-memory",
   time = "the search reached its time limit, see --limit-time",
+  orders = "the orders of the file and of its times disagree",
 }
 
 local function name_of(model)
@@ -223,17 +224,10 @@ local function report(io, path, part, args)
     io.out(json.encode(line) .. "\n")
   else
     local text, explanation = printer.text(checked)
-    if result.orders_disagree then
-      text = text:gsub("\n",
-        ", but the orders of the file and of its times disagree\n", 1)
-    end
     io.out(checked.place .. ": " .. text)
     if explanation then
       io.out("\n" .. explanation:gsub("[^\n]+", "  %0") .. "\n\n")
     end
-  end
-  if args.strict and result.orders_disagree then
-    return exit_code.UNKNOWN
   end
   return CODES[checkers.PASSES[result.verdict]] or exit_code.UNKNOWN
 end
