@@ -55,7 +55,7 @@ describe("luaraft check: a faulty recorder", function()
   it("is noticed if it reads only other keys", function()
     local steps = APPEND .. ',["r","1",[]]'
     assert.equal(3, (txn(steps, steps)))
-    expect(0, "no key was both written and read", lines {
+    expect(3, "no key was both written and read", lines {
       { "write", '"key":1,"value":1' }, { "read", '"key":2' } })
   end)
 
@@ -64,7 +64,7 @@ describe("luaraft check: a faulty recorder", function()
       { "read", nil, '"value":1' } }
     local lost = lines { { "cas", '"value":[2,3]', nil, "info" } }
     local unequal = lines { { "cas", '"value":[2,3]', nil, "fail" } }
-    expect(0, "no cas succeeded (20 tried)", (good .. lost):rep(20))
+    expect(3, "no cas succeeded (20 tried)", (good .. lost):rep(20))
     for _, text in ipairs { good .. lost:rep(30), (good .. unequal):rep(30) } do
       assert.matches("^FILE: linearizable[^\n]*\n$", (select(2, check(text))))
     end
@@ -157,9 +157,9 @@ describe("luaraft check: a history that tests nothing", function()
     expect(3, 'no operation has a "value"', lines { { "write" }, { "read" } })
   end)
 
-  it("passes with a warning if it tests little", function()
-    expect(0, "there are no reads", lines { { "write", '"value":1' } })
-    expect(0, "no write was acknowledged",
+  it("has no verdict without a write and a read that could see it", function()
+    expect(3, "there are no reads", lines { { "write", '"value":1' } })
+    expect(3, "no write was acknowledged",
       lines { { "write", '"value":1', nil, "fail" }, { "read" } })
   end)
 end)

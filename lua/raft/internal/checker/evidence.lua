@@ -122,7 +122,6 @@ end
 ---@param history History
 ---@param is_built_in boolean? whether the model is
 ---@return string? why
----@return string? warning the history proves less than its user may think
 function check_evidence.missing(history, is_built_in)
   local n = count(history, function(operation)
     local role = is_built_in and ROLES[operation.f]
@@ -135,12 +134,10 @@ function check_evidence.missing(history, is_built_in)
     return "no operation succeeded"
   elseif n.writes > 0 and not n.has_value then
     return 'no operation has a "value"'
-  elseif n.answers == 0 and n.reads > 0 then
-    return unseen(n)
   elseif n.written > 0 then
-    return nil, unseen(n)
+    return unseen(n)
   end
-  return nil, n.writes > 0 and "no write was acknowledged" or nil
+  return n.writes > 0 and "no write was acknowledged" or nil
 end
 
 -- ---- runs -------------------------------------------------------------------

@@ -137,17 +137,19 @@ local function report_unread(io, path, args)
   return exit_code.UNKNOWN
 end
 
--- Takes the verdict from a linearizable history that has tested nothing, and
--- returns a warning of what makes a verdict doubtful.
+-- Takes the verdict from a linearizable history that has tested too little,
+-- and returns a warning of what makes a verdict doubtful.
 local function weigh(checked)
   local h, result, why, warning = checked.history, checked.result, nil, nil
   if result.verdict == "linearizable" then
     local is_built_in = check.known(h.model) ~= nil
-    why, warning = check_evidence.missing(h, is_built_in)
-    if is_built_in and not warning then
-      warning = check_evidence.unanswered(h, true)
+    why = check_evidence.missing(h, is_built_in)
+    if why then
+      why = why .. ", so nothing was tested"
+    elseif is_built_in then
+      why = check_evidence.unanswered(h, true)
     end
-    if result.is_coarse and not warning then
+    if result.is_coarse then
       warning = "several processes complete and call at equal times, which"
         .. " can hide a violation; use a finer clock"
     end
@@ -160,7 +162,7 @@ local function weigh(checked)
   if why then
     result.verdict, result.linearizable = "unknown", nil
     result.reason = "untested"
-    checked.untested = why .. ", so nothing was tested"
+    checked.untested = why
     return nil
   end
   return warning
