@@ -43,9 +43,10 @@ local function refused(code)
 end
 
 describe("an application after the faults #long", function()
-  it("gets a warning if it acknowledges nothing, which fails strict", function()
+  it("does not pass if it acknowledges nothing, and fails strict", function()
     local result = run(never, {})
-    assert(result.ok, tostring(result))
+    assert.is_false(result.ok)
+    assert.matches("no operation was acknowledged", result.unknown)
     assert.equal("no_recovery", result.warning_details[1].kind)
     assert.matches("recovery_spec.lua:%d+: no operation was acknowledged in"
       .. " 30.0 s .*status\\x1B 500", run(never).violation.text)
@@ -129,7 +130,7 @@ describe("an application after the faults #long", function()
 
   it("leaves time for the final reads before the timeout", function()
     local result = run(never, { timeout = "15s" })
-    assert(result.ok, tostring(result))
+    assert.matches("no operation was acknowledged", result.unknown)
     assert.equal(1, #result.warnings)
   end)
 

@@ -4,7 +4,8 @@
 -- workload.exactly_once after the faults have ended.
 --
 -- An application that refuses, as a shop that is sold out does, may be correct.
--- It gets a remark, which fails no test. Any other gets a warning.
+-- It gets a remark, which fails no test. Any other gets a warning, and its run
+-- does not pass.
 
 local history = require "raft.history"
 local printable = require "raft.internal.support.printable"
@@ -93,6 +94,16 @@ function recovery.test(cluster, calls)
   if not seen.is_acknowledged then
     seen.error = seen.error or cluster.errors.last_outage
     cluster.recovery.note = note_of(seen, calls.place, limit_us)
+  end
+end
+
+--- Says that the application has neither acknowledged nor refused an operation.
+---@param cluster Cluster
+---@return string? why
+function recovery.problem(cluster)
+  local note = cluster.recovery and cluster.recovery.note
+  if note and not note.is_guess then
+    return note.text
   end
 end
 

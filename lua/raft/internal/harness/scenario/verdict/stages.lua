@@ -13,6 +13,7 @@ local history = require "raft.internal.harness.scenario.verdict.history"
 local idle = require "raft.internal.harness.nemesis.idle"
 local invariants = require "raft.internal.harness.scenario.verdict.invariants"
 local overload = require "raft.internal.harness.scenario.verdict.overload"
+local recovery = require "raft.internal.harness.workload.recovery"
 local replay = require "raft.internal.harness.scenario.verdict.replay"
 local result_calls = require "raft.internal.harness.scenario.result.calls"
 local script = require "raft.internal.harness.scenario.verdict.script"
@@ -296,6 +297,13 @@ stages.OF_RUN = {
       { "warning", "failed", "There are more [warnings](../debugging.md"
         .. "#warnings) than `--strict` or `expect` allows." },
       { "unmeasured", "inconclusive", "The warnings cannot be counted." } } },
+
+  { title = "recovery", when = "passing", needs_code = true,
+    check = function(run)
+      return about("no_recovery", recovery.problem(run.cluster))
+    end,
+    codes = { { "no_recovery", "inconclusive", "`exactly_once` got [no"
+      .. " acknowledgement after the faults](chaos.md#recovery)." } } },
 
   { title = "invariants", when = "passing", needs_code = true,
     check = function(run)
