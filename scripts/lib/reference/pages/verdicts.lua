@@ -14,14 +14,13 @@ local TEXT = "scripts/lib/reference/texts/verdicts.md"
 local function table_of(list)
   local rows = {}
   for _, stage in ipairs(list) do
-    local title = stage.title .. (stage.overrides and " (overrides)" or "")
-    for at, code in ipairs(stage.codes) do
-      table.insert(rows, { at == 1 and title or "",
+    for _, code in ipairs(stage.codes) do
+      table.insert(rows, {
         code[1] == stages.ANY and "the check's name" or "`" .. code[1] .. "`",
         code[2], code[3] })
     end
   end
-  return markdown.table({ "stage", "finding", "kind", "meaning" }, rows)
+  return markdown.table({ "finding", "kind", "meaning" }, rows)
 end
 
 ---@return table<string, string> texts by path

@@ -85,7 +85,7 @@ stages.OF_RUN = {
       { "scenario", "failed", "The scenario's code raised an error, or `run`"
         .. " returned false, or nil and a message." },
       { "not_applicable", "not applicable",
-        "It asked for something that this cluster cannot do." } } },
+        "The scenario asked for something that this cluster cannot do." } } },
 
   { title = "history", check = history.examine,
     codes = {
@@ -139,8 +139,8 @@ stages.OF_RUN = {
   { title = "calls", when = "always", needs_code = true,
     check = function(run) return run.cluster.doubts end,
     codes = {
-      { "expired_wait", "doubt",
-        "`cluster:wait_until` reached its default timeout." },
+      { "expired_wait", "doubt", "`cluster:wait_until` reached its default"
+        .. " timeout. Give it a timeout if that is intended." },
       { "lost_events", "remark", "`cluster:events` lacks the oldest events." },
       { "odd_step", "remark", "A step [may have had no"
         .. " effect](scenarios.md#remarks-on-scripts)." } } },
@@ -177,7 +177,7 @@ stages.OF_RUN = {
         .. " script](scenarios.md#steps-without-an-effect) was refused." },
       { "idle_step", "doubt", "A step met nothing, in any seed." },
       { "idle_undo", "doubt", "A step found its work done already. That is"
-        .. " never more than a remark." } } },
+        .. " reported only as a remark." } } },
 
   { title = "cases", when = "passing", needs_code = true,
     check = function(run)
@@ -248,16 +248,15 @@ stages.OF_RUN = {
         "A check failed after half of the members had lost data." },
       { "amnesia", "failed", "A check failed after a member had taken part with"
         .. " a disk that lost votes or entries." },
-      { "lost_data", "inconclusive", "Such a loss happened, and no check"
-        .. " failed. Of the second kind, only the simulator can tell that it"
-        .. " did no harm." } } },
+      { "lost_data", "inconclusive", "[Such a loss](simulation.md#lying-disks)"
+        .. " happened, and no check failed." } } },
 
   { title = "overload", check = overload.examine, when = "always",
     needs_code = true, overrides = true,
     codes = {
       { "overload", "inconclusive", "A program ran in real time, and a slow"
         .. " host can explain why it did not pass." },
-      { ANY, "failed", "The part of its history that exists is wrong." } } },
+      { ANY, "failed", "Such a program's partial history is wrong." } } },
 
   { title = "log", name = "log", when = "always", overrides = true,
     codes = {
@@ -289,7 +288,7 @@ stages.OF_RUN = {
       INTERRUPTED } },
 
   { title = "output", name = "output",
-    codes = { { ANY, "failed", "Meanwhile a driver's member has exited, or"
+    codes = { { ANY, "failed", "A driver's member has exited, or"
       .. " printed a forbidden line." } } },
 
   { title = "warnings", check = watched.examine, when = "always",
