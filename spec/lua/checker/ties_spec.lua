@@ -135,10 +135,12 @@ describe("equal times", function ()
       return is_write and "add" or "read", is_write and n or nil,
         n > 0 and { 1, 2 } or {}
     end
-    local code, text = run({ set, "--model=set" }, { CROSSED[1], CROSSED[2],
-      CROSSED[3], CROSSED[4], { 3, false, 0, 2, 3 } })
+    local rows = { CROSSED[1], CROSSED[2], CROSSED[3], CROSSED[4],
+      { 3, false, 0, 2, 3 } }
+    local code, text = run({ set, "--model=set" }, rows)
     assert.equal(0, code, text)
     assert.matches("can hide a violation", text)
+    assert.equal(3, (run({ set, "--model=set", "--strict" }, rows)))
   end)
 
   it("give no verdict if an early round has none", function ()

@@ -23,7 +23,8 @@ local command = {
       parse = parsers.json, implied = "that of the model" },
     { "--order ORDER", "What orders the events: `time` or `file`.",
       choices = { "time", "file" } },
-    { "--strict", "Has no effect, since the check is always strict." },
+    { "--strict", "Exit with 3 if a history passes only with a warning, as"
+      .. " that of a coarse clock." },
     { "--limit-states N", "Stop the search of a key after this many states.",
       parse = parsers.number(), default = "20000000" },
     { "--limit-memory SIZE", "Memory limit for reading and searching.",

@@ -231,7 +231,11 @@ local function report(io, path, part, args)
       io.out("\n" .. explanation:gsub("[^\n]+", "  %0") .. "\n\n")
     end
   end
-  return CODES[checkers.PASSES[result.verdict]] or exit_code.UNKNOWN
+  local has_passed = checkers.PASSES[result.verdict]
+  if has_passed and args.strict and (warning or result.warning) then
+    return exit_code.UNKNOWN
+  end
+  return CODES[has_passed] or exit_code.UNKNOWN
 end
 
 local function warn_of_ties(io, path, h, args)
