@@ -72,7 +72,8 @@ describe("equal times", function ()
         value = output, time = row[5] })
     end
     whole_file.write(path, table.concat(lines, "\n"))
-    local code, out, err = command_line.run { "check", path, kind[2] }
+    local code, out, err = command_line.run { "check", path, kind[2],
+      kind[3] }
     return code, out .. err
   end
 

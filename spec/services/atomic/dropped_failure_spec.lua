@@ -63,6 +63,13 @@ for kind, source in pairs {
   end)
 end
 
+it("an upgrade is refused if a command would drop its refusal", function()
+  local dropping = SERVICE:gsub("return answer, message",
+    'require("raft.service").refusal("sold_out", "none is left")')
+  assert.equal("error:take",
+    (try(assert(Rig.new(SERVICE)), dropping, { commands = { { "take" } } })))
+end)
+
 it("a waiting command fails if it returns nil and a message", function()
   local rig = assert(Rig.new(SERVICE))
   assert.matches("got nil and the message",
