@@ -22,6 +22,10 @@ int sandbox_step_upvalues (lua_State *L);
 /* One further upvalue is the list of the keys. */
 int sandbox_step_list (lua_State *L);
 
+/* The Lua function detach_iterator (value). If the value is one of these
+** iterators, it forgets its table, and from then on does what next does. */
+int sandbox_detach_iterator (lua_State *L);
+
 /* Pushes the value of the key on top of the stack, or pops that key if it has
 ** been removed from the table. Returns whether it is still there. */
 static inline bool sandbox_push_value (lua_State *L, int table) {

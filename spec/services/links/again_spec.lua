@@ -280,6 +280,31 @@ describe("a position that no snapshot can hold", function()
     assert.matches("expected the table", results[3])
   end)
 
+  for _, first in ipairs { "{}", "{ 1 }", "{ a = 1 }",
+                           "{ ('x'):rep(40):byte(1, -1) } self.t.a = 1" } do
+    it("is not that of an iterator over the state: " .. first, function()
+      assert.same({ 1, 2, 3 }, results_of(service("",
+        "self.t = " .. first .. " self.step = pairs(self.t)", [[
+        local added = 0
+        self.t[-n] = n
+        for key in self.step, self.t do
+          added = added + (tonumber(key) and key < 0 and 1 or 0)
+        end
+        return added]])))
+    end)
+  end
+
+  it("is not that of an iterator over keys that init has made", function()
+    assert.same({ 1, 2, 3 }, results_of(service("local set = {}",
+      "set[{}] = true self.step = pairs(set)", "return self.step(set) and n")))
+  end)
+
+  it("leaves such an iterator its keys under semantics 9", function()
+    local rig = steps.open_file(service("", "self.step = pairs(self.a)",
+      "self.a[1] = 1 return self.step(self.a) or 'none'"), { semantics = 9 })
+    assert.equal("none", rig:run "act")
+  end)
+
   it("is no matter once the coroutine has ended", function()
     assert.same({ 1, 2, 3 }, results_of(service("local ids = coroutine.wrap"
       .. COUNT .. " for _ in ids do end", "", "return ids and n")))
