@@ -68,6 +68,49 @@ describe("the init before a restore", function()
   end)
 end)
 
+describe("an environment that init gives to load", function()
+  local ADD = "load('count = count + 1 return count', 'add', 't', env)"
+  local READ = "load('return count', 'read', 't', env)"
+
+  for _, case in ipairs {
+    { "that only the function holds", "self.add = " .. ADD,
+      "return self.add()" },
+    { "that the state holds", "self.env, self.read = env, " .. READ,
+      "self.env.count = n return self.read()" },
+    { "that two functions share",
+      "self.add, self.read = " .. ADD .. ", " .. READ,
+      "self.add() return self.read()" },
+    { "beside another", "self.add = " .. ADD .. " env = { count = 0 }"
+      .. " self.read = " .. READ, "return self.add() + self.read()" },
+    { "that is the instance", "self.count, env = 0, self self.add = " .. ADD,
+      "self.add() return self.count" },
+  } do
+    it("survives a restart: one " .. case[1], function()
+      assert.same({ 1, 2, 3 }, results_of(service("",
+        "local env = { count = 0 } " .. case[2], case[3])))
+    end)
+  end
+
+  it("is rolled back after a restart", function()
+    assert.same({ 1, "no", 2 }, results_of(service("",
+      "local env = { count = 0 } self.add = " .. ADD,
+      "local count = self.add() if n == 2 then error('no', 0) end"
+        .. " return count")))
+  end)
+
+  it("is a variable in an upgrade, once a command has changed it", function()
+    local text = service("", "local env = { count = 0 } self.add = " .. ADD,
+      "return self.add()")
+    local rig = steps.open_file(text)
+    assert(steps.rename(rig, text .. " -- unchanged"))
+    assert.equal(1, rig:run "act")
+    assert.matches("(load):_ENV", (select(2, steps.rename(rig, text))), 1, true)
+    assert(steps.rename(rig, text, nil,
+      { variables = { ["(load):_ENV"] = "keep" } }))
+    assert.equal(2, rig:run "act")
+  end)
+end)
+
 describe("the value of a key that a file has dropped", function()
   for _, key in ipairs { "{}", "function() end" } do
     it("is no change of a variable: " .. key, function()

@@ -8,11 +8,12 @@
 -- must show that it still is one.
 
 local ranks = require "raft.machine.links.ranks"
+local value_of = require("raft.machine.links.definitions").value_of
 
 local metatables = {}
 
 local next, rawget, type = next, rawget, type
-local getmetatable, getupvalue = debug.getmetatable, debug.getupvalue
+local getmetatable = debug.getmetatable
 
 metatables.REFUSED = { __close = true, __gc = true, __mode = true }
 
@@ -83,7 +84,7 @@ local function find_used(definitions, instance, undo_log)
     names = definitions.names }
   reach(search, instance)
   for _, cell in next, definitions.cells do
-    reach(search, (select(2, getupvalue(cell.user, cell.number))))
+    reach(search, value_of(cell))
   end
   for _, entry in next, definitions.tables do
     reach(search, entry.table)
