@@ -9,7 +9,8 @@
 
 /* These two are in the registry. Each maps a table to the ranks of its keys,
 ** and holds both weakly. NOTES only has the keys that the current period has
-** overwritten or removed, so that a loop with next can go on after them. */
+** written, with their ranks before that, so that a loop with next can go on
+** after a removed key. It has 0 for a key that was absent. */
 #define RANKS "raft.ranks"
 #define NOTES "raft.rank_notes"
 #define COUNTER 0 /* its key in RANKS */
@@ -51,8 +52,35 @@ static void push_weak_table (lua_State *L, int like) {
   lua_setmetatable (L, -2);
 }
 
+/* Pops the value. */
+static void set_field (lua_State *L, int table, int key) {
+  lua_pushvalue (L, key);
+  lua_insert (L, -2);
+  lua_rawset (L, table);
+}
+
+/* Drops the ranks of the keys that an ended period has left absent. Otherwise a
+** table would keep one for each living object that it has ever had. */
+static void drop_absent (lua_State *L, int all) {
+  int notes = push_registered (L, NOTES), table = notes + 1, keys = notes + 2;
+  int ranks = notes + 3, key = notes + 4;
+  lua_pushnil (L);
+  while (lua_istable (L, notes) && lua_next (L, notes) != 0) {
+    if (lua_istable (L, table) && push_field (L, all, table)) {
+      for (lua_pushnil (L); lua_next (L, keys) != 0; lua_settop (L, key)) {
+        if (!push_field (L, table, key)) {
+          set_field (L, ranks, key);
+        }
+      }
+    }
+    lua_settop (L, table);
+  }
+  lua_settop (L, notes - 1);
+}
+
 static int push_notes (lua_State *L, struct lua_machine *machine, int all) {
   if (machine->ranks.period != period_of (machine)) {
+    drop_absent (L, all);
     push_weak_table (L, all);
     lua_setfield (L, LUA_REGISTRYINDEX, NOTES);
     machine->ranks.period = period_of (machine);
@@ -81,13 +109,6 @@ static void push_next_rank (lua_State *L, int all) {
   lua_rawseti (L, all, COUNTER);
 }
 
-/* Pops the value. */
-static void set_field (lua_State *L, int table, int key) {
-  lua_pushvalue (L, key);
-  lua_insert (L, -2);
-  lua_rawset (L, table);
-}
-
 uint64_t machine_ranks_get (lua_State *L, const struct lua_machine *machine,
                             int table, int key) {
   int top = lua_gettop (L);
@@ -106,18 +127,22 @@ uint64_t machine_ranks_get (lua_State *L, const struct lua_machine *machine,
 /* ---- writes ------------------------------------------------------------ */
 
 /* The write may set nil, or fail. The new rank then belongs to an absent key,
-** and is never read. Returns whether the table has the key. */
+** and is dropped unread. Returns whether the table has the key. */
 static bool note_raw (lua_State *L, struct lua_machine *machine, int table,
                       int key) {
   int all = push_registered (L, RANKS), notes = push_notes (L, machine, all);
   int ranks = push_ranks (L, all, table), old = ranks + 1;
   bool has_rank = push_field (L, ranks, key);
   bool is_there = push_field (L, table, key);
+  int noted = push_ranks (L, notes, table);
   if (is_there) {
-    int noted = push_ranks (L, notes, table);
     lua_pushvalue (L, old);
     set_field (L, noted, key);
   } else {
+    if (!push_field (L, noted, key)) {
+      lua_pushinteger (L, 0);
+      set_field (L, noted, key);
+    }
     if (has_rank && machine->undo_log.depth > 0) {
       lua_pushinteger (L, machine->undo_log.size);
       lua_pushvalue (L, ranks);

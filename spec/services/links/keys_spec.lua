@@ -201,3 +201,30 @@ describe("a loop over keys that are objects", function()
     end
   end)
 end)
+
+describe("an object that is no key of a table", function()
+  for name, write in pairs {
+    ["any more"] = "room[user] = true room[user] = nil",
+    ["and never was"] = "room[user] = nil",
+    ["after a rollback"] = "room[user] = true",
+  } do
+    it("takes no memory there: " .. name, function()
+      local rig = steps.open([[
+        function S:init()
+          self.rooms, self.users = {}, {}
+          for i = 1, 300 do self.rooms[i] = {} end
+          for i = 1, 600 do self.users[i] = {} end
+        end
+        function S.command:visit(i, fails)
+          local user = self.users[i]
+          for _, room in ipairs(self.rooms) do ]] .. write .. [[ end
+          return not fails or self:refuse("no", "no")
+        end]], { memory = 7 * 1024 * 1024 })
+      local fails = name == "after a rollback"
+      for i = 1, 600 do
+        assert.equal(not fails or nil, (rig:run("visit", i, fails)))
+      end
+      rig.machine:close()
+    end)
+  end
+end)
