@@ -139,6 +139,28 @@ describe("the trial before an upgrade #once", function ()
     expect(0, "converting the state", "--dry-run --memory 1GiB")
   end)
 
+  it("begins again if the member removes its snapshot", function ()
+    local admin, guests, tries = raft.admin(cluster:dir_of(1)), 0, 0
+    local function take_snapshots(count)
+      for _ = 1, count do
+        assert(admin:snapshot())
+        guests = guests + 1
+        assert(client:propose { "book", "guest " .. guests })
+      end
+    end
+    take_snapshots(2)
+    write "-- edited"
+    -- The last two commands need the older snapshot.
+    assert(admin:upgrade { machine = path, commands = 2,
+      on_step = function (text)
+        if text == "replaying the log with the old code" then
+          tries = tries + 1
+          take_snapshots(tries == 1 and 3 or 0)
+        end
+      end })
+    assert.same({ 2, 2 }, { tries, version() })
+  end)
+
   it("needs --force if it cannot be made", function ()
     write "-- edited"
     local snapshot = cluster:dir_of(1) .. "/snapshot-0000000000000001"

@@ -186,6 +186,9 @@ function log_replay.snapshot(directory, index)
   end
   if file.code == "corrupt" then
     raise_unusable(index, file.message, file.code)
+  elseif file.code == "not_found" and directory.holder then
+    need(nil, ("expected the snapshot of entry %.0f, which the member has just"
+      .. " removed: try again"):format(index), "busy")
   end
   local state, versions, code = sessions:read(need(file.contents, file.message,
     file.code), file.limits)

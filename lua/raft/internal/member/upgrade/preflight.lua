@@ -11,7 +11,7 @@ local version = require "raft.internal.member.upgrade.version"
 
 local preflight = {}
 
--- A busy member may remove an entry while its log is read.
+-- A busy member may remove an entry or a snapshot while its log is read.
 local ATTEMPTS = 3
 local NOT_TRIED = "nothing changed, version %.0f stays: the trial on a copy of"
   .. " the state has failed: %s\nIf only the copy fails, as after a repair,"
