@@ -15,12 +15,13 @@ local whole_file = require "spec.support.whole_file"
 -- Each restart then finds a snapshot and a log of the other release.
 local LIMITS = '{"snapshot_bytes":65536,"segment_bytes":262144}'
 local COMMANDS_PER_STEP = 2000
+local RELEASE_1_10 = "976508c54"
 
 describe("a busy cluster of the previous release #full #once", function ()
   local old, fleet, shared, writers
 
-  local function with_old(words)
-    return { "sh", "-c", old.environment:gsub("; env", "; exec env")
+  local function with(build, words)
+    return { "sh", "-c", build.environment:gsub("; env", "; exec env")
       .. shell.line("%s", words).text }
   end
 
@@ -30,11 +31,15 @@ describe("a busy cluster of the previous release #full #once", function ()
   end
 
   local function as_old(host)
-    return with_old(serve(host))
+    return with(old, serve(host))
   end
 
   local function as_held(host)
     return serve(host, "--hold-features")
+  end
+
+  local function as_old_held(host)
+    return with(old, as_held(host))
   end
 
   local function start_writers()
@@ -45,7 +50,7 @@ describe("a busy cluster of the previous release #full #once", function ()
         fleet.dir .. "/stop", fleet.tls }, fleet.peers)
       local log = ("%s/%s.log"):format(fleet.dir, name)
       writers[name] = { log = log, process = assert(core.process_start(
-        tables.copy(name == "old" and with_old(words) or words,
+        tables.copy(name == "old" and with(old, words) or words,
           { log = log }))) }
     end
   end
@@ -120,6 +125,16 @@ describe("a busy cluster of the previous release #full #once", function ()
     end
   end
 
+  local function start_old()
+    for _, host in ipairs(fleet.hosts) do
+      Fleet.start(host, as_old(host))
+    end
+    fleet:bootstrap()
+    assert.same({ 1, 2, 3 }, fleet:settle())
+    start_writers()
+    await_commands(fleet.hosts[1])
+  end
+
   before_each(function ()
     old, fleet, writers = earlier.build(earlier.PREVIOUS), Fleet.new(3), {}
     shared, fleet.tls = fleet.dir .. "/tls", fleet.dir .. "/tls/client-ann.crt"
@@ -128,13 +143,6 @@ describe("a busy cluster of the previous release #full #once", function ()
       assert.equal(0, (Cluster.sh(("%s cert %s --tls %s"):format(old.command,
         words, shared))))
     end
-    for _, host in ipairs(fleet.hosts) do
-      Fleet.start(host, as_old(host))
-    end
-    fleet:bootstrap()
-    assert.same({ 1, 2, 3 }, fleet:settle())
-    start_writers()
-    await_commands(fleet.hosts[1])
   end)
 
   after_each(function ()
@@ -145,6 +153,7 @@ describe("a busy cluster of the previous release #full #once", function ()
   end)
 
   it("goes to this one with held features, and back", function ()
+    start_old()
     local before = status_of(fleet.hosts[1])
     roll("the update", as_held)
     replace_disk(fleet.hosts[2], as_held)
@@ -157,9 +166,40 @@ describe("a busy cluster of the previous release #full #once", function ()
   end)
 
   it("goes to this one for good, and needs no bootstrap", function ()
+    start_old()
     roll("the update", serve)
     replace_disk(fleet.hosts[1], serve)
     stop_writers()
     assert_equal_states()
+  end)
+
+  it("may still have the features and the machine of 1.10", function ()
+    local first, oldest = fleet.hosts[1], earlier.build(RELEASE_1_10)
+    for _, host in ipairs(fleet.hosts) do
+      Fleet.start(host, with(oldest, serve(host)))
+    end
+    fleet:settle()
+    fleet:wait("version 1", function ()
+      return status_of(first).machine_version == 1
+    end)
+    for _, host in ipairs(fleet.hosts) do
+      fleet:stop(host, "TERM")
+      Fleet.start(host, as_old_held(host))
+      fleet:settle()
+    end
+    start_writers()
+    local features = status_of(first).features_agreed
+    roll("the update", as_held)
+    roll("the way back", as_old_held)
+    assert.same({ features, 8 }, { status_of(first).features_agreed,
+      status_of(first).machine_semantics })
+
+    roll("the update for good", serve)
+    assert(raft.admin(first.dir):upgrade { machine = "raft.kv" })
+    await_commands(first)
+    stop_writers()
+    assert_equal_states()
+    assert.are_not.equal(features, status_of(first).features_agreed)
+    assert.equal(10, status_of(first).machine_semantics)
   end)
 end)
