@@ -35,6 +35,7 @@ local STORED = {
   { release = "1.9.0", semantics = 8, source = "directory" },
   { release = "1.10.0", semantics = 8, source = "directory" },
   { release = "2.0.0", semantics = 9, source = "directory" },
+  { release = "2.1.0", semantics = 10, source = "directory" },
 }
 local MINUTE = 60 * 1000 * 1000
 
