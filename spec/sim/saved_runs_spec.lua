@@ -52,6 +52,8 @@ local RUNS = {
   { "1.9.0", "joint-1-small", "a leader is back at" },
   { "1.10.0", "results-1-small", "the log has 1208 entries" },
   { "2.0.0", "terms-1-small", "the lower id has won" },
+  { "2.1.0", "billing-small", "an order has not exactly one charge" },
+  { "2.1.0", "tiers-1-small", '"the fee is paid" is broken after an upgrade' },
 }
 
 describe("a run of an earlier release #once", function()
