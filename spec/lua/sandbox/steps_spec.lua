@@ -7,6 +7,7 @@ local added = require "spec.fixture.semantics.6.steps"
 local added_in_7 = require "spec.fixture.semantics.7.steps"
 local added_in_8 = require "spec.fixture.semantics.8.steps"
 local added_in_9 = require "spec.fixture.semantics.9.steps"
+local added_in_10 = require "spec.fixture.semantics.10.steps"
 local recorded = require "spec.fixture.semantics.5.steps"
 local workshop = require "spec.support.workshop"
 
@@ -153,6 +154,12 @@ for semantics = 5, 10 do
           x = 0
           for i = two(), two() + 1, #("" .. 1) do x = x + i end
           assert(x == 7)]])
+      end)
+    end
+
+    if semantics >= 10 then
+      it("has the steps that 10 adds", function()
+        check(added_in_10.steps, result_of)
       end)
     end
   end)
