@@ -17,6 +17,7 @@
 /* Is set in the hash of each key, so one set can hold keys and copies. */
 #define KEY_BIT ((uint64_t)1 << 63)
 #define KEPT_BYTES 4096 /* a larger buffer is freed rather than emptied */
+#define SETUP_EVENTS 256 /* a shorter log is not worth shrinking */
 
 /* An assignment to a table of a copy, or a write to a compact map. */
 struct event {
@@ -29,6 +30,7 @@ struct event {
   bool replaces;   /* the key has a value */
   bool differs;    /* from the one that is written */
   bool is_doubtful; /* a copy returns to its key, after some other write */
+  bool is_lost;     /* for the verdict */
 };
 
 /* ---- memory ------------------------------------------------------------ */
@@ -58,13 +60,19 @@ static void empty (struct raft_buffer *buffer) {
 
 void machine_lost_changes_begin (struct lua_machine *machine, bool keeps) {
   const struct machine_job *job = machine->job;
-  machine->lost_changes.is_on = keeps
-                                && machine->semantics >= SINCE_NO_LOST_CHANGES
-                                && job != NULL && job->request != NULL
-                                && job->request->operation == MACHINE_APPLY;
+  struct machine_lost_changes *self = &machine->lost_changes;
+  if (!self->is_setup) {
+    self->number++;
+    self->is_on = keeps && machine->semantics >= SINCE_NO_LOST_CHANGES
+                  && job != NULL && job->request != NULL
+                  && job->request->operation == MACHINE_APPLY;
+  }
 }
 
 void machine_lost_changes_end (struct machine_lost_changes *self) {
+  if (self->is_setup) {
+    return;
+  }
   self->is_on = false;
   if (self->copies > 0) {
     self->copies = self->maps = self->written = 0;
@@ -130,8 +138,8 @@ void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
   struct map_userdata *owner = userdata_of (map);
   struct reading reading = { { on_table }, self, 0 };
   if (self->is_on) {
-    if (owner->transaction != machine->undo_log.number) {
-      owner->transaction = machine->undo_log.number;
+    if (owner->transaction != self->number) {
+      owner->transaction = self->number;
       owner->number = ++self->maps;
     }
     reading.key = hash_of (map, key);
@@ -182,23 +190,38 @@ static void append (struct machine_lost_changes *self,
   }
 }
 
+static void keep_only_lost (struct machine_lost_changes *self);
+
+/* An open transaction has a mark in the log. */
+static void maybe_shrink (struct lua_machine *machine) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  if (self->is_setup && machine->undo_log.depth == 0
+      && count_events (self) > 2 * self->kept + SETUP_EVENTS) {
+    keep_only_lost (self);
+    self->kept = count_events (self);
+  }
+}
+
 /* Gives the running line to an event that may fail the transaction. */
 static void suspect (lua_State *L, struct machine_lost_changes *self,
                      struct event *event) {
   struct raft_buffer *files = &self->files;
+  size_t file = 0;
   lua_Debug at;
   self->may_fail = true;
   if (!binding_find_user_line (L, "@raft/", &at)) {
     return;
   }
-  if ((files->size == 0
-       || strcmp ((char *)files->data + files->size - LUA_IDSIZE, at.short_src)
-            != 0)
+  while (file < files->size
+         && strcmp ((char *)files->data + file, at.short_src) != 0) {
+    file += LUA_IDSIZE;
+  }
+  if (file == files->size
       && raft_buffer_append (files, at.short_src, LUA_IDSIZE) != RAFT_OK) {
     self->lacks_memory = true;
     return;
   }
-  event->file = (uint32_t)(files->size - LUA_IDSIZE);
+  event->file = (uint32_t)file;
   event->line = at.currentline;
 }
 
@@ -210,9 +233,9 @@ bool machine_lost_changes_is_part (lua_State *L,
   return slot != NULL && slot->height != 0;
 }
 
-void machine_lost_changes_on_change (lua_State *L,
-                                     struct machine_lost_changes *self,
+void machine_lost_changes_on_change (lua_State *L, struct lua_machine *machine,
                                      int table) {
+  struct machine_lost_changes *self = &machine->lost_changes;
   const struct seen_table *slot
     = find (&self->tables, lua_topointer (L, table));
   size_t count = count_events (self);
@@ -226,6 +249,7 @@ void machine_lost_changes_on_change (lua_State *L,
   change = (struct event){ .key = slot->result, .copy = slot->height };
   suspect (L, self, &change);
   append (self, &change);
+  maybe_shrink (machine);
 }
 
 /* Finding a line is slow, so only a store that may be stale gets one. */
@@ -233,7 +257,7 @@ static void set_source (lua_State *L, struct machine_lost_changes *self,
                         struct event *write, struct tracked_copy from) {
   write->copy = from.number;
   write->is_doubtful = from.key == write->key && write->replaces
-                       && self->written >= from.number;
+                       && self->written >= from.number && !self->is_setup;
   if (write->is_doubtful) {
     suspect (L, self, write);
   }
@@ -246,7 +270,7 @@ void machine_lost_changes_on_write (lua_State *L, struct lua_machine *machine,
                                     struct tracked_copy from) {
   struct machine_lost_changes *self = &machine->lost_changes;
   struct event write = { .is_write = true, .copies = self->copies };
-  if (userdata_of (map)->transaction == machine->undo_log.number) {
+  if (userdata_of (map)->transaction == self->number) {
     const struct tree_record *old = compact_map_find (map, key);
     write.key = hash_of (map, key);
     write.replaces = old != NULL;
@@ -259,6 +283,7 @@ void machine_lost_changes_on_write (lua_State *L, struct lua_machine *machine,
   set_source (L, self, &write, from);
   append (self, &write);
   self->written = self->copies;
+  maybe_shrink (machine);
 }
 
 void machine_lost_changes_on_stored (lua_State *L,
@@ -311,22 +336,30 @@ static const struct event *noted (const struct machine_lost_changes *self,
   return slot != NULL ? event_at (self, slot->height) : NULL;
 }
 
-/* Returns the first change after which its copy is not stored, and its key not
-** written. */
-static const struct event *find_lost (struct machine_lost_changes *self) {
-  const struct event *lost = NULL;
-  for (size_t at = count_events (self); at > 0; at--) {
-    const struct event *event = event_at (self, at - 1);
+/* Leaves in the log, for each copy, the first change after which the copy is not
+** stored, and its key not written. */
+static void keep_only_lost (struct machine_lost_changes *self) {
+  size_t count = count_events (self), kept = 0;
+  for (size_t at = count; at > 0; at--) {
+    struct event *event = event_at (self, at - 1);
     if (event->is_write) {
       note (self, event->key, at - 1);
       note (self, event->copy, at - 1);
-    } else if (noted (self, event->key) == NULL
-               && noted (self, event->copy) == NULL) {
-      lost = event;
+    } else {
+      event->is_lost = noted (self, event->key) == NULL
+                       && noted (self, event->copy) == NULL;
     }
   }
   machine_seen_clear (&self->notes);
-  return lost;
+  for (size_t at = 0; at < count; at++) {
+    const struct event *event = event_at (self, at);
+    if (event->is_lost && noted (self, event->copy) == NULL) {
+      note (self, event->copy, kept);
+      *event_at (self, kept++) = *event;
+    }
+  }
+  machine_seen_clear (&self->notes);
+  self->log.size = kept * sizeof (struct event);
 }
 
 /* Returns the first store of a copy over a value that something else has
@@ -361,8 +394,14 @@ static void fail (lua_State *L, const struct machine_lost_changes *self,
 
 void machine_lost_changes_check (lua_State *L, struct lua_machine *machine) {
   struct machine_lost_changes *self = &machine->lost_changes;
-  const struct event *stale = self->may_fail ? find_stale (self) : NULL;
-  const struct event *lost = self->may_fail ? find_lost (self) : NULL;
+  const struct event *stale = NULL, *lost = NULL;
+  if (self->may_fail && !self->is_setup) {
+    stale = find_stale (self);
+    if (stale == NULL) {
+      keep_only_lost (self);
+      lost = count_events (self) > 0 ? event_at (self, 0) : NULL;
+    }
+  }
   if (self->lacks_memory) {
     machine_halt_memory (machine);
     (void)luaL_error (L, "%s", machine->why);
@@ -377,4 +416,26 @@ void machine_lost_changes_check (lua_State *L, struct lua_machine *machine) {
           "lost; store the value afterwards, or change raft.copy(value) if you "
           "do not mean to store it");
   }
+}
+
+/* ---- setups ------------------------------------------------------------ */
+
+void machine_lost_changes_begin_setup (struct machine_lost_changes *self) {
+  self->number++;
+  self->is_on = self->is_setup = true;
+  self->kept = 0;
+}
+
+/* A machine's semantics, and whether it has rollback, are known only once it is
+** loaded. */
+void machine_lost_changes_end_setup (lua_State *L,
+                                     struct lua_machine *machine) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  self->is_setup = false;
+  if (machine->semantics >= SINCE_NO_LOST_CHANGES
+      && machine->transactions.limit > 0) {
+    machine_lost_changes_check (L, machine);
+  }
+  self->lacks_memory = false;
+  machine_lost_changes_end (self);
 }

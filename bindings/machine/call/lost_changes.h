@@ -13,6 +13,11 @@
 ** and the verdict is read from what remains at the end. Nothing here takes
 ** steps.
 **
+** The first mistake also fails the loading of a machine, with its init, and
+** migrate(). Such a "setup" is no transaction, and no undo log bounds it. So
+** its log forgets the writes from time to time, without which it cannot know an
+** old copy.
+**
 ** Rule: the verdict depends neither on the collector nor on earlier
 **       transactions. A table of a copy is known by its address, so it is not
 **       kept alive, and the allocator reports each new table that may reuse an
@@ -40,12 +45,15 @@ struct tracked_copy {
 
 struct machine_lost_changes {
   bool is_on;        /* a transaction runs whose writes may stay */
+  bool is_setup;     /* or a setup, to which all its transactions belong */
   bool may_fail;     /* the log has had a change or a doubtful store */
   bool lacks_memory;
   /* that the transaction has read; 0: there is nothing to note */
   uint32_t copies;
   uint32_t maps;     /* from which it has read them */
   uint32_t written;  /* the value of 'copies' at the latest write */
+  uint64_t number;   /* of the latest outermost transaction or setup */
+  size_t kept;       /* events that a setup's log had after it last shrank */
   struct seen_set tables; /* by address, the copy that each table is part of */
   struct seen_set notes;  /* for the verdict */
   struct raft_buffer table_slots, note_slots;
@@ -60,6 +68,10 @@ void machine_lost_changes_close (struct machine_lost_changes *self);
 ** transaction is always rolled back. */
 void machine_lost_changes_begin (struct lua_machine *machine, bool keeps);
 void machine_lost_changes_end (struct machine_lost_changes *self);
+/* These two enclose a setup. The second raises an error if it must fail. After
+** any error the machine must be closed. */
+void machine_lost_changes_begin_setup (struct machine_lost_changes *self);
+void machine_lost_changes_end_setup (lua_State *L, struct lua_machine *machine);
 /* Returns the present end of the log. */
 static inline size_t machine_lost_changes_mark (
   const struct machine_lost_changes *self) {
@@ -86,8 +98,7 @@ bool machine_lost_changes_is_part (lua_State *L,
                                    const struct machine_lost_changes *self,
                                    int table);
 /* Precedes an assignment to the table at a stack index. */
-void machine_lost_changes_on_change (lua_State *L,
-                                     struct machine_lost_changes *self,
+void machine_lost_changes_on_change (lua_State *L, struct lua_machine *machine,
                                      int table);
 /* Returns the copy that the value at a stack index is, as a whole. */
 struct tracked_copy machine_lost_changes_find (

@@ -229,7 +229,7 @@ static bool note_raw (lua_State *L, struct lua_machine *self, int table,
                       int key) {
   bool has_key;
   if (self->lost_changes.copies > 0) {
-    machine_lost_changes_on_change (L, &self->lost_changes, table);
+    machine_lost_changes_on_change (L, self, table);
   }
   lua_pushvalue (L, table);
   lua_pushvalue (L, key);
@@ -252,6 +252,9 @@ void machine_undo_log_record_field (lua_State *L, struct lua_machine *self,
                                     int table, int key) {
   int links = 0;
   self->undo_log.has_missed_write |= self->undo_log.depth == 0;
+  if (self->undo_log.depth == 0 && self->lost_changes.copies > 0) {
+    machine_lost_changes_on_change (L, self, table);
+  }
   if (machine_is_object (L, key)) {
     machine_ranks_note_field (L, self, table, key);
   }
@@ -287,5 +290,7 @@ void machine_undo_log_note_element (lua_State *L, struct lua_machine *self,
     lua_pushinteger (L, position);
     machine_undo_log_note_field (L, self, table, lua_gettop (L));
     lua_pop (L, 1);
+  } else if (self->lost_changes.copies > 0) {
+    machine_lost_changes_on_change (L, self, table);
   }
 }

@@ -238,6 +238,58 @@ for name, kind in pairs {
   end)
 end
 
+describe("a setup", function()
+  local OFFERS = [[local records = require "raft.records"
+    records.define(S, "all", { indexes = { n = { "n" }, least = { records.from(
+      "tags", function(tags) table.sort(tags) return tags[1] end) } } })
+    local function fill(self)
+      self.map = service.compact { a = { n = 1 } }
+      for _ = 1, 300 do self.all:put { n = 1, tags = { "y", "x" } } end
+    end
+    S.init = fill
+    function S.query:n() return self.all:get(1).n end ]]
+
+  local function with_migrate(body)
+    return OFFERS .. "function S:migrate(image) self:restore(image)"
+      .. " local all, map = self.all, self.map " .. body .. " end"
+  end
+
+  for _, case in ipairs {
+    { "for r in all:range() do r.n = r.n * 100 end", LOST },
+    { "local a = map.a a.n = 2", LOST },
+    { 'rawset(all:get(1), "n", 2)', LOST },
+    { 'table.insert(all:get(1).tags, "z")', LOST },
+    { "table.sort(all:get(1).tags)", LOST },
+    { "for r in all:range() do r.n = 2 if r.id > 1 then all:put(r) end end",
+      LOST },
+    { "for r in all:range() do r.n = r.n * 100 all:put(r) end" },
+    { "local list = {} for r in all:range() do r.n = 2 list[r.id] = r end"
+      .. " for _, r in ipairs(list) do all:put(r) end" },
+    { "for r in all:range() do r.n = 2 all:update(r.id, { n = 2 }) end" },
+    { "for r in all:range() do raft.copy(r).n = 2 end" },
+  } do
+    local body = case[1]
+    it("gives " .. (case[2] or "no error") .. " in migrate: " .. body,
+      function()
+      local rig = open(OFFERS)
+      assert.equal(case[2], verdict(pcall(rig.upgrade, rig,
+        with_migrate(body))))
+    end)
+
+    it("gives " .. (case[2] or "no error") .. " in init: " .. body, function()
+      assert.equal(case[2], verdict(Rig.new(OFFERS .. "function S:init()"
+        .. " fill(self) local all, map = self.all, self.map " .. body
+        .. " end")))
+    end)
+  end
+
+  it("may lose a change under semantics 9", function()
+    local rig = open(OFFERS)
+    rig:upgrade(with_migrate "all:get(1).n = 2", nil, 9)
+    assert.equal(1, rig:ask "n")
+  end)
+end)
+
 describe("the library", function()
   it("has queries that a command may call", function()
     local rig = Rig.of(assert(workshop.open [[
