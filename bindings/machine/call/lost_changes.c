@@ -21,6 +21,7 @@
 
 /* An assignment to a table of a copy, or a write to a compact map. */
 struct event {
+  const void *young; /* a table that becomes a copy by this write, or NULL */
   uint64_t key;    /* that the copy was read from, or that is written */
   uint32_t copy;   /* that is changed or stored; 0: a write of something else */
   uint32_t copies; /* how many the transaction had read */
@@ -101,7 +102,10 @@ static void put (struct machine_lost_changes *self, struct seen_set *set,
 /* ---- copies ------------------------------------------------------------ */
 
 /* In 'tables', a slot's 'result' and 'height' are the key and the number of a
-** copy, and its 'weight' is 1 for the outermost table. */
+** copy, and its 'weight' is one of these. A stored young table is a copy of its
+** own even within another, because the next store may have it in a third. */
+enum part { PART_INNER, PART_OUTERMOST, PART_YOUNG };
+
 struct reading {
   struct binding_tables head; /* must be the first field */
   struct machine_lost_changes *self;
@@ -114,7 +118,8 @@ static void on_table (lua_State *L, struct binding_tables *head,
   struct machine_lost_changes *self = reading->self;
   put (self, &self->tables, (struct seen_table){
     .address = lua_topointer (L, -1), .result = reading->key,
-    .height = self->copies, .weight = depth == 0 });
+    .height = self->copies,
+    .weight = depth == 0 ? PART_OUTERMOST : PART_INNER });
 }
 
 static struct map_userdata *userdata_of (const struct compact_map *map) {
@@ -130,18 +135,23 @@ static uint64_t hash_of (const struct compact_map *map,
   return raft_mix (hash + userdata_of (map)->number) | KEY_BIT;
 }
 
+static void number_map (struct machine_lost_changes *self,
+                        const struct compact_map *map) {
+  struct map_userdata *owner = userdata_of (map);
+  if (owner->transaction != self->number) {
+    owner->transaction = self->number;
+    owner->number = ++self->maps;
+  }
+}
+
 void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
                                 const struct compact_map *map,
                                 const struct compact_key *key,
                                 struct wire_view value) {
   struct machine_lost_changes *self = &machine->lost_changes;
-  struct map_userdata *owner = userdata_of (map);
   struct reading reading = { { on_table }, self, 0 };
   if (self->is_on) {
-    if (owner->transaction != self->number) {
-      owner->transaction = self->number;
-      owner->number = ++self->maps;
-    }
+    number_map (self, map);
     reading.key = hash_of (map, key);
     self->copies++;
   }
@@ -166,7 +176,7 @@ struct tracked_copy machine_lost_changes_find (
   if (lua_istable (L, index)) {
     slot = find (&self->tables, lua_topointer (L, index));
   }
-  if (slot == NULL || slot->weight == 0) {
+  if (slot == NULL || slot->weight != PART_OUTERMOST) {
     return (struct tracked_copy){ 0, 0 };
   }
   return (struct tracked_copy){ slot->result, slot->height };
@@ -303,7 +313,68 @@ void machine_lost_changes_on_stored (lua_State *L,
 
 void machine_lost_changes_undo (struct machine_lost_changes *self,
                                 size_t mark) {
-  self->log.size = mark;
+  for (; self->log.size > mark; self->log.size -= sizeof (struct event)) {
+    const void *young = event_at (self, count_events (self) - 1)->young;
+    if (young != NULL) {
+      machine_lost_changes_on_block (self, young);
+    }
+  }
+}
+
+/* ---- young tables ------------------------------------------------------ */
+
+/* A setup has a new Lua state, in which each table is young. */
+static void note_young (struct lua_machine *machine, const void *address,
+                        uint64_t key) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  struct seen_table *slot = find (&self->tables, address);
+  if (slot != NULL && slot->weight == PART_YOUNG) {
+    slot->result = key;
+    append (self, &(struct event){ .is_write = true, .copy = slot->height });
+  } else if ((slot == NULL || slot->height == 0)
+             && (self->is_setup
+                 || find (&machine->transactions.savable.young, address))) {
+    put (self, &self->tables, (struct seen_table){ .address = address,
+      .result = key, .height = ++self->copies, .weight = PART_YOUNG });
+    append (self, &(struct event){ .is_write = true, .copy = self->copies,
+                                   .young = address });
+  }
+}
+
+/* The search follows 'stored', which could be encoded, and so has no cycle. */
+static void note_all_young (lua_State *L, struct lua_machine *machine,
+                            uint64_t key, int table, int stored) {
+  int field = lua_gettop (L) + 1;
+  note_young (machine, lua_topointer (L, table), key);
+  luaL_checkstack (L, 3, "value");
+  for (lua_pushnil (L); lua_next (L, stored) != 0; lua_settop (L, field)) {
+    if (lua_istable (L, field + 1)) {
+      lua_pushvalue (L, field);
+      lua_rawget (L, table);
+      if (lua_istable (L, field + 2)) {
+        note_all_young (L, machine, key, field + 2, field + 1);
+      }
+    }
+  }
+}
+
+/* The library stores events and the arguments of timers, whose originals the
+** user may well go on changing. */
+void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
+                                    const struct compact_map *map,
+                                    const struct compact_key *key, int table) {
+  lua_Debug caller;
+  if (machine->lost_changes.is_on && lua_getstack (L, 1, &caller)
+      && lua_getinfo (L, "S", &caller)
+      && strncmp (caller.source, "@raft/", strlen ("@raft/")) != 0) {
+    number_map (&machine->lost_changes, map);
+    note_all_young (L, machine, hash_of (map, key), table, table);
+  }
+}
+
+void machine_lost_changes_on_record (lua_State *L, struct lua_machine *machine,
+                                     uint64_t key, int table) {
+  note_all_young (L, machine, key, table, lua_gettop (L));
 }
 
 /* ---- the verdict ------------------------------------------------------- */

@@ -6,7 +6,8 @@
 ** Reading a compact map (compact/compact.h) returns a copy of the stored table.
 ** So "map[key].count = 1" changes nothing in the map, and storing an old copy
 ** silently undoes the writes since it was read. Both mistakes fail the
-** transaction (atomic/transaction.h).
+** transaction (atomic/transaction.h). Storing a table copies it too, so a young
+** table (atomic/savable.h) counts as a copy once the user has stored it.
 **
 ** The outermost transaction keeps a log of the changes to its copies, and of
 ** its writes to compact maps. Rolling back an inner transaction cuts the log,
@@ -24,8 +25,9 @@
 **       address.
 **
 ** The log and the addresses do not count against the machine's memory limit.
-** The limit still bounds them, because each event in the log has a record in
-** the undo log, and each address was that of a Lua table. */
+** The limits still bound them, because each event in the log has a record in
+** the undo log or has taken steps to store a table, and each address was that
+** of a Lua table. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
 #define RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
@@ -88,6 +90,11 @@ void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
                                 const struct compact_key *key,
                                 struct wire_view value);
 
+/* Follows the storing of the table at a stack index under a key. */
+void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
+                                    const struct compact_map *map,
+                                    const struct compact_key *key, int table);
+
 /* The remaining functions have nothing to do while 'copies' is 0. */
 
 /* Follows the allocation of a block that may be a table. */
@@ -116,5 +123,9 @@ void machine_lost_changes_on_stored (lua_State *L,
                                      struct machine_lost_changes *self,
                                      size_t mark, uint64_t key,
                                      struct tracked_copy from);
+/* Follows the storing of the table at a stack index as the record on top, which
+** is a copy of 'key'. */
+void machine_lost_changes_on_record (lua_State *L, struct lua_machine *machine,
+                                     uint64_t key, int table);
 
 #endif

@@ -61,6 +61,12 @@ describe("a copy from a compact map", function()
     { "a.f = print pcall(function() map.a = a end)", LOST },
     { "a.n = 2 try(function() map.a = a error 'undone' end)", LOST },
     { "try(function() a.n = 2 end)", LOST },
+    { "local t = {} map.c = t t[#t + 1] = 1", LOST },
+    { "local t = { tags = {} } map.c = t table.insert(t.tags, 1)", LOST },
+    { "a.list = {} map.a = a a.list[1] = 1", LOST },
+    { "local t = {} map.c = t t.n = 1 map.b = {}", LOST },
+    { "local t = {} map.c = t try(error) t.n = 1", LOST },
+    { "local t = {} try(function() map.c = t end) t.n = 1", LOST },
 
     { "local b = map.a a.n, b.n = 0, 2 map.a = a map.a = b", STALE },
     { "local b = map.a a.n, b.n = 2, 2 map.a = a map.a = b", STALE },
@@ -87,6 +93,15 @@ describe("a copy from a compact map", function()
     { "try(function() a.n = 2 end) map.a = a" },
     { 'self:publish("t", 1) self:publish("t", 2) self:publish("u", 3)' },
     { 'a.n = 2 self:refuse "no"', "no" },
+    { "local t = {} map.c = t t.n = 1 map.c = t" },
+    { "local t = {} map.c = t t.n = 1 map.c = nil" },
+    { "local t = {} for i = 1, 3 do t.n = i map[i] = t end" },
+    { "local t = {} for i = 1, 3 do t.n = i map[i] = { t } end" },
+    { "local t = {} map.c = t map.c = 1 map.c = t" },
+    { "local t = {} map.c = raft.copy(t) t.n = 1" },
+    { "map.c = self.plain self.plain.n = 1" },
+    { "local t = {} try(function() map.c = t error 'undone' end) t.n = 1" },
+    { 'local t = {} self:publish("t", t) t.n = 1' },
   } do
     it("gives " .. (case[2] or "no error") .. ": " .. case[1], function()
       local rig = with_map(case[1])
@@ -120,9 +135,18 @@ describe("a copy from a compact map", function()
     assert.same({}, { verdict(rig:run "keep"), verdict(rig:run "change") })
   end)
 
+  it("may be an argument that the command has stored", function()
+    local rig = open(MAPS .. [[
+      function S.command:add(t) self.map.c = t t.n = 2 end
+      function S.command:keep(t) self.map.c, self.kept = t, t end
+      function S.command:change() self.map.c = self.kept self.kept.n = 2 end]])
+    assert.equal(LOST, verdict(rig:run("add", {})))
+    assert.same({}, { verdict(rig:run("keep", {})), verdict(rig:run "change") })
+  end)
+
   it("is not mistaken for a new table at its address", function()
     assert.is_nil(verdict(with_map([[for i = 1, 30000 do
-      local new = { n = map.a.n } new.n = i end]]):run "run"))
+      local new = { n = map.a.n } new.n = i map.c = {} end]]):run "run"))
   end)
 
   it("is remembered after it was collected", function()
@@ -156,7 +180,7 @@ describe("a copy from a compact map", function()
     assert.is_nil(verdict(with_map("a.n = 2", workshop.NO_ROLLBACK):run "run"))
     local rig = with_map ""
     rig:upgrade(MAPS .. "function S.command:run() local a = self.map.a"
-      .. " a.n = 2 end", nil, 9)
+      .. " a.n = 2 a = {} self.map.c = a a.n = 2 end", nil, 9)
     assert.is_nil(verdict(rig:run "run"))
   end)
 end)
@@ -197,6 +221,13 @@ for name, kind in pairs {
       { "all:delete(1).n = 2", LOST },
       { "r.n = 2 all:update(7, r)", LOST },
       { "r.n = {} pcall(all.put, all, r) all:put { n = 1, tags = {} }", LOST },
+      { "r = { n = 2, tags = {} } all:put(r) r.n = 3", LOST },
+      { 'r = { n = 2, tags = {} } all:insert(r) r.tags[1] = "y"', LOST },
+      { "r = { n = 2 } all:update(1, r) r.n = 3", LOST },
+      { "r = { tags = {} } for n = 1, 3 do r.n = n all:put(r) end" },
+      { "r = { n = 2, tags = {} } all:put(r) r.n = 3 return all:put(r)" },
+      { "r = { n = 2, tags = {} } all:put(r) r.n = 3"
+        .. " all:update(2, { n = 3 })" },
       { 'all:add(1, "n", 1) all:put(r)', STALE },
       { "all:update(1, { n = 2 }) all:update(1, r)", STALE },
       { "local s = all:get(1) r.n, s.n = 0, 2 all:put(r) all:put(s)", STALE },
@@ -266,20 +297,22 @@ describe("a setup", function()
     { "local list = {} for r in all:range() do r.n = 2 list[r.id] = r end"
       .. " for _, r in ipairs(list) do all:put(r) end" },
     { "for r in all:range() do r.n = 2 all:update(r.id, { n = 2 }) end" },
+    { "local t = {} map.b = t t[1] = 1", LOST },
+    { "local t = {} for n = 1, 300 do t.n = n all:put(t) end" },
     { "for r in all:range() do raft.copy(r).n = 2 end" },
   } do
     local body = case[1]
     it("gives " .. (case[2] or "no error") .. " in migrate: " .. body,
       function()
       local rig = open(OFFERS)
-      assert.equal(case[2], verdict(pcall(rig.upgrade, rig,
-        with_migrate(body))))
+      local ok, message = pcall(rig.upgrade, rig, with_migrate(body))
+      assert.equal(case[2], verdict(nil, not ok and message or nil))
     end)
 
     it("gives " .. (case[2] or "no error") .. " in init: " .. body, function()
-      assert.equal(case[2], verdict(Rig.new(OFFERS .. "function S:init()"
-        .. " fill(self) local all, map = self.all, self.map " .. body
-        .. " end")))
+      local rig, message = Rig.new(OFFERS .. "function S:init() fill(self)"
+        .. " local all, map = self.all, self.map " .. body .. " end")
+      assert.equal(case[2], verdict(nil, not rig and message or nil))
     end)
   end
 
