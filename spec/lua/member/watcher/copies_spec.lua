@@ -168,11 +168,12 @@ describe("a changed copy with rollback", function ()
 end)
 
 describe("the search for lost writes", function ()
-  it("covers migrate", function ()
+  it("covers a migrate without rollback", function ()
     local rig = Rig.new(BANK)
     rig.machine:watch()
-    rig:upgrade('require "raft.compact_migrate" ' .. BANK
-      .. "function S:migrate(image) find(image).n = 2 self:restore(image) end")
+    rig:upgrade(workshop.NO_ROLLBACK .. 'require "raft.compact_migrate" '
+      .. BANK .. "function S:migrate(image) find(image).n = 2"
+      .. " self:restore(image) end")
     assert.matches("^migrate got a copy", losses(rig.machine)[1].text)
   end)
 
