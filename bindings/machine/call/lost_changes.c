@@ -314,9 +314,10 @@ void machine_lost_changes_on_stored (lua_State *L,
 void machine_lost_changes_undo (struct machine_lost_changes *self,
                                 size_t mark) {
   for (; self->log.size > mark; self->log.size -= sizeof (struct event)) {
-    const void *young = event_at (self, count_events (self) - 1)->young;
-    if (young != NULL) {
-      machine_lost_changes_on_block (self, young);
+    const struct event *event = event_at (self, count_events (self) - 1);
+    struct seen_table *slot = find (&self->tables, event->young);
+    if (slot != NULL && slot->height == event->copy) { /* not a successor */
+      *slot = (struct seen_table){ .address = event->young };
     }
   }
 }
@@ -407,8 +408,8 @@ static const struct event *noted (const struct machine_lost_changes *self,
   return slot != NULL ? event_at (self, slot->height) : NULL;
 }
 
-/* Leaves in the log, for each copy, the first change after which the copy is not
-** stored, and its key not written. */
+/* Leaves in the log, for each copy, the first change after which the copy is
+** not stored, and its key not written. */
 static void keep_only_lost (struct machine_lost_changes *self) {
   size_t count = count_events (self), kept = 0;
   for (size_t at = count; at > 0; at--) {
