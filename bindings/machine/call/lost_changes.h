@@ -49,6 +49,7 @@ struct machine_lost_changes {
   bool is_on;        /* a transaction runs whose writes may stay */
   bool is_setup;     /* or a setup, to which all its transactions belong */
   bool may_fail;     /* the log has had a change or a doubtful store */
+  bool has_young;    /* and a change to a stored young table */
   bool lacks_memory;
   /* that the transaction has read; 0: there is nothing to note */
   uint32_t copies;
