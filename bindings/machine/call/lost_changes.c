@@ -17,9 +17,11 @@
 /* Is set in the hash of each key, so one set can hold keys and copies. */
 #define KEY_BIT ((uint64_t)1 << 63)
 #define KEPT_BYTES 4096 /* a larger buffer is freed rather than emptied */
+#define SETUP_EVENTS 256 /* a shorter log is not worth shrinking */
 
 /* An assignment to a table of a copy, or a write to a compact map. */
 struct event {
+  const void *young; /* a table that becomes a copy by this write, or NULL */
   uint64_t key;    /* that the copy was read from, or that is written */
   uint32_t copy;   /* that is changed or stored; 0: a write of something else */
   uint32_t copies; /* how many the transaction had read */
@@ -29,6 +31,7 @@ struct event {
   bool replaces;   /* the key has a value */
   bool differs;    /* from the one that is written */
   bool is_doubtful; /* a copy returns to its key, after some other write */
+  bool is_lost;     /* for the verdict */
 };
 
 /* ---- memory ------------------------------------------------------------ */
@@ -58,17 +61,23 @@ static void empty (struct raft_buffer *buffer) {
 
 void machine_lost_changes_begin (struct lua_machine *machine, bool keeps) {
   const struct machine_job *job = machine->job;
-  machine->lost_changes.is_on = keeps
-                                && machine->semantics >= SINCE_NO_LOST_CHANGES
-                                && job != NULL && job->request != NULL
-                                && job->request->operation == MACHINE_APPLY;
+  struct machine_lost_changes *self = &machine->lost_changes;
+  if (!self->is_setup) {
+    self->number++;
+    self->is_on = keeps && machine->semantics >= SINCE_NO_LOST_CHANGES
+                  && job != NULL && job->request != NULL
+                  && job->request->operation == MACHINE_APPLY;
+  }
 }
 
 void machine_lost_changes_end (struct machine_lost_changes *self) {
+  if (self->is_setup) {
+    return;
+  }
   self->is_on = false;
   if (self->copies > 0) {
     self->copies = self->maps = self->written = 0;
-    self->may_fail = false;
+    self->may_fail = self->has_young = false;
     machine_seen_clear (&self->tables);
     empty (&self->log);
     empty (&self->files);
@@ -93,7 +102,10 @@ static void put (struct machine_lost_changes *self, struct seen_set *set,
 /* ---- copies ------------------------------------------------------------ */
 
 /* In 'tables', a slot's 'result' and 'height' are the key and the number of a
-** copy, and its 'weight' is 1 for the outermost table. */
+** copy, and its 'weight' is one of these. A stored young table is a copy of its
+** own even within another, because the next store may have it in a third. */
+enum part { PART_INNER, PART_OUTERMOST, PART_YOUNG };
+
 struct reading {
   struct binding_tables head; /* must be the first field */
   struct machine_lost_changes *self;
@@ -106,7 +118,8 @@ static void on_table (lua_State *L, struct binding_tables *head,
   struct machine_lost_changes *self = reading->self;
   put (self, &self->tables, (struct seen_table){
     .address = lua_topointer (L, -1), .result = reading->key,
-    .height = self->copies, .weight = depth == 0 });
+    .height = self->copies,
+    .weight = depth == 0 ? PART_OUTERMOST : PART_INNER });
 }
 
 static struct map_userdata *userdata_of (const struct compact_map *map) {
@@ -122,18 +135,23 @@ static uint64_t hash_of (const struct compact_map *map,
   return raft_mix (hash + userdata_of (map)->number) | KEY_BIT;
 }
 
+static void number_map (struct machine_lost_changes *self,
+                        const struct compact_map *map) {
+  struct map_userdata *owner = userdata_of (map);
+  if (owner->transaction != self->number) {
+    owner->transaction = self->number;
+    owner->number = ++self->maps;
+  }
+}
+
 void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
                                 const struct compact_map *map,
                                 const struct compact_key *key,
                                 struct wire_view value) {
   struct machine_lost_changes *self = &machine->lost_changes;
-  struct map_userdata *owner = userdata_of (map);
   struct reading reading = { { on_table }, self, 0 };
   if (self->is_on) {
-    if (owner->transaction != machine->undo_log.number) {
-      owner->transaction = machine->undo_log.number;
-      owner->number = ++self->maps;
-    }
+    number_map (self, map);
     reading.key = hash_of (map, key);
     self->copies++;
   }
@@ -158,7 +176,7 @@ struct tracked_copy machine_lost_changes_find (
   if (lua_istable (L, index)) {
     slot = find (&self->tables, lua_topointer (L, index));
   }
-  if (slot == NULL || slot->weight == 0) {
+  if (slot == NULL || slot->weight != PART_OUTERMOST) {
     return (struct tracked_copy){ 0, 0 };
   }
   return (struct tracked_copy){ slot->result, slot->height };
@@ -182,23 +200,38 @@ static void append (struct machine_lost_changes *self,
   }
 }
 
+static void keep_only_lost (struct machine_lost_changes *self);
+
+/* An open transaction has a mark in the log. */
+static void maybe_shrink (struct lua_machine *machine) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  if (self->is_setup && machine->undo_log.depth == 0
+      && count_events (self) > 2 * self->kept + SETUP_EVENTS) {
+    keep_only_lost (self);
+    self->kept = count_events (self);
+  }
+}
+
 /* Gives the running line to an event that may fail the transaction. */
 static void suspect (lua_State *L, struct machine_lost_changes *self,
                      struct event *event) {
   struct raft_buffer *files = &self->files;
+  size_t file = 0;
   lua_Debug at;
   self->may_fail = true;
   if (!binding_find_user_line (L, "@raft/", &at)) {
     return;
   }
-  if ((files->size == 0
-       || strcmp ((char *)files->data + files->size - LUA_IDSIZE, at.short_src)
-            != 0)
+  while (file < files->size
+         && strcmp ((char *)files->data + file, at.short_src) != 0) {
+    file += LUA_IDSIZE;
+  }
+  if (file == files->size
       && raft_buffer_append (files, at.short_src, LUA_IDSIZE) != RAFT_OK) {
     self->lacks_memory = true;
     return;
   }
-  event->file = (uint32_t)(files->size - LUA_IDSIZE);
+  event->file = (uint32_t)file;
   event->line = at.currentline;
 }
 
@@ -210,9 +243,9 @@ bool machine_lost_changes_is_part (lua_State *L,
   return slot != NULL && slot->height != 0;
 }
 
-void machine_lost_changes_on_change (lua_State *L,
-                                     struct machine_lost_changes *self,
+void machine_lost_changes_on_change (lua_State *L, struct lua_machine *machine,
                                      int table) {
+  struct machine_lost_changes *self = &machine->lost_changes;
   const struct seen_table *slot
     = find (&self->tables, lua_topointer (L, table));
   size_t count = count_events (self);
@@ -224,8 +257,10 @@ void machine_lost_changes_on_change (lua_State *L,
     return; /* the earlier change stands for this one */
   }
   change = (struct event){ .key = slot->result, .copy = slot->height };
+  self->has_young |= slot->weight == PART_YOUNG;
   suspect (L, self, &change);
   append (self, &change);
+  maybe_shrink (machine);
 }
 
 /* Finding a line is slow, so only a store that may be stale gets one. */
@@ -233,7 +268,7 @@ static void set_source (lua_State *L, struct machine_lost_changes *self,
                         struct event *write, struct tracked_copy from) {
   write->copy = from.number;
   write->is_doubtful = from.key == write->key && write->replaces
-                       && self->written >= from.number;
+                       && self->written >= from.number && !self->is_setup;
   if (write->is_doubtful) {
     suspect (L, self, write);
   }
@@ -246,7 +281,7 @@ void machine_lost_changes_on_write (lua_State *L, struct lua_machine *machine,
                                     struct tracked_copy from) {
   struct machine_lost_changes *self = &machine->lost_changes;
   struct event write = { .is_write = true, .copies = self->copies };
-  if (userdata_of (map)->transaction == machine->undo_log.number) {
+  if (userdata_of (map)->transaction == self->number) {
     const struct tree_record *old = compact_map_find (map, key);
     write.key = hash_of (map, key);
     write.replaces = old != NULL;
@@ -259,6 +294,7 @@ void machine_lost_changes_on_write (lua_State *L, struct lua_machine *machine,
   set_source (L, self, &write, from);
   append (self, &write);
   self->written = self->copies;
+  maybe_shrink (machine);
 }
 
 void machine_lost_changes_on_stored (lua_State *L,
@@ -278,7 +314,73 @@ void machine_lost_changes_on_stored (lua_State *L,
 
 void machine_lost_changes_undo (struct machine_lost_changes *self,
                                 size_t mark) {
-  self->log.size = mark;
+  for (; self->log.size > mark; self->log.size -= sizeof (struct event)) {
+    const struct event *event = event_at (self, count_events (self) - 1);
+    struct seen_table *slot = find (&self->tables, event->young);
+    if (slot != NULL && slot->height == event->copy) { /* not a successor */
+      *slot = (struct seen_table){ .address = event->young };
+    }
+  }
+}
+
+/* ---- young tables ------------------------------------------------------ */
+
+/* A setup has a new Lua state, in which each table is young. With the key 0, a
+** table does not become a copy, and one that is a copy keeps its key. */
+static void note_young (struct lua_machine *machine, const void *address,
+                        uint64_t key) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  struct seen_table *slot = find (&self->tables, address);
+  if (slot != NULL && slot->weight == PART_YOUNG) {
+    slot->result = key != 0 ? key : slot->result;
+    append (self, &(struct event){ .is_write = true, .copy = slot->height });
+  } else if (key != 0 && (slot == NULL || slot->height == 0)
+             && (self->is_setup
+                 || find (&machine->transactions.savable.young, address))) {
+    put (self, &self->tables, (struct seen_table){ .address = address,
+      .result = key, .height = ++self->copies, .weight = PART_YOUNG });
+    append (self, &(struct event){ .is_write = true, .copy = self->copies,
+                                   .young = address });
+  }
+}
+
+/* The search follows 'stored', which could be encoded, and so has no cycle. */
+static void note_all_young (lua_State *L, struct lua_machine *machine,
+                            uint64_t key, int table, int stored) {
+  int field = lua_gettop (L) + 1;
+  note_young (machine, lua_topointer (L, table), key);
+  luaL_checkstack (L, 3, "value");
+  for (lua_pushnil (L); lua_next (L, stored) != 0; lua_settop (L, field)) {
+    if (lua_istable (L, field + 1)) {
+      lua_pushvalue (L, field);
+      lua_rawget (L, table);
+      if (lua_istable (L, field + 2)) {
+        note_all_young (L, machine, key, field + 2, field + 1);
+      }
+    }
+  }
+}
+
+/* The library stores events and the arguments of timers, whose originals the
+** user may well go on changing. Such a store still keeps an earlier change. */
+void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
+                                    const struct compact_map *map,
+                                    const struct compact_key *key, int table) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  lua_Debug caller;
+  if (self->is_on && lua_getstack (L, 1, &caller)
+      && lua_getinfo (L, "S", &caller)
+      && strncmp (caller.source, "@raft/", strlen ("@raft/")) != 0) {
+    number_map (self, map);
+    note_all_young (L, machine, hash_of (map, key), table, table);
+  } else if (self->has_young) {
+    note_all_young (L, machine, 0, table, table);
+  }
+}
+
+void machine_lost_changes_on_record (lua_State *L, struct lua_machine *machine,
+                                     uint64_t key, int table) {
+  note_all_young (L, machine, key, table, lua_gettop (L));
 }
 
 /* ---- the verdict ------------------------------------------------------- */
@@ -311,22 +413,30 @@ static const struct event *noted (const struct machine_lost_changes *self,
   return slot != NULL ? event_at (self, slot->height) : NULL;
 }
 
-/* Returns the first change after which its copy is not stored, and its key not
-** written. */
-static const struct event *find_lost (struct machine_lost_changes *self) {
-  const struct event *lost = NULL;
-  for (size_t at = count_events (self); at > 0; at--) {
-    const struct event *event = event_at (self, at - 1);
+/* Leaves in the log, for each copy, the first change after which the copy is
+** not stored, and its key not written. */
+static void keep_only_lost (struct machine_lost_changes *self) {
+  size_t count = count_events (self), kept = 0;
+  for (size_t at = count; at > 0; at--) {
+    struct event *event = event_at (self, at - 1);
     if (event->is_write) {
       note (self, event->key, at - 1);
       note (self, event->copy, at - 1);
-    } else if (noted (self, event->key) == NULL
-               && noted (self, event->copy) == NULL) {
-      lost = event;
+    } else {
+      event->is_lost = noted (self, event->key) == NULL
+                       && noted (self, event->copy) == NULL;
     }
   }
   machine_seen_clear (&self->notes);
-  return lost;
+  for (size_t at = 0; at < count; at++) {
+    const struct event *event = event_at (self, at);
+    if (event->is_lost && noted (self, event->copy) == NULL) {
+      note (self, event->copy, kept);
+      *event_at (self, kept++) = *event;
+    }
+  }
+  machine_seen_clear (&self->notes);
+  self->log.size = kept * sizeof (struct event);
 }
 
 /* Returns the first store of a copy over a value that something else has
@@ -361,8 +471,14 @@ static void fail (lua_State *L, const struct machine_lost_changes *self,
 
 void machine_lost_changes_check (lua_State *L, struct lua_machine *machine) {
   struct machine_lost_changes *self = &machine->lost_changes;
-  const struct event *stale = self->may_fail ? find_stale (self) : NULL;
-  const struct event *lost = self->may_fail ? find_lost (self) : NULL;
+  const struct event *stale = NULL, *lost = NULL;
+  if (self->may_fail && !self->is_setup) {
+    stale = find_stale (self);
+    if (stale == NULL) {
+      keep_only_lost (self);
+      lost = count_events (self) > 0 ? event_at (self, 0) : NULL;
+    }
+  }
   if (self->lacks_memory) {
     machine_halt_memory (machine);
     (void)luaL_error (L, "%s", machine->why);
@@ -377,4 +493,26 @@ void machine_lost_changes_check (lua_State *L, struct lua_machine *machine) {
           "lost; store the value afterwards, or change raft.copy(value) if you "
           "do not mean to store it");
   }
+}
+
+/* ---- setups ------------------------------------------------------------ */
+
+void machine_lost_changes_begin_setup (struct machine_lost_changes *self) {
+  self->number++;
+  self->is_on = self->is_setup = true;
+  self->kept = 0;
+}
+
+/* A machine's semantics, and whether it has rollback, are known only once it is
+** loaded. */
+void machine_lost_changes_end_setup (lua_State *L,
+                                     struct lua_machine *machine) {
+  struct machine_lost_changes *self = &machine->lost_changes;
+  self->is_setup = false;
+  if (machine->semantics >= SINCE_NO_LOST_CHANGES
+      && machine->transactions.limit > 0) {
+    machine_lost_changes_check (L, machine);
+  }
+  self->lacks_memory = false;
+  machine_lost_changes_end (self);
 }

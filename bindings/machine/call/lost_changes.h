@@ -6,12 +6,18 @@
 ** Reading a compact map (compact/compact.h) returns a copy of the stored table.
 ** So "map[key].count = 1" changes nothing in the map, and storing an old copy
 ** silently undoes the writes since it was read. Both mistakes fail the
-** transaction (atomic/transaction.h).
+** transaction (atomic/transaction.h). Storing a table copies it too, so a young
+** table (atomic/savable.h) counts as a copy once the user has stored it.
 **
 ** The outermost transaction keeps a log of the changes to its copies, and of
 ** its writes to compact maps. Rolling back an inner transaction cuts the log,
 ** and the verdict is read from what remains at the end. Nothing here takes
 ** steps.
+**
+** The first mistake also fails the loading of a machine, with its init, and
+** migrate(). Such a "setup" is no transaction, and no undo log bounds it. So
+** its log forgets the writes from time to time, without which it cannot know an
+** old copy.
 **
 ** Rule: the verdict depends neither on the collector nor on earlier
 **       transactions. A table of a copy is known by its address, so it is not
@@ -19,8 +25,9 @@
 **       address.
 **
 ** The log and the addresses do not count against the machine's memory limit.
-** The limit still bounds them, because each event in the log has a record in
-** the undo log, and each address was that of a Lua table. */
+** The limits still bound them, because each event in the log has a record in
+** the undo log or has taken steps to store a table, and each address was that
+** of a Lua table. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
 #define RAFT_BINDINGS_MACHINE_CALL_LOST_CHANGES_H
@@ -40,12 +47,16 @@ struct tracked_copy {
 
 struct machine_lost_changes {
   bool is_on;        /* a transaction runs whose writes may stay */
+  bool is_setup;     /* or a setup, to which all its transactions belong */
   bool may_fail;     /* the log has had a change or a doubtful store */
+  bool has_young;    /* and a change to a stored young table */
   bool lacks_memory;
   /* that the transaction has read; 0: there is nothing to note */
   uint32_t copies;
   uint32_t maps;     /* from which it has read them */
   uint32_t written;  /* the value of 'copies' at the latest write */
+  uint64_t number;   /* of the latest outermost transaction or setup */
+  size_t kept;       /* events that a setup's log had after it last shrank */
   struct seen_set tables; /* by address, the copy that each table is part of */
   struct seen_set notes;  /* for the verdict */
   struct raft_buffer table_slots, note_slots;
@@ -60,6 +71,10 @@ void machine_lost_changes_close (struct machine_lost_changes *self);
 ** transaction is always rolled back. */
 void machine_lost_changes_begin (struct lua_machine *machine, bool keeps);
 void machine_lost_changes_end (struct machine_lost_changes *self);
+/* These two enclose a setup. The second raises an error if it must fail. After
+** any error the machine must be closed. */
+void machine_lost_changes_begin_setup (struct machine_lost_changes *self);
+void machine_lost_changes_end_setup (lua_State *L, struct lua_machine *machine);
 /* Returns the present end of the log. */
 static inline size_t machine_lost_changes_mark (
   const struct machine_lost_changes *self) {
@@ -76,6 +91,11 @@ void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
                                 const struct compact_key *key,
                                 struct wire_view value);
 
+/* Follows the storing of the table at a stack index under a key. */
+void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
+                                    const struct compact_map *map,
+                                    const struct compact_key *key, int table);
+
 /* The remaining functions have nothing to do while 'copies' is 0. */
 
 /* Follows the allocation of a block that may be a table. */
@@ -86,8 +106,7 @@ bool machine_lost_changes_is_part (lua_State *L,
                                    const struct machine_lost_changes *self,
                                    int table);
 /* Precedes an assignment to the table at a stack index. */
-void machine_lost_changes_on_change (lua_State *L,
-                                     struct machine_lost_changes *self,
+void machine_lost_changes_on_change (lua_State *L, struct lua_machine *machine,
                                      int table);
 /* Returns the copy that the value at a stack index is, as a whole. */
 struct tracked_copy machine_lost_changes_find (
@@ -105,5 +124,9 @@ void machine_lost_changes_on_stored (lua_State *L,
                                      struct machine_lost_changes *self,
                                      size_t mark, uint64_t key,
                                      struct tracked_copy from);
+/* Follows the storing of the table at a stack index as the record on top, which
+** is a copy of 'key'. */
+void machine_lost_changes_on_record (lua_State *L, struct lua_machine *machine,
+                                     uint64_t key, int table);
 
 #endif
