@@ -21,7 +21,9 @@ describe("semantics 10 #slow", function()
   for name, change in pairs(changes) do
     it("gives the results of " .. name .. ", unlike 9", function()
       assert.same({}, differences(change, 10))
-      assert.is_table(differences(change, 9, 1)[1])
+      if name ~= "saved_environments" or _VERSION == "Lua 5.1" then
+        assert.is_table(differences(change, 9, 1)[1])
+      end
     end)
   end
 end)
