@@ -77,7 +77,7 @@ void machine_lost_changes_end (struct machine_lost_changes *self) {
   self->is_on = false;
   if (self->copies > 0) {
     self->copies = self->maps = self->written = 0;
-    self->may_fail = false;
+    self->may_fail = self->has_young = false;
     machine_seen_clear (&self->tables);
     empty (&self->log);
     empty (&self->files);
@@ -257,6 +257,7 @@ void machine_lost_changes_on_change (lua_State *L, struct lua_machine *machine,
     return; /* the earlier change stands for this one */
   }
   change = (struct event){ .key = slot->result, .copy = slot->height };
+  self->has_young |= slot->weight == PART_YOUNG;
   suspect (L, self, &change);
   append (self, &change);
   maybe_shrink (machine);
@@ -324,15 +325,16 @@ void machine_lost_changes_undo (struct machine_lost_changes *self,
 
 /* ---- young tables ------------------------------------------------------ */
 
-/* A setup has a new Lua state, in which each table is young. */
+/* A setup has a new Lua state, in which each table is young. With the key 0, a
+** table does not become a copy, and one that is a copy keeps its key. */
 static void note_young (struct lua_machine *machine, const void *address,
                         uint64_t key) {
   struct machine_lost_changes *self = &machine->lost_changes;
   struct seen_table *slot = find (&self->tables, address);
   if (slot != NULL && slot->weight == PART_YOUNG) {
-    slot->result = key;
+    slot->result = key != 0 ? key : slot->result;
     append (self, &(struct event){ .is_write = true, .copy = slot->height });
-  } else if ((slot == NULL || slot->height == 0)
+  } else if (key != 0 && (slot == NULL || slot->height == 0)
              && (self->is_setup
                  || find (&machine->transactions.savable.young, address))) {
     put (self, &self->tables, (struct seen_table){ .address = address,
@@ -360,16 +362,28 @@ static void note_all_young (lua_State *L, struct lua_machine *machine,
 }
 
 /* The library stores events and the arguments of timers, whose originals the
-** user may well go on changing. */
+** user may well go on changing. Such a store still keeps an earlier change. */
 void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
                                     const struct compact_map *map,
                                     const struct compact_key *key, int table) {
+  struct machine_lost_changes *self = &machine->lost_changes;
   lua_Debug caller;
-  if (machine->lost_changes.is_on && lua_getstack (L, 1, &caller)
+  if (self->is_on && lua_getstack (L, 1, &caller)
       && lua_getinfo (L, "S", &caller)
       && strncmp (caller.source, "@raft/", strlen ("@raft/")) != 0) {
-    number_map (&machine->lost_changes, map);
+    number_map (self, map);
     note_all_young (L, machine, hash_of (map, key), table, table);
+  } else {
+    machine_lost_changes_on_put (L, machine, table, table);
+  }
+}
+
+void machine_lost_changes_on_put (lua_State *L, struct lua_machine *machine,
+                                  int first, int last) {
+  for (int at = first; at <= last && machine->lost_changes.has_young; at++) {
+    if (lua_istable (L, at)) {
+      note_all_young (L, machine, 0, at, at);
+    }
   }
 }
 

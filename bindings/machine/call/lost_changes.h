@@ -49,6 +49,7 @@ struct machine_lost_changes {
   bool is_on;        /* a transaction runs whose writes may stay */
   bool is_setup;     /* or a setup, to which all its transactions belong */
   bool may_fail;     /* the log has had a change or a doubtful store */
+  bool has_young;    /* and a change to a stored young table */
   bool lacks_memory;
   /* that the transaction has read; 0: there is nothing to note */
   uint32_t copies;
@@ -94,6 +95,9 @@ void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
 void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
                                     const struct compact_map *map,
                                     const struct compact_key *key, int table);
+/* Follows the library's storing of the values at a range of stack indexes. */
+void machine_lost_changes_on_put (lua_State *L, struct lua_machine *machine,
+                                  int first, int last);
 
 /* The remaining functions have nothing to do while 'copies' is 0. */
 

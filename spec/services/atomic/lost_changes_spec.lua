@@ -102,6 +102,7 @@ describe("a copy from a compact map", function()
     { "map.c = self.plain self.plain.n = 1" },
     { "local t = {} try(function() map.c = t error 'undone' end) t.n = 1" },
     { 'local t = {} self:publish("t", t) t.n = 1' },
+    { 'local t = {} map.c = t t.n = 1 self:publish("t", t)' },
   } do
     it("gives " .. (case[2] or "no error") .. ": " .. case[1], function()
       local rig = with_map(case[1])
