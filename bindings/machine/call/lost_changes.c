@@ -373,8 +373,17 @@ void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
       && strncmp (caller.source, "@raft/", strlen ("@raft/")) != 0) {
     number_map (self, map);
     note_all_young (L, machine, hash_of (map, key), table, table);
-  } else if (self->has_young) {
-    note_all_young (L, machine, 0, table, table);
+  } else {
+    machine_lost_changes_on_put (L, machine, table, table);
+  }
+}
+
+void machine_lost_changes_on_put (lua_State *L, struct lua_machine *machine,
+                                  int first, int last) {
+  for (int at = first; at <= last && machine->lost_changes.has_young; at++) {
+    if (lua_istable (L, at)) {
+      note_all_young (L, machine, 0, at, at);
+    }
   }
 }
 

@@ -95,6 +95,9 @@ void machine_lost_changes_read (lua_State *L, struct lua_machine *machine,
 void machine_lost_changes_on_table (lua_State *L, struct lua_machine *machine,
                                     const struct compact_map *map,
                                     const struct compact_key *key, int table);
+/* Follows the library's storing of the values at a range of stack indexes. */
+void machine_lost_changes_on_put (lua_State *L, struct lua_machine *machine,
+                                  int first, int last);
 
 /* The remaining functions have nothing to do while 'copies' is 0. */
 
