@@ -512,16 +512,12 @@ void machine_lost_changes_begin_setup (struct machine_lost_changes *self) {
   self->kept = 0;
 }
 
-/* A machine's semantics, and whether it has rollback, are known only once it is
-** loaded. */
 void machine_lost_changes_end_setup (lua_State *L,
                                      struct lua_machine *machine) {
   struct machine_lost_changes *self = &machine->lost_changes;
-  self->is_setup = false;
-  if (machine->semantics >= SINCE_NO_LOST_CHANGES
-      && machine->transactions.limit > 0) {
+  if (self->is_setup) {
+    self->is_setup = false;
     machine_lost_changes_check (L, machine);
+    machine_lost_changes_end (self);
   }
-  self->lacks_memory = false;
-  machine_lost_changes_end (self);
 }

@@ -71,8 +71,9 @@ void machine_lost_changes_close (struct machine_lost_changes *self);
 ** transaction is always rolled back. */
 void machine_lost_changes_begin (struct lua_machine *machine, bool keeps);
 void machine_lost_changes_end (struct machine_lost_changes *self);
-/* These two enclose a setup. The second raises an error if it must fail. After
-** any error the machine must be closed. */
+/* These two enclose a setup, and the first is only for a machine that has
+** rollback and this rule. The second raises an error if the setup must fail.
+** After any error the machine must be closed. */
 void machine_lost_changes_begin_setup (struct machine_lost_changes *self);
 void machine_lost_changes_end_setup (lua_State *L, struct lua_machine *machine);
 /* Returns the present end of the log. */
