@@ -67,6 +67,9 @@ describe("a copy from a compact map", function()
     { "local t = {} map.c = t t.n = 1 map.b = {}", LOST },
     { "local t = {} map.c = t try(error) t.n = 1", LOST },
     { "local t = {} try(function() map.c = t end) t.n = 1", LOST },
+    { "local t = {} map.c = t map.d = t t.n = 1 map.c = nil", LOST },
+    { 'local t = {} map.c = t t.n = 1 self:publish("t", t) t.n = 2 map.b = 1',
+      LOST },
 
     { "local b = map.a a.n, b.n = 0, 2 map.a = a map.a = b", STALE },
     { "local b = map.a a.n, b.n = 2, 2 map.a = a map.a = b", STALE },
@@ -148,6 +151,17 @@ describe("a copy from a compact map", function()
   it("is not mistaken for a new table at its address", function()
     assert.is_nil(verdict(with_map([[for i = 1, 30000 do
       local new = { n = map.a.n } new.n = i map.c = {} end]]):run "run"))
+  end)
+
+  it("outlasts the rollback of a store from its address", function()
+    assert.is_nil(verdict(with_map([[local resume = coroutine.wrap(function()
+        local copies = {}
+        for i = 1, 30000 do map.c = {} copies[i] = map.a end
+        coroutine.yield()
+        for i = 1, 30000 do copies[i].tags[1] = 1 map.b = copies[i] end
+      end)
+      try(function() resume() error "undone" end)
+      resume()]]):run "run"))
   end)
 
   it("is remembered after it was collected", function()
@@ -272,6 +286,7 @@ end
 
 describe("a setup", function()
   local OFFERS = [[local records = require "raft.records"
+    local try = require("raft.service.attempts").protected "write"
     records.define(S, "all", { indexes = { n = { "n" }, least = { records.from(
       "tags", function(tags) table.sort(tags) return tags[1] end) } } })
     local function fill(self)
@@ -301,6 +316,12 @@ describe("a setup", function()
     { "local t = {} map.b = t t[1] = 1", LOST },
     { "local t = {} for n = 1, 300 do t.n = n all:put(t) end" },
     { "for r in all:range() do raft.copy(r).n = 2 end" },
+    { "local a = map.a map.a = 2 map.a = a" },
+    { "local a = map.a try(function() a.n = 2 end) map.a = a" },
+    { "local a = map.a a.n = 2 try(function() end)", LOST },
+    { "try(function() end) local a = map.a a.n = 2", LOST },
+    { "local a = map.a a.n = 2 try(function() map.a = a"
+      .. " for i = 1, 1000 do map[i] = i end error 'undone' end)", LOST },
   } do
     local body = case[1]
     it("gives " .. (case[2] or "no error") .. " in migrate: " .. body,
@@ -320,6 +341,9 @@ describe("a setup", function()
   it("may lose a change under semantics 9", function()
     local rig = open(OFFERS)
     rig:upgrade(with_migrate "all:get(1).n = 2", nil, 9)
+    assert.equal(1, rig:ask "n")
+    rig:upgrade(OFFERS .. "function S:init() fill(self)"
+      .. " self.all:get(1).n = 2 end", nil, 9)
     assert.equal(1, rig:ask "n")
   end)
 end)
