@@ -150,6 +150,29 @@ describe("an atomic service", function()
     wrapped:run("work", "fine")
     assert.same({ "around", "fine" }, wrapped:ask "done")
   end)
+
+  it("hides a query or a restart from its own apply and on_tick", function()
+    local source = SOURCE .. [[
+      local apply, on_tick = S.apply, S.on_tick
+      local function note(self)
+        self:publish("log", service.refusal("no").code)
+        table.insert(self.done, self:time())
+      end
+      function S:apply(...) note(self) return apply(self, ...) end
+      function S:on_tick(...) note(self) return on_tick(self, ...) end]]
+    local queried, restarted = Rig.new(source), Rig.new(source)
+    local time = queried.time
+    queried:ask "done"
+    queried:run("work", "fine")
+    queried:ask "done"
+    queried:apply { elapsed = 0 }
+    assert(restarted:restore(queried))
+    restarted:apply { elapsed = 0 }
+    assert.same({ time, "fine", time, time }, restarted:ask "done")
+    restarted:upgrade(source .. " -- again")
+    restarted:apply { elapsed = 0 }
+    assert.equal(5, #restarted:ask "done")
+  end)
 end)
 
 describe("the store as a part of an atomic service", function()
