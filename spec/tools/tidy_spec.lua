@@ -215,8 +215,8 @@ describe("tidy: words", function ()
 
   it("refuses a .gitignore that hides lua/", function ()
     accepts(text.ignored_sources, ".gitignore", "/build/\n*.o\n/lua_modules\n")
-    refuses(text.ignored_sources, ".gitignore", "*.o\n/lua\n", "2: lua/ is")
-    refuses(text.ignored_sources, ".gitignore", "lua/\n", "1: lua/ is")
+    refuses(text.ignored_sources, ".gitignore", "*.o\n/lua\n", "2: lua/ holds")
+    refuses(text.ignored_sources, ".gitignore", "lua/\n", "1: lua/ holds")
   end)
 end)
 

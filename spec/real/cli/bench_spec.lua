@@ -82,7 +82,7 @@ describe("scripts/bench rollback #once #full", function ()
   it("prints the cost of each handler with and without it", function ()
     local code, out = Cluster.sh "scripts/bench rollback 1"
     assert.equal(0, code, out)
-    assert.equal(4, select(2, out:gsub("%a +[%d.]+ +[%d.]+ +[%d.]+\n", "")))
+    assert.equal(5, select(2, out:gsub("%a +[%d.]+ +[%d.]+ +[%d.]+\n", "")))
   end)
 end)
 
