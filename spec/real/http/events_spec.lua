@@ -144,6 +144,7 @@ describe("a member that stops serving", function ()
   it("refuses a call while it waits for its machine to stop", function ()
     local cluster = web.cluster(1, function (_, made)
       made.member.machine = web.write(made.dir .. "/endless.lua", [[
+        require "raft.no_rollback" -- or the step limit would end the command
         local Endless = {}
         Endless.__index = Endless
         function Endless.new() return setmetatable({}, Endless) end
