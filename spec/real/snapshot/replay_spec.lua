@@ -188,6 +188,27 @@ describe("real: a replay", function ()
       select(2, assert(raft.backup.verify(file))).checksum)
   end)
 
+  it("lets no upgrade remove a backup for one that may lack commands",
+    function ()
+      local function upgrade(name)
+        sh("sed 's/cache/%s/' %s > %s/new.lua", name, MACHINE, cluster.dir)
+        local code, _, err = cluster:luaraft("upgrade %s/new.lua --dir %s",
+          cluster.dir, dir)
+        assert.equal(0, code, err)
+      end
+      new(1)
+      start()
+      upgrade "first"
+      upgrade "second"
+      call("propose", 2)
+      snapshot()
+      call("propose", 3)
+      stop()
+      assert.is_number(start().replay_differs_from)
+      upgrade "third"
+      assert.equal("234", (sh("cd %s; ls *.backup", dir):gsub("%D", "")))
+    end)
+
   it("needs no leader, so a lone member has its data", function ()
     new(2)
     cluster:start_all()

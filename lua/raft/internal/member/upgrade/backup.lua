@@ -6,7 +6,8 @@
 -- The backups of the two latest upgrades stay: an operator's first answer to a
 -- wrong upgrade is to go back, and that must not replace the only good copy.
 -- The backup of an upgrade that may have harmed the state stays for good, which
--- an empty file beside it says.
+-- an empty file beside it says. So does the backup of a state that the member
+-- knows to be wrong, since it must not take the place of a good one.
 
 local core = require "raft.core"
 local earlier = require "raft.internal.support.backup.earlier"
@@ -224,7 +225,7 @@ function Backup:save(ask, is_lasting)
   end
   local marker = marker_of(self.saved.file)
   os.remove(marker)
-  if is_lasting then
+  if is_lasting or self.warning then
     ok, self.problem = core.file_store(marker, "", false)
     if not ok then
       return nil, self.problem, "io"
