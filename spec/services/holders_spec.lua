@@ -25,7 +25,8 @@ end
 
 local TWO = "two clients hold the lock"
 local MISTAKES = {
-  { "counts a new lease from the answer", "lock", " - more.age_us", "", TWO },
+  { "counts a new lease from the answer", "renewal", " - more.age_us", "",
+    TWO },
   { "counts a renewal from the answer", "renewal",
     "answer and renewal.end_of(held, sent)",
     "answer and renewal.end_of(held, task:now())", TWO },

@@ -9,13 +9,17 @@ local mistakes = require "spec.services.mistakes"
 
 local tenants = dofile "spec/services/store/tenants.lua"
 
-local function first_failure(last)
+-- A mistake can break several checks, so 'wanted' selects one by its text.
+local function first_failure(last, wanted)
   return compiled.run(function()
     for seed = 1, last do
       local result = tenants:run { seed = seed, keep_traces = 0 }
       if not result.ok then
-        return ("seed %d: %s"):format(seed, result.violation
+        local text = ("seed %d: %s"):format(seed, result.violation
           and result.violation.text or result.unknown or result.not_applicable)
+        if text:find(wanted or "", 1, true) then
+          return text
+        end
       end
     end
   end)
@@ -29,8 +33,8 @@ local MISTAKES = {
   { "a client that counts a renewal from the answer", client, "renewal",
     "answer and renewal.end_of(held, sent)",
     "answer and renewal.end_of(held, task:now())", HELD },
-  { "a client that revokes before it lets go", client, "lease",
-    "Lease:revoke()\n  lose(self)", "Lease:revoke()", HELD },
+  { "a client that revokes before it lets go", client, "renewal",
+    "command)\n  renewal.lose(held)", "command)", HELD },
   { "a mirror that waits for the events of ended keys", client, "mirror",
     "    apply_removals(self)\n", "", "a mirror has a part of a lease" },
   { "leases that follow the wall clock", machine, "services/leases.lua",
@@ -50,7 +54,7 @@ describe("holders of leases in a storm #long", function()
   for _, row in ipairs(MISTAKES) do
     it("fail with " .. row[1] .. " #full", function()
       assert.matches(row[6], row[2](row[3], row[4], row[5], function()
-        return first_failure(60) or "none"
+        return first_failure(60, row[6]) or "none"
       end), 1, true)
     end)
   end
