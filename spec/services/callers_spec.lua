@@ -127,7 +127,9 @@ describe("the rules of raft.callers", function()
     for _, warning in ipairs(result.warning_details) do
       texts = texts .. warning.text .. "\n"
     end
-    assert.matches("Lua error in a rule for the topic ledger: a secret", texts)
+    -- After a tail call, the assert of LuaJIT adds the place of an outer call.
+    assert.matches("Lua error in a rule for the topic ledger: %S* ?a secret",
+      texts)
     assert.matches("ledger: publish: expected a command", texts)
     assert.matches("events were hidden", texts)
   end)

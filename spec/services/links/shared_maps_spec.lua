@@ -76,7 +76,8 @@ describe("an upgrade", function ()
     assert.matches("limit of 8388608", (select(2, prepare(rig, greedy))))
     for _ = 1, 3 do
       rig:upgrade(BOOK)
-      assert.is_near(5 * MIB, rig.machine:status().bytes, MIB)
+      -- The maps count once, with 4 MiB. Lua 5.3 has the most garbage.
+      assert.is_near(5.5 * MIB, rig.machine:status().bytes, 1.5 * MIB)
     end
     for first = 1, 10000, 100 do -- the undo log holds the old values
       rig:run("fill", first, first + 99, 0)

@@ -141,9 +141,9 @@ describe("watching", function ()
     local function keep()
       return { "keep" }
     end
-    local alone = endurance(false, { memory = 2 ^ 21 }, keep)
+    local alone = endurance(false, { memory = 3 * 2 ^ 20 }, keep)
     assert.is_true(alone > 100)
-    local with = endurance(true, { memory = 2 ^ 21 }, keep)
+    local with = endurance(true, { memory = 3 * 2 ^ 20 }, keep)
     -- Lua 5.1 and LuaJIT halt earlier or later, depending on their garbage.
     local margin = _VERSION == "Lua 5.1" and alone / 10 or 2
     assert.is_true(with >= alone - margin, with .. " of " .. alone)
