@@ -112,7 +112,9 @@ for _, page in ipairs { "README.md", "docs/internals/contributing.md" } do
       if block.language == "sh" and not block.text:find "^apt%-get "
          and not block.text:find "^luaraft new " then
         local name = "line " .. block.line .. ": the commands succeed"
-        if block.text:find(ROCK, 1, true) or block.text:find "ninja " then
+        if block.text:find "build/debug" then
+          name = name .. " #full" -- it compiles everything once more
+        elseif block.text:find(ROCK, 1, true) or block.text:find "ninja " then
           name = name .. " #all" -- it makes a build of its own
         end
         it(name, function ()

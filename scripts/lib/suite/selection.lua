@@ -55,16 +55,14 @@ selection.DEFAULT_FILES = {
 -- Below the level "full", a variant runs only in these directories of spec/.
 local FOCUS = {
   ["lua/api"] = { asan = true, luas = true },
-  ["lua/fuzz/lint"] = { asan = true, luas = true },
-  ["lua/fuzz/search"] = { asan = true, luas = true },
   ["lua/learn/textbook"] = { asan = true, luas = true },
   ["lua/machine"] = { asan = true, luas = true },
   ["lua/member/upgrade"] = { asan = true, luas = true },
   ["lua/sandbox"] = { asan = true, luas = true },
   ["services/atomic"] = { asan = true, luas = true },
   ["services/links"] = { asan = true, luas = true },
-  ["services/records"] = { asan = true, luas = true },
   ["fault"] = { asan = true },
+  ["services/records"] = { asan = true },
   ["unit"] = { asan = true },
   ["real/disk"] = { asan = true },
   ["real/http"] = { asan = true },

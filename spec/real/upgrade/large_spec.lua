@@ -82,7 +82,7 @@ describe("an upgrade of much data #once", function()
     cluster:close()
   end)
 
-  it("names what records make it wait for", function()
+  it("names what records make it wait for #full", function()
     start(shop {})
     assert.equal("", causes(shop {} .. "-- a comment"))
     assert.equal("", causes(shop {} .. migrate ""))
@@ -103,7 +103,7 @@ describe("an upgrade of much data #once", function()
       (select(2, upgrade(shop { indexes = NEW_INDEX }, "--dry-run"))))
   end)
 
-  it("does not blame a computed index, which a task builds", function()
+  it("does not blame a computed index, which a task builds #full", function()
     local function source(indexes)
       return 'local records = require "raft.records"\n' .. shop {
         indexes = indexes } .. [[function S.query:find(text)
@@ -147,7 +147,7 @@ describe("an upgrade of much data #once", function()
       .. migrate ""))
   end)
 
-  it("says that a new index fills the service", function()
+  it("says that a new index fills the service #full", function()
     start(shop {}, 3, { bytes = 500000 })
     local source = shop { indexes = NEW_INDEX }
     local text = "warning: the service is full after the upgrade"

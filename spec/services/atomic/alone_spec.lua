@@ -137,7 +137,7 @@ describe("raft.services without rollback", function()
     return codes
   end
 
-  it("equals its twin with the default limits #slow", function()
+  it("equals its twin with the default limits #long", function()
     local codes = compare(1)
     assert(codes.ok and codes.invalid and codes.full and codes.not_ready)
   end)

@@ -241,7 +241,7 @@ describe("an atomic service", function()
   end)
 
   -- Older semantics have no check, and so show what a command would leave.
-  it("decides alike with and without a restore, and rightly #slow", function()
+  it("decides alike with and without a restore, and rightly #long", function()
     local text = assert(input.read "spec/fixture/atomic/tangle.lua")
     local unchecked, counts = open_file(text, BEFORE), {}
 

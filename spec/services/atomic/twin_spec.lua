@@ -94,7 +94,7 @@ local function play(run, random)
 end
 
 describe("a machine with rollback #slow", function()
-  it("does what plain Lua does", function()
+  it("does what plain Lua does #long", function()
     local path, random = os.tmpname(), helper.random()
     finally(function() os.remove(path) end)
     for number = 1, helper.full and 10 * PROGRAMS or PROGRAMS do

@@ -10,7 +10,7 @@ local steps = require "spec.services.links.steps"
 local SEEDS = helper.full and 1000 or 40
 
 describe("an upgrade to a random edit", function()
-  it("never gives a stored thing another identity, and seldom asks", function()
+  it("keeps the identity of stored things, and seldom asks #long", function()
     local named, asked = 0, 0
     for seed = 1, SEEDS do
       local case = edits.make(seed)

@@ -99,7 +99,7 @@ local function run(seed, codes)
 end
 
 describe("members with a random state that is no tree", function()
-  it("stay like a machine that never restarts or upgrades #slow", function()
+  it("stay like a machine that never restarts or upgrades #long", function()
     local codes = { code_of(TEXT), code_of(MIGRATING) }
     for seed in helper.seeds(SEEDS) do
       run(seed, codes)

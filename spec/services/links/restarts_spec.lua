@@ -45,7 +45,7 @@ end
 
 for _, kind in ipairs { "service", "plain machine" } do
   describe("a " .. kind .. " that restarts after each command", function()
-    it("agrees with one that never does #slow", function()
+    it("agrees with one that never does #long", function()
       for seed = SEED, SEED + 2 do
         compare(kind, seed, 12)
       end

@@ -193,7 +193,7 @@ describe("a lent map", function ()
   end)
 end)
 
-describe("a failed allocation in an upgrade #slow", function ()
+describe("a failed allocation in an upgrade #long", function ()
   for name, source in pairs { maps = ASK .. BOOK .. REWRITE:format "",
     tables = BOOK .. REWRITE:format "" } do
     for _, closes_first in ipairs { false, true } do

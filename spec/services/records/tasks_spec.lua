@@ -383,7 +383,7 @@ describe("tasks and a plain loop", function()
     end
   end
 
-  it("agree across rollbacks, restores and upgrades #slow", function()
+  it("agree across rollbacks, restores and upgrades #long", function()
     for seed = 1, helper.full and 12 or 4 do
       compare(seed)
     end

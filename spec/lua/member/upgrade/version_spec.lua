@@ -199,7 +199,7 @@ describe("a version", function()
     assert.equal(2, apply(machine, "b"))
   end)
 
-  it("leaves it usable if garbage of digest() fills the memory", function()
+  it("leaves it usable if digest() fills the memory #long", function()
     local machine = running([[
       function M.digest() local t while true do t = { t } end end
       M.snapshot = M.digest]], { memory = 2 ^ 21 })

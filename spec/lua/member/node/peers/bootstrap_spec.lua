@@ -32,7 +32,7 @@ describe("the bootstrap #once", function ()
     end
   end)
 
-  it("is safe after two lost disks #all", function ()
+  it("is safe after two lost disks #full", function ()
     assert.is_true(check("ok", bootstrap, { wipes = 2 }) > 10000)
   end)
 
