@@ -12,16 +12,16 @@ local SEEDS = helper.full and 100 or 4
 
 -- Runs the nemesis 'one' with several seeds. Returns how many configurations
 -- the leaders proposed in all runs together.
-local function attack(one, nodes, spares)
+local function attack(one, nodes, spares, accept)
   local sum = 0
   for seed in helper.seeds(SEEDS) do
     local result = raft.scenario({
       members = nodes, machine = "raft.kv", duration = "8s",
       sim_options = { spares = spares }, workload = workload.append {},
-      nemesis = one,
+      nemesis = one, accept = accept,
     }):run { seed = seed }
     assert.is_true(result.ok, ("seed %d: %s"):format(seed,
-      result.violation and result.violation.text or ""))
+      result.violation and result.violation.text or tostring(result.unknown)))
     sum = sum + result.configurations
   end
   return sum
@@ -56,7 +56,7 @@ describe("chaos: membership", function ()
       nemesis.everything { without = { "wipe", "disk" } },
       nemesis.membership { every = { "200ms", "2s" } },
       nemesis.membership { kind = "replace", every = "3s" },
-    }, 5, 2)
+    }, 5, 2, { "idle_fault" }) -- other faults can hold every target
     assert.is_true(sum >= 2 * SEEDS, sum)
   end)
 end)
