@@ -88,7 +88,7 @@ struct replica {
   const struct wire_configuration *configuration; /* members/ owns it */
   raft_index commit;
   enum raft_deference deference; /* as the engine knows it */
-  uint32_t handovers;            /* attempts to yield since a sound leader */
+  uint32_t handovers;            /* attempts to yield (yield_leadership.c) */
   raft_time handover_at;         /* the time of the latest one */
   struct raft_entry *entries;    /* scratch array, see replica_entries */
   size_t entry_capacity;

@@ -11,7 +11,9 @@
 ** Rule: a leader that must leave refuses all calls, and tries the sound voters
 **       in turn. They may all be unable to win, so it serves again after
 **       TRANSFERS_MAX attempts. It then makes one attempt every RETRY_US.
-** Rule: a witness never serves. It leads until a voter has all its entries. */
+** Rule: a witness never serves. It leads until a voter has all its entries.
+**       In its next term it goes on to the next voter, because the last one
+**       may win each election and still reach too few members to commit. */
 
 #include "replica/machine/integrity.h"
 #include "replica/members/members.h"
@@ -52,7 +54,7 @@ bool replica_process_yield (struct replica *replica) {
   enum raft_deference wanted = wanted_deference (replica);
   bool must_leave
     = wanted >= RAFT_DEFERS_WHOLLY && replica->role == RAFT_LEADER;
-  if (replica->handovers > 0
+  if (replica->handovers > 0 && !replica->options.is_witness
       && replica_integrity_is_sound (replica, replica->leader)) {
     replica->handovers = 0;
   }

@@ -85,6 +85,17 @@ describe("sim: a leader that cannot serve", function ()
     end)
   end)
 
+  it("does not get the leadership back from a witness for ever", function ()
+    passes(5, { witnesses = { 3 } }, function (cluster, client)
+      hang_in_restore(cluster, client, 4)
+      cluster:partition({ 1, 4 }, { 2, 5 })
+      assert.falsy((write(client))) -- now only the witness can be elected
+      cluster:sleep "30s"
+      assert.not_equal(1, cluster:leader())
+      assert(write(client))
+    end)
+  end)
+
   it("delays no read if the voter is dead", function ()
     passes(3, { witnesses = { 3 }, lease_us = 10000000 },
       function (cluster, client)
