@@ -30,11 +30,14 @@ function Stores:write(key, value)
   if own and own.key == key and own.is_outdated and self.values[key] then
     self.is_stale = true
   end
+  if value and not own then -- a new table is a copy once it is stored
+    self.copies[value] = { key = key, is_new = true }
+  end
   for copy, note in pairs(self.copies) do
     if copy == value or note.key == key then
       note.settled = util.deepcopy(copy)
     end
-    if note.key == key and differs then
+    if note.key == key and differs and not note.is_new then -- it was read
       note.is_outdated = copy ~= value
     end
   end
