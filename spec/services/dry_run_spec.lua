@@ -127,7 +127,7 @@ describe("a collection that the new version changes", function()
   local INDEX = 'indexes = { mail = { "mail" } }'
   local PUT = 'self.issues:put { mail = "b" }'
 
-  it("gets no warning for its definition", function()
+  it("gets no warning for its definition #slow", function()
     for _, pair in ipairs { { "", INDEX }, { INDEX, "" },
       { INDEX, 'indexes = { mail = { "-mail", unique = true } }' },
       { "", [[schema = { mail = require("raft.arguments").string(),

@@ -22,7 +22,7 @@ local function rig_with(source, ...)
   return rig
 end
 
-describe("the trial of an upgrade", function()
+describe("the trial of an upgrade #slow", function()
   local SHOP = [[require("raft.records").define(S, "orders", {})
     function S:init() self.prices, self.sold, self.groups = {}, 0, {} end
     function S.command:set(item, price) self.prices[item] = price end

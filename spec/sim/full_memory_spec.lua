@@ -81,7 +81,7 @@ describe("sim: a full memory", function ()
   end)
 
   -- The members have 4, 6 and 8 MiB, and each burst stores 10 MB.
-  it("carries unequal members through bursts and restarts", function ()
+  it("carries unequal members through bursts and restarts #slow", function ()
     for seed in helper.seeds(helper.full and 20 or 2) do
       if cluster then
         cluster:close()

@@ -285,7 +285,7 @@ describe("a worker", function()
     end)
   end
 
-  it("is caught with a key that changes, and its run replays", function()
+  it("is caught with a key that changes, and its run replays #slow", function()
     local scenario = load {
       ["test.lua"] = assert(input.read(SAGA .. "test.lua")),
       ["shop.lua"] = assert(input.read(SAGA .. "shop.lua")),

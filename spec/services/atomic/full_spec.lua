@@ -226,7 +226,7 @@ describe("an entry that is marked as full", function()
     assert_full(rig, "c1")
   end)
 
-  it("gives back the slots of emptied tables", function()
+  it("gives back the slots of emptied tables #slow", function()
     local COUNT, KEPT = 40000, 10000 -- fewer than 2 ^ 15 are removed
     for _, key in ipairs { "i", "-i", "i + 0.5" } do
       local function loop(value)

@@ -215,7 +215,8 @@ for name, kind in pairs {
   ["checked and mirrored"] = { FIELDS, "schema = schema, mirror = true" },
   wrapped = { WRAPPER .. FIELDS, "schema = schema" },
 } do
-  describe("a record of a " .. name .. " collection", function()
+  local tag = (name == "plain" or name == "mirrored") and "" or " #slow"
+  describe("a record of a " .. name .. " collection" .. tag, function()
     local function with_records(source)
       return open(kind[1] .. [[local records = require "raft.records"
         records.define(S, "all", { indexes = { n = { "n" } }, ]] .. kind[2]
@@ -284,7 +285,7 @@ for name, kind in pairs {
   end)
 end
 
-describe("a setup", function()
+describe("a setup #slow", function()
   local OFFERS = [[local records = require "raft.records"
     local try = require("raft.service.attempts").protected "write"
     records.define(S, "all", { indexes = { n = { "n" }, least = { records.from(

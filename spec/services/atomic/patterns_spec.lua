@@ -157,7 +157,7 @@ describe("patterns under raft.atomic equal Lua's", function()
     end
   end)
 
-  it("for a result that is measured before it is built", function()
+  it("for a result that is measured before it is built #slow", function()
     for _, pattern in ipairs { "%a", "a*", "", "()b?", "^.*" } do
       for _, third in ipairs { "long", ("0123456789"):rep(30000) .. "%1%0" } do
         for _, most in ipairs { 4, 99 } do

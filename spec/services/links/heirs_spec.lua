@@ -128,7 +128,7 @@ describe("an upgrade", function()
     assert.is_true(rig:ask "is_same")
   end)
 
-  it("does not count the search for constants as instructions", function()
+  it("does not count the search for constants as instructions #slow", function()
     local rig = steps.open_files({ main = keeping(
       "local T = {} for i = 1, 5000 do T[i] = { {} } end", "T[7]") },
       { instructions = 200000 })

@@ -100,7 +100,7 @@ local function check_anywhere(shape, semantics)
   end)
 end
 
-describe("a restore needs about the memory of the state", function()
+describe("a restore needs about the memory of the state #slow", function()
   for _, place in ipairs(PLACES) do
     it("for ring buffers in " .. place.name, function()
       helper.check(1, function(random)
