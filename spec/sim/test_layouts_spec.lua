@@ -331,6 +331,13 @@ describe("luaraft test #once", function()
         local sandbox = false or "app.shop"]==], "specs" } }
   end)
 
+  it("takes no local of a spec for an option", function()
+    check {
+      { "app/shop.lua", SERVICE, "machines" },
+      { "spec/a_spec.lua", [[local a, upgrade_from = "app/shop.lua"
+        local b, sandbox = false]], "specs" } }
+  end)
+
   it("finds a broken service after an open quote", function()
     check { { "src/a.lua", 'local _ = "a\n' .. SERVICE, "error" } }
   end)

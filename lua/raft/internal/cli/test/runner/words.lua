@@ -49,7 +49,10 @@ function words.add_names(named, text)
   local code = strip(text, function(contents)
     table.insert(strings, contents)
     return #strings
-  end):gsub('[.{,;]%s*upgrade_from%s*=[%s%w_.(]*"%d+"', "")
+  end)
+  -- The names of locals are no options.
+  code = code:gsub("%f[%w_]local%s+[%w_]+%s*,[%s%w_,]*", "local _")
+  code = code:gsub('[.{,;]%s*upgrade_from%s*=[%s%w_.(]*"%d+"', "")
   local is_plain = code:find "[.{,;]%s*sandbox%s*=%s*false"
   for at in code:gmatch '"(%d+)"' do
     -- A string may hold a command or code, with quotes of its own.
