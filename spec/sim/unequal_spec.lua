@@ -186,7 +186,7 @@ describe("sim: a transfer among unequal members", function ()
 end)
 
 -- The priorities of the members 1 to 5 are 100, 200, 0, 100 and 300.
-describe("sim: a preferred member", function ()
+describe("sim: a preferred member #slow", function ()
   it("leaves the others their leader while it reaches no majority", function ()
     holds(5, { priorities = 1 }, function (cluster)
       await_lead(cluster, 5, "20s")

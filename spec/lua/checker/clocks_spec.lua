@@ -34,7 +34,7 @@ describe("a coarse clock", function ()
     ["a queue of unique values"] = { model = "queue" },
     ["a model in Lua"] = { model = "counter", values = 2, is_own = true },
   } do
-    it("gives the verdicts of brute force for " .. name, function ()
+    it("gives the verdicts of brute force #slow for " .. name, function ()
       local seeds, passed = helper.full and 600 or 100, 0
       for seed = 1, seeds do
         o.seed, o.clients, o.each, o.skew = seed, 3, 3, 200

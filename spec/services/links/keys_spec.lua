@@ -202,7 +202,7 @@ describe("a loop over keys that are objects", function()
   end)
 end)
 
-describe("an object that is no key of a table", function()
+describe("an object that is no key of a table #slow", function()
   for name, write in pairs {
     ["any more"] = "room[user] = true room[user] = nil",
     ["and never was"] = "room[user] = nil",

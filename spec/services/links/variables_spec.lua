@@ -555,7 +555,7 @@ describe("an upgrade of a state that is no tree", function()
   end)
 end)
 
-describe("an upgrade to semantics 9 that moves an alias", function()
+describe("an upgrade to semantics 9 that moves an alias #slow", function()
   local function after(top, act, edit, variables)
     local source = ([[%s
       function S.command:act() %s end
@@ -708,7 +708,7 @@ describe("an upgrade to semantics 9 that moves an alias", function()
   end)
 end)
 
-describe("an upgrade to semantics 9 of a hierarchy of classes", function()
+describe("an upgrade to semantics 9 of a hierarchy of classes #slow", function()
   -- Returns the name that a stored object has afterwards, or the refusal.
   local function after(old, class, new, new_class)
     local source = [[local function class(name, base)

@@ -186,7 +186,7 @@ describe("a schema", function()
       run("page", { cursor = cursor }).records)
   end)
 
-  it("takes maps and nulls from declared and generated calls", function()
+  it("takes maps and nulls from declared and generated calls #slow", function()
     local path = file([[{ n = args.nullable(args.integer()),
       tags = args.map(args.string(), args.nullable(args.boolean())) }]], [[
       local N = args.optional(args.nullable(args.integer()))
@@ -214,7 +214,7 @@ describe("a schema", function()
     assert.same({ 0 }, { report.errors, report.finding })
   end)
 
-  it("is not needed for lint to remark on a dotted field", function()
+  it("is not needed for lint to remark on a dotted field #slow", function()
     for record, remarks in pairs { ["a = { b = 1 }"] = 1, ["['a.b'] = 1"] = 0 }
     do
       local report = lint.run { commands = 5, machine = file("nil",

@@ -42,7 +42,7 @@ end
 
 describe("the checker of transactions", function()
   for _, level in ipairs { SERIAL, "strong-session-serializable", STRICT } do
-    it("agrees with a search through all orders: " .. level, function()
+    it("agrees with a search through all orders #slow: " .. level, function()
       local counts = { [true] = 0, [false] = 0 }
       for seed in helper.seeds(SEEDS) do
         local row = BUGS[seed % #BUGS + 1]
